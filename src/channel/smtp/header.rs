@@ -42,7 +42,21 @@ pub fn without_breaks(text: &str) -> String {
 #[must_use]
 pub fn unstructured(name: &str, value: &str) -> String {
     let value = without_breaks(value);
+    if is_list_of_links(name, &value) {
+        return fold_plain(name.len() + 2, &in_short_words(&value));
+    }
     if reads_back_as_plain(&value) { fold_plain(name.len() + 2, &value) } else { encoded_words(name.len() + 2, &value) }
+}
+
+/// The headers of RFC 2369. Nobody decodes encoded words there: a link written as such is no link.
+fn is_list_of_links(name: &str, value: &str) -> bool {
+    name.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("list-")) && value.starts_with('<') && value.is_ascii()
+}
+
+/// With a space wherever a link is too long for a line; readers ignore it within the brackets (RFC 2369, 2).
+fn in_short_words(ascii: &str) -> String {
+    let words = ascii.split_ascii_whitespace().flat_map(|word| word.as_bytes().chunks(LONGEST_PLAIN));
+    words.map(String::from_utf8_lossy).collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a plain value survives folding, unfolding and every decoder unchanged.
@@ -218,6 +232,14 @@ fn push_piece(out: &mut String, number: usize, piece: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_link_to_unsubscribe_is_never_written_as_encoded_words() {
+        let odd = "<https://example.com/u?to=?x>";
+        assert_eq!(unstructured("List-Unsubscribe", odd), odd);
+        let long = format!("<https://example.com/u/{}>", "x".repeat(1_500));
+        assert_eq!(unstructured("List-Unsubscribe", &long), format!("{}\r\n {}", &long[..900], &long[900..]));
+    }
 
     #[test]
     fn plain_values_stay_plain() {
