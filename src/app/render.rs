@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, NotificationId};
-use tokio::runtime::{Handle, RuntimeFlavor};
+
 use tokio::sync::watch;
 
 use crate::content::inputs::{Device, Inputs, STORED, Source};
@@ -17,7 +17,6 @@ use crate::intake::fields::FieldProblem;
 use crate::ports::StoreError;
 use crate::ports::admin::Installation;
 use crate::ports::deliveries::Deliveries;
-use crate::ports::message::Rendered;
 use crate::ports::recipients::{DeviceRef, StoredSlot};
 
 /// The current templates, swapped whole by a reload.
@@ -73,10 +72,10 @@ impl Render for Templates {
             self.fetch_attached(of, &mut inputs).await?;
         }
         let content = self.content();
-        let message = match made(&content, &inputs, channel, slot) {
+        let message = match content.render(&inputs, channel, slot) {
             Err(problem) if problem.fault == ContentFault::UnknownVersion => {
                 self.fetch(&content, &inputs).await?;
-                apart(|| content.render(&inputs, channel, slot))
+                content.render(&inputs, channel, slot)
             }
             made => made,
         }
@@ -112,22 +111,6 @@ impl Render for Templates {
     }
 }
 
-fn made(content: &Content, inputs: &Inputs, channel: ChannelKind, slot: &str) -> Result<Rendered, RenderProblem> {
-    match inputs.source {
-        Source::Template { .. } => apart(|| content.render(inputs, channel, slot)),
-        // What is taken as it was given waits for nothing.
-        Source::Inline(_) => content.render(inputs, channel, slot),
-    }
-}
-
-/// Waits for the templates' own threads without keeping a thread of everybody's waiting with it.
-fn apart<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::try_current() {
-        Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
-        _ => work(),
-    }
-}
-
 impl Templates {
     /// Gives the inputs what is kept elsewhere. What is gone stays away: no mail is made then.
     async fn fetch_attached(&self, of: NotificationId, inputs: &mut Inputs) -> Result<(), RenderFault> {
@@ -145,7 +128,7 @@ impl Templates {
         let kept = self.installation.template(&template.version).await.map_err(RenderFault::Store)?;
         let gone = || RenderFault::Broken(format!("{}: its frozen version is no longer kept", template.name));
         let kept = kept.ok_or_else(gone)?;
-        match apart(|| content.import(&kept)) {
+        match content.import(&kept) {
             Ok(_) => Ok(()),
             // As where it cannot be fetched just now: the delivery waits.
             Err(NotImported::Late(why)) => Err(RenderFault::Store(StoreError::Unavailable(why))),
@@ -167,7 +150,7 @@ impl ContentCheck for Templates {
         let content = self.content();
         let made: Vec<Result<String, RenderProblem>> = slots
             .iter()
-            .map(|(channel, slot)| made(&content, inputs, *channel, slot).map(|made| hash(&made)))
+            .map(|(channel, slot)| content.render(inputs, *channel, slot).map(|made| hash(&made)))
             .collect();
         if made.iter().all(Result::is_ok) {
             return Ok(made.into_iter().flatten().collect());

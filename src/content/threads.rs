@@ -4,16 +4,21 @@
 //! asker is told, its thread is replaced, and it runs out its fuel where it disturbs nobody.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use tokio::runtime::{Handle, RuntimeFlavor};
+
 /// A message is made in a millisecond or a few; fuel alone bounds most work to some hundred.
 pub const FINISH_WITHIN: Duration = Duration::from_secs(2);
 /// Until a thread is free.
 const BEGIN_WITHIN: Duration = Duration::from_secs(5);
+/// For so long an asker waits where it stands. To hand its other tasks to another thread first costs more than most
+/// messages do, and leaves a thread with its memory behind for each that waits at the same time.
+const SOON: Duration = Duration::from_millis(10);
 const THREADS: usize = 4;
 /// Threads that may run on beside those. Past it they are not replaced, and whoever asks is told
 /// that none is free.
@@ -69,6 +74,8 @@ struct Pool {
     queue: SyncSender<Job>,
     next: Arc<Mutex<Receiver<Job>>>,
     lost: Mutex<Lost>,
+    /// The latest work was not done [`SOON`]: nobody waits for the next where it holds up others.
+    slow: AtomicBool,
 }
 
 /// Threads that run on with what was written off.
@@ -85,7 +92,7 @@ static POOL: LazyLock<Pool> = LazyLock::new(|| {
     for _ in 0..THREADS {
         start(&next);
     }
-    Pool { queue, next, lost: Mutex::default() }
+    Pool { queue, next, lost: Mutex::default(), slow: AtomicBool::new(false) }
 });
 
 /// One thread more, until it comes back from a work that was written off and has been replaced. Where
@@ -168,6 +175,29 @@ fn run_within<T: Send + 'static>(
     if POOL.queue.try_send(Job { work, state: Arc::clone(&state) }).is_err() {
         return Err(Unfinished::NoTurn);
     }
+    let soon = || given.recv_timeout(SOON);
+    let done = if POOL.slow.load(Ordering::Relaxed) { apart(soon) } else { soon() };
+    POOL.slow.store(done.is_err(), Ordering::Relaxed);
+    match done {
+        Ok(done) => done.map_err(|_| Unfinished::Panicked),
+        Err(_) => apart(|| wait(limit, &state, &begun, &given)),
+    }
+}
+
+/// Waits without keeping the tasks of this thread waiting too.
+fn apart<T>(waiting: impl FnOnce() -> T) -> T {
+    match Handle::try_current() {
+        Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => tokio::task::block_in_place(waiting),
+        _ => waiting(),
+    }
+}
+
+fn wait<T>(
+    limit: Duration,
+    state: &State,
+    begun: &Receiver<()>,
+    given: &Receiver<thread::Result<T>>,
+) -> Result<T, Unfinished> {
     if begun.recv_timeout(BEGIN_WITHIN).is_err() && state.step(WAITING, WITHDRAWN) {
         return Err(Unfinished::NoTurn);
     }
@@ -175,7 +205,7 @@ fn run_within<T: Send + 'static>(
         Ok(done) => done.map_err(|_| Unfinished::Panicked),
         Err(RecvTimeoutError::Disconnected) => Err(Unfinished::Panicked),
         // It may have ended in this very moment.
-        Err(RecvTimeoutError::Timeout) if !POOL.write_off(&state) => {
+        Err(RecvTimeoutError::Timeout) if !POOL.write_off(state) => {
             given.recv().ok().and_then(Result::ok).ok_or(Unfinished::Panicked)
         }
         Err(RecvTimeoutError::Timeout) => Err(Unfinished::RunsOn),

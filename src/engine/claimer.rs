@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use belfry_domain::Lane;
+use belfry_domain::{Lane, Priority};
 use futures::FutureExt;
 
 use super::batcher::LINGER;
@@ -14,7 +14,7 @@ use super::settle::SharedRef;
 use super::{Alone, attempt, lanes_of, look, pauses};
 use crate::facts::Fact;
 use crate::ports::clock::Boot;
-use crate::ports::deliveries::{ClaimAsk, Claims, MOST_ITEMS};
+use crate::ports::deliveries::{ClaimAsk, Claims, MOST_ITEMS, Urgency};
 
 /// So many deliveries of a provider that is gone are looked at at once; none of them is a call.
 const ORPHANS: u16 = 64;
@@ -47,8 +47,7 @@ pub(super) async fn run(shared: SharedRef) {
                 }
                 full = claimed > 0 && !alone;
                 if full {
-                    // What is free now would be claimed one by one.
-                    shared.pause(LINGER).await;
+                    linger(&shared).await;
                 }
                 if claimed == 0 && !alone {
                     let due = next_due.map_or(look_again, |due| due.min(look_again));
@@ -60,6 +59,25 @@ pub(super) async fn run(shared: SharedRef) {
                 shared.deps.facts.record(&Fact::StoreUnavailable { verb: "claim", why });
                 shared.pause(STORE_AWAY).await;
             }
+        }
+    }
+}
+
+/// Lets a batch of permits come free, which would be claimed one by one otherwise. A code does not wait for that.
+async fn linger(shared: &SharedRef) {
+    let until = shared.deps.clock.boot() + LINGER;
+    loop {
+        tokio::select! {
+            biased;
+            () = shared.deps.clock.sleep_until(until) => return,
+            urgency = shared.deps.deliveries.due_changed() => if urgency == Urgency::Ordinary { continue },
+        }
+        let _asking = shared.permits.asking();
+        let (mut lanes, _) = wanted(shared);
+        lanes.retain(|(lane, _)| lane.priority == Priority::High);
+        // A store that is away is told of by the next claim of all lanes.
+        if shared.draining() || (!lanes.is_empty() && claim(shared, &lanes, false).await.is_err()) {
+            return;
         }
     }
 }

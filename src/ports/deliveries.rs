@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_domain::notification::{Record, Tombstone};
-use belfry_domain::{Delivery, DeliveryId, Lane, Notification, NotificationId, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
 
 use super::StoreError;
 use super::attachments::{Attached, AttachedId};
@@ -280,7 +280,7 @@ pub trait Deliveries: Send + Sync + 'static {
 
     /// Returns when something may have come due by an accept, an apply or a settle since the last
     /// call returned. May return for nothing.
-    async fn due_changed(&self);
+    async fn due_changed(&self) -> Urgency;
 
     /// A real write and read of a probe in every part of the store, for readiness. Answers which parts are away
     /// and why, for people; what belongs elsewhere can be worked on.
@@ -288,4 +288,19 @@ pub trait Deliveries: Send + Sync + 'static {
     /// # Errors
     /// [`StoreError`]: nothing can.
     async fn probe(&self) -> Result<Vec<String>, StoreError>;
+}
+
+/// Whether what has come due can wait for the next batch of claims. A hint: nothing is lost by a wrong one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    Ordinary,
+    /// In a lane of high priority.
+    Urgent,
+}
+
+impl Urgency {
+    #[must_use]
+    pub fn of(lane: &Lane) -> Self {
+        if lane.priority == Priority::High { Self::Urgent } else { Self::Ordinary }
+    }
 }

@@ -1,6 +1,8 @@
 //! A server's own words, made fit for a timeline: addresses masked, one line, at most 200
 //! characters.
 
+use std::cell::LazyCell;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 
@@ -96,7 +98,7 @@ fn without_codes(text: &str, mail: &EmailMessage) -> String {
     let values = mail.headers.iter().map(|(_, value)| value.as_str());
     let parts: Vec<&str> =
         [mail.subject.as_str(), &mail.text].into_iter().chain(mail.html.as_deref()).chain(values).collect();
-    let whole: Vec<String> = parts.iter().map(|part| ungrouped(part)).collect();
+    let whole = LazyCell::new(|| parts.iter().map(|part| ungrouped(part)).collect::<Vec<_>>());
     let in_mail =
         |word: &str| parts.iter().any(|part| part.contains(word)) || whole.iter().any(|part| part.contains(word));
     let mut out = String::with_capacity(text.len());

@@ -17,7 +17,7 @@ use crate::ports::attachments::AttachedId;
 use crate::ports::clock::{Clock, Tasks};
 use crate::ports::deliveries::{
     Accepted, ClaimAsk, Claims, Deliveries, Depths, Held, NewNotification, Owner, PurgeAsk, Purged, Reclaim, Renewed,
-    Settle, Spend, Token, Written,
+    Settle, Spend, Token, Urgency, Written,
 };
 use crate::ports::search::{Page, Query};
 
@@ -217,8 +217,8 @@ impl Deliveries for Line {
         self.pass(self.inner.depths()).await
     }
 
-    async fn due_changed(&self) {
-        self.inner.due_changed().await;
+    async fn due_changed(&self) -> Urgency {
+        self.inner.due_changed().await
     }
 
     async fn probe(&self) -> Result<Vec<String>> {

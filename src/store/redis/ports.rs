@@ -9,7 +9,7 @@ use super::store::RedisStore;
 use crate::ports::attachments::AttachedId;
 use crate::ports::deliveries::{
     Accepted, ClaimAsk, Claims, Deliveries, Depths, Held, NewNotification, Owner, PurgeAsk, Purged, Reclaim, Renewed,
-    Settle, Spend, Token, Written,
+    Settle, Spend, Token, Urgency, Written,
 };
 use crate::ports::search::{Page, Query};
 
@@ -95,8 +95,8 @@ impl Deliveries for RedisStore {
         self.all_depths().await
     }
 
-    async fn due_changed(&self) {
-        self.due.changed().await;
+    async fn due_changed(&self) -> Urgency {
+        self.due.changed().await
     }
 
     async fn probe(&self) -> Result<Vec<String>> {

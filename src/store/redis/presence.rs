@@ -11,6 +11,7 @@ use super::codec::Result;
 use super::link::{Call, Need};
 use super::store::{Ask, RedisStore, signed};
 use crate::ports::StoreError;
+use crate::ports::deliveries::Urgency;
 use crate::ports::store_news::StoreNews;
 use belfry_domain::UnixMs;
 use belfry_domain::skew::{APART_MS, astray};
@@ -143,7 +144,7 @@ impl RedisStore {
             self.watch.tell(StoreNews::Astray { ms: ms(time) });
         }
         if was == Time::NotCompared {
-            self.due.raise();
+            self.due.raise(Urgency::Ordinary);
         }
     }
 

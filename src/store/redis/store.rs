@@ -21,6 +21,7 @@ use super::scripts::Scripts;
 use super::shard::Shard;
 use crate::ports::StoreError;
 use crate::ports::clock::Clock;
+use crate::ports::deliveries::Urgency;
 use crate::ports::store_news::{StoreNews, StoreWatch};
 use crate::store::due::DueSignal;
 
@@ -169,7 +170,7 @@ impl RedisStore {
             match wake {
                 // What this node did itself it knows already; to look again would find nothing.
                 Wake::Shard { by, .. } if by == store.mark => {}
-                Wake::Shard { shard, .. } => store.woken(shard),
+                Wake::Shard { shard, urgency, .. } => store.woken_for(shard, urgency),
                 Wake::Missed => (0..store.names.shards()).for_each(|shard| store.woken(shard)),
             }
         }));
@@ -282,19 +283,23 @@ impl RedisStore {
 
     /// Something may be due in a shard.
     pub(super) fn woken(&self, shard: u16) {
+        self.woken_for(shard, Urgency::Ordinary);
+    }
+
+    fn woken_for(&self, shard: u16, urgency: Urgency) {
         if let Some(shard) = self.shards.get(usize::from(shard)) {
             shard.wake(self.clock.now());
         }
-        self.due.raise();
+        self.due.raise(urgency);
     }
 
     /// These wait in a shard now, or may.
     pub(super) fn coming<'a>(&self, shard: u16, waiting: impl Iterator<Item = (&'a Lane, bool, UnixMs)>) {
         let Some(here) = self.shards.get(usize::from(shard)) else { return };
         let now = self.clock.now();
-        let sooner = waiting.fold(false, |sooner, (lane, alone, due)| here.comes((lane, alone), due, now) || sooner);
-        if sooner {
-            self.due.raise();
+        let sooner = waiting.filter(|(lane, alone, due)| here.comes((lane, *alone), *due, now));
+        if let Some(urgency) = sooner.map(|(lane, ..)| Urgency::of(lane)).max() {
+            self.due.raise(urgency);
         }
     }
 

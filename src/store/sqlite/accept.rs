@@ -7,7 +7,7 @@ use super::core::{Core, Result};
 use super::rows::{self, Columns, Rollup, address_key, bounded_ms, delivery_key, notification_key, signed};
 use super::{schema, sql};
 use crate::ports::StoreError;
-use crate::ports::deliveries::{Accepted, CollapseGroup, NewNotification, Owner};
+use crate::ports::deliveries::{Accepted, CollapseGroup, NewNotification, Owner, Urgency};
 
 /// Where a delivery's row goes.
 struct Place {
@@ -131,7 +131,7 @@ impl Core {
             body,
         ])?;
         self.count_state(lane, columns.state, 1);
-        self.due |= columns.due_at.is_some();
+        self.due = self.due.max(columns.due_at.map(|_| Urgency::of(&delivery.lane)));
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use rusqlite::{Connection, params};
 use super::read::Reads;
 use super::{schema, sql};
 use crate::ports::StoreError;
-use crate::ports::deliveries::Owner;
+use crate::ports::deliveries::{Owner, Urgency};
 
 pub type Result<T, E = StoreError> = std::result::Result<T, E>;
 
@@ -31,7 +31,7 @@ pub struct Core {
     pub(super) turns: HashMap<i64, String>,
     tally: Tally,
     /// Something that waits was written.
-    pub(super) due: bool,
+    pub(super) due: Option<Urgency>,
     /// Something was purged.
     pub(super) freed: bool,
     /// Number of this opening of the database.
@@ -58,7 +58,7 @@ impl Core {
             owners: HashMap::new(),
             turns: HashMap::new(),
             tally: Tally::default(),
-            due: false,
+            due: None,
             freed: false,
             session: 0,
         };
@@ -130,11 +130,11 @@ impl Core {
     ///
     /// # Errors
     /// [`StoreError`]; none of the transaction's operations happened then.
-    pub fn commit(&mut self) -> Result<bool> {
+    pub fn commit(&mut self) -> Result<Option<Urgency>> {
         let due = self.due;
         match self.write_out() {
             Ok(()) => {
-                self.due = false;
+                self.due = None;
                 Ok(due)
             }
             Err(error) => {
@@ -203,7 +203,7 @@ impl Core {
 
     fn forget(&mut self) {
         self.tally = Tally::default();
-        self.due = false;
+        self.due = None;
         self.lanes.clear();
         self.owners.clear();
     }

@@ -7,7 +7,7 @@ use super::core::{Core, Result};
 use super::read::Reads;
 use super::rows::{self, Stored};
 use super::sql;
-use crate::ports::deliveries::MOST_ITEMS;
+use crate::ports::deliveries::{MOST_ITEMS, Urgency};
 use crate::ports::holds::HeldPage;
 
 const HOLD: &str = "hold";
@@ -52,7 +52,7 @@ impl Core {
         if self.conn.prepare_cached(sql::DROP_META)?.execute(params![HOLD, at.0])? > 0 {
             self.put_number(FREED, at.0)?;
             // What was held may be claimed at once.
-            self.due = true;
+            self.due = Some(Urgency::Urgent);
         }
         Ok(())
     }

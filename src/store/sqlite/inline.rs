@@ -59,8 +59,8 @@ impl Shell for Inline {
         }
         let due = core.commit()?;
         drop(core);
-        if due {
-            self.due.raise();
+        if let Some(urgency) = due {
+            self.due.raise(urgency);
         }
         done
     }

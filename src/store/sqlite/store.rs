@@ -19,7 +19,7 @@ use crate::ports::attachments::AttachedId;
 use crate::ports::caps::{Caps, Ended, TakeAsk, TakeEnd, Taken};
 use crate::ports::deliveries::{
     Accepted, ClaimAsk, Claims, Deliveries, Depths, Held, NewNotification, Owner, PurgeAsk, Purged, Reclaim, Renewed,
-    Settle, Spend, Token, Written,
+    Settle, Spend, Token, Urgency, Written,
 };
 use crate::ports::holds::{HeldPage, Holds};
 use crate::ports::outbox::{OutboxMessage, OutboxMessages};
@@ -150,8 +150,8 @@ impl<S: Shell> Deliveries for Store<S> {
         self.shell.read(|reads, now| reads.depths(now)).await
     }
 
-    async fn due_changed(&self) {
-        self.shell.due().changed().await;
+    async fn due_changed(&self) -> Urgency {
+        self.shell.due().changed().await
     }
 
     async fn probe(&self) -> Result<Vec<String>> {

@@ -17,7 +17,7 @@ use super::writer::{self, Answered, Operation, Write, Writer};
 use crate::ports::StoreError;
 use crate::ports::admin::{ApiKeys, Installation, KeptTemplate};
 use crate::ports::clock::{Boot, Clock};
-use crate::ports::deliveries::{Deliveries, Owner};
+use crate::ports::deliveries::{Deliveries, Owner, Urgency};
 use crate::ports::search::Query;
 
 pub(super) struct StoppedClock;
@@ -102,12 +102,12 @@ fn an_operation_that_fails_takes_no_neighbour_with_it() {
     let failed = core.operation(|core| {
         core.owner(&owner("second"))?;
         core.count("parked", 1);
-        core.due = true;
+        core.due = Some(Urgency::Ordinary);
         Err::<(), _>(StoreError::Corrupt("on purpose".into()))
     });
     assert_eq!(failed, Err(StoreError::Corrupt("on purpose".into())));
     core.operation(|core| core.owner(&owner("third"))).unwrap();
-    assert!(!core.commit().unwrap());
+    assert_eq!(core.commit().unwrap(), None);
     let known = |tenant| core.reads().owner(&owner(tenant)).unwrap().is_some();
     assert_eq!((known("first"), known("second"), known("third")), (true, false, true));
     assert_eq!(core.counted("parked").unwrap(), 0);

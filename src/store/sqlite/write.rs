@@ -8,7 +8,7 @@ use rusqlite::{OptionalExtension, params};
 use super::core::{Core, Result};
 use super::rows::{self, Columns, Named, Rollup, Stored, delivery_key, signed, unsigned};
 use super::{schema, sql};
-use crate::ports::deliveries::{Held, Reclaim, Settle, Spend, Token, Written};
+use crate::ports::deliveries::{Held, Reclaim, Settle, Spend, Token, Urgency, Written};
 
 /// A delivery as it is to be, with the text of its row: made before the writer's thread is asked.
 pub struct NextRow {
@@ -243,7 +243,7 @@ impl Core {
         ])?;
         self.count_state(row.lane, row.state, -1);
         self.count_state(lane, columns.state, 1);
-        self.due |= columns.due_at.is_some();
+        self.due = self.due.max(columns.due_at.map(|_| Urgency::of(&next.lane)));
         self.roll_up(row.seq, row.siblings, next)
     }
 

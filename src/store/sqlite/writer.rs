@@ -161,8 +161,8 @@ impl Writer {
         self.broken = kept.is_err() && !given_up;
         match kept {
             Ok(due) => {
-                if due {
-                    self.due.raise();
+                if let Some(urgency) = due {
+                    self.due.raise(urgency);
                 }
                 self.answer(operations);
             }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use async_trait::async_trait;
 use belfry::ports::StoreError;
 use belfry::ports::attachments::AttachedId;
+use belfry::ports::deliveries::Urgency;
 use belfry::ports::deliveries::*;
 use belfry::ports::search::{Page, Query};
 use belfry::store::sqlite::InlineStore;
@@ -136,7 +137,7 @@ impl Deliveries for Failing {
     async fn depths(&self) -> Result<Depths, StoreError> {
         self.inner().await?.depths().await
     }
-    async fn due_changed(&self) {
+    async fn due_changed(&self) -> Urgency {
         std::future::pending().await
     }
     async fn probe(&self) -> Result<Vec<String>, StoreError> {

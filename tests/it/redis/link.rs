@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use belfry::ports::StoreError;
+use belfry::ports::deliveries::Urgency;
 use belfry::store::redis::link::{Durability, Link, LinkSettings, Need, Wake};
 use redis::Value;
 use rustix::process::Signal;
@@ -140,7 +141,7 @@ async fn wakes_are_heard_and_a_lost_connection_is_told() {
         };
         until_ok(PATIENCE, heard_it).await;
     };
-    let seven = Wake::Shard { shard: 7, by: 9 };
+    let seven = Wake::Shard { shard: 7, by: 9, urgency: Urgency::Ordinary };
     hears(&[Wake::Missed]).await;
     assert_eq!(server.ask::<usize>(&["PUBLISH", "belfry:wake", "7 9"]), 1);
     hears(&[Wake::Missed, seven]).await;

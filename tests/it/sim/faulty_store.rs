@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use belfry::ports::StoreError;
 use belfry::ports::attachments::AttachedId;
 use belfry::ports::caps::{Caps, Ended, TakeAsk, TakeEnd, Taken};
+use belfry::ports::deliveries::Urgency;
 use belfry::ports::deliveries::*;
 use belfry::ports::gatherings::{DueSlot, DueSlots, Gatherings, Join};
 use belfry::ports::paces::{Paces, ShareAsk};
@@ -239,8 +240,8 @@ impl Deliveries for FaultyStore {
         self.over_the_line(self.inner.depths()).await
     }
 
-    async fn due_changed(&self) {
-        self.inner.due_changed().await;
+    async fn due_changed(&self) -> Urgency {
+        self.inner.due_changed().await
     }
 
     async fn probe(&self) -> Result<Vec<String>, StoreError> {

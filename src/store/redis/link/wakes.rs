@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::errors::Trouble;
 use super::map::Map;
 use super::node::Node;
+use crate::ports::deliveries::Urgency;
 
 const CONNECT: Duration = Duration::from_secs(1);
 /// Between two tries to subscribe.
@@ -23,6 +24,7 @@ pub enum Wake {
         shard: u16,
         /// The mark of the node that made it so.
         by: u64,
+        urgency: Urgency,
     },
     /// Some may have gone unheard: look everywhere.
     Missed,
@@ -67,15 +69,16 @@ async fn subscribe(map: &Map, tell: &Arc<dyn Fn(Wake) + Send + Sync>) -> Result<
     }
 }
 
-/// What is published.
+/// What is published; the scripts put `!` behind it where it is urgent.
 #[must_use]
 pub fn written(shard: u16, by: u64) -> Vec<u8> {
     format!("{shard} {by}").into_bytes()
 }
 
 fn read(text: &str) -> Option<Wake> {
+    let (text, urgency) = text.strip_suffix('!').map_or((text, Urgency::Ordinary), |text| (text, Urgency::Urgent));
     let (shard, by) = text.split_once(' ')?;
-    Some(Wake::Shard { shard: shard.parse().ok()?, by: by.parse().ok()? })
+    Some(Wake::Shard { shard: shard.parse().ok()?, by: by.parse().ok()?, urgency })
 }
 
 fn is_still_there(map: &Map, node: &Arc<Node>) -> bool {

@@ -9,6 +9,6 @@ elseif ARGV[6] == 'release' and hold == ARGV[7] then
   call('SET', root .. 'freed', hold)
   hold = false
   call('DEL', root .. 'hold')
-  woken = true
+  woken = ''
 end
 return { finish(), hold or '' }

@@ -112,7 +112,10 @@ local function turn_sooner(queue)
   end
   local sooner = soonest and call('ZADD', queue.ring, 'LT', 'CH', int(soonest), queue.tenant) == 1
   -- Where a tenant's longest due is held, what comes after it brings nothing forward there.
-  if sooner or (soonest and hold) then woken = true end
+  if sooner or (soonest and hold) then
+    -- The mark of what is urgent: whoever hears it does not wait for a batch to fill.
+    woken = sub(queue.ring, -5) == '/high' and '!' or woken or ''
+  end
 end
 
 -- Writes everything, raises the sequence and returns it; `more` are further small keys to set. Wakes
@@ -136,7 +139,7 @@ local function finish(more)
     -- Which lists of contents there are.
     if sub(name, 1, 1) == 'c' then call('SADD', root .. 'keeps', sub(name, 2)) end
   end
-  if woken then call('PUBLISH', ARGV[4], ARGV[5]) end
+  if woken then call('PUBLISH', ARGV[4], ARGV[5] .. woken) end
   local set = more or {}
   set[#set + 1], set[#set + 2] = KEYS[1], int(seq + 1)
   call('MSET', unpack(set))

@@ -1,9 +1,9 @@
-use belfry::ports::deliveries::Accepted;
+use belfry::ports::deliveries::{Accepted, Urgency};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Record;
-use belfry_domain::{NotificationId, State};
+use belfry_domain::{Lane, NotificationId, Priority, State};
 
-use crate::contract::fixture::{acme, ask, due_in, ended, id_of, in_group, intent, intent_of};
+use crate::contract::fixture::{acme, ask, due_in, ended, id_of, in_group, in_lane, intent, intent_of};
 use crate::contract::harness::Harness;
 use crate::contract::on_every_store;
 
@@ -134,5 +134,7 @@ async fn something_due_wakes_whoever_waits(h: Harness) {
     let (_, answers) = tokio::join!(waiting, accept);
     assert_eq!(answers.unwrap().len(), 1);
     h.create(intent(&h, "l")).await;
-    h.store.due_changed().await;
+    assert_eq!(h.store.due_changed().await, Urgency::Ordinary);
+    h.create(in_lane(intent(&h, "code"), &Lane::new("main", Priority::High))).await;
+    assert_eq!(h.store.due_changed().await, Urgency::Urgent);
 }
