@@ -15,9 +15,11 @@ use rcgen::KeyPair;
 
 use crate::apns_sink::Sink;
 use crate::delivered::{Always, Delivered, PROVIDER, loop_over, outgoing};
+use crate::least_guard::LeastGuard;
 use crate::plan::Plan;
 use crate::records::Shape;
 use crate::rows::{Report, Row};
+use crate::stores::StoreKind;
 
 const SHAPE: Shape = Shape::push(PROVIDER);
 const CONNECTIONS: u16 = 2;
@@ -33,17 +35,26 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         row("delivered to APNs (HTTP/2), at least once, instant sink", 0.70, 0.85),
         row("delivered to APNs (HTTP/2), at most once, instant sink", 0.45, 0.55),
     ];
+    let mut least = Row::told("bare loop to APNs with a Redis key set before each call and after it", "messages/s");
     for _ in 0..plan.rounds {
-        let bare = bare(&sink, messages).await?;
+        let other = bare(&sink, messages, None).await?;
+        if plan.store == StoreKind::Redis {
+            let (server, guard) = LeastGuard::start().await?;
+            least.rounds.push((bare(&sink, messages, Some(guard)).await?, other));
+            server.stop().await?;
+        }
         for (row, order) in rows.iter_mut().zip([Order::SendThenRecord, Order::RecordThenSend]) {
             let channel = Arc::new(channel(&sink)?);
             let concurrency = CALLS / 3 * 4;
             let ours =
                 Delivered { kind: plan.store, shape: SHAPE, order, messages, channel, concurrency, caps: Vec::new() };
-            row.rounds.push((ours.run().await?, bare));
+            row.rounds.push((ours.run().await?, other));
         }
     }
     report.add(rows);
+    if plan.store == StoreKind::Redis {
+        report.add([least.beside("bare loop")]);
+    }
     sink.stop().await
 }
 
@@ -63,16 +74,22 @@ fn channel(sink: &Sink) -> Result<ApnsChannel> {
 }
 
 /// Makes each message from the same inputs and sends it: no claim, no record.
-async fn bare(sink: &Sink, messages: usize) -> Result<f64> {
+async fn bare(sink: &Sink, messages: usize, guard: Option<LeastGuard>) -> Result<f64> {
     let channel = Arc::new(channel(sink)?);
     let content = Arc::new(Content::built_in().ok().context("the templates")?);
-    let all: Vec<_> = (0..messages).map(|at| SHAPE.planned(at, MachineClock.now())).collect();
-    loop_over(all, usize::from(CALLS), move |new| {
-        let (channel, content) = (channel.clone(), content.clone());
-        async move {
+    let all: Vec<_> = (0..messages).map(|at| (at, SHAPE.planned(at, MachineClock.now()))).collect();
+    loop_over(all, usize::from(CALLS), move |(at, new)| {
+        let (channel, content, guard) = (channel.clone(), content.clone(), guard.clone());
+        let call = async move {
             let outcome = channel.send(&outgoing(&content, &new)?, &Call::new(Arc::new(Always))).await;
             ensure!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
             Ok(())
+        };
+        async move {
+            match guard {
+                Some(guard) => guard.around(at, call).await,
+                None => call.await,
+            }
         }
     })
     .await

@@ -122,10 +122,19 @@ impl Server {
 
     /// Resident memory in MiB.
     pub(crate) fn resident(&self) -> Result<f64> {
+        self.memory("VmRSS:")
+    }
+
+    /// The most that it has ever been, in MiB.
+    pub(crate) fn most_resident(&self) -> Result<f64> {
+        self.memory("VmHWM:")
+    }
+
+    fn memory(&self, name: &'static str) -> Result<f64> {
         let id = self.group.as_raw_nonzero();
         let status = fs::read_to_string(format!("/proc/{id}/status"))?;
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("VmRSS")?;
-        let kib: f64 = line.split_whitespace().nth(1).context("VmRSS")?.parse()?;
+        let line = status.lines().find(|line| line.starts_with(name)).context(name)?;
+        let kib: f64 = line.split_whitespace().nth(1).context(name)?.parse()?;
         Ok(kib / 1024.0)
     }
 

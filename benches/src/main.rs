@@ -8,6 +8,7 @@
 mod accept;
 mod apns;
 mod apns_sink;
+mod broadcast;
 mod child;
 mod code;
 mod delivered;
@@ -15,6 +16,7 @@ mod group_commit;
 mod growth;
 mod http_load;
 mod idle;
+mod least_guard;
 mod node;
 mod parse_only;
 mod peers;
@@ -94,6 +96,9 @@ async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
     }
     if plan.wants("code") {
         code::measure(plan, report).await?;
+    }
+    if plan.wants("broadcast") {
+        broadcast::measure(plan, report).await?;
     }
     if plan.wants("peers") {
         peers::measure(plan, report).await?;

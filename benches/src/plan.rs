@@ -5,7 +5,8 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::stores::StoreKind;
 
 /// The parts, in the order in which they run.
-pub(crate) const PARTS: [&str; 9] = ["accept", "store", "smtp", "webhook", "apns", "peers", "code", "idle", "growth"];
+pub(crate) const PARTS: [&str; 10] =
+    ["accept", "store", "smtp", "webhook", "apns", "code", "broadcast", "peers", "idle", "growth"];
 
 pub(crate) struct Plan {
     pub rounds: usize,
@@ -13,7 +14,7 @@ pub(crate) struct Plan {
     pub quick: bool,
     /// What lies under the rows that are about either store.
     pub store: StoreKind,
-    /// Messages queued before codes are sent.
+    /// Messages queued before codes are sent, and rows of the broadcast.
     pub backlog: usize,
     /// Remembered notifications at which growth is measured, the smallest first.
     pub growth: Vec<usize>,

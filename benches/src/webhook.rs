@@ -10,9 +10,9 @@ use belfry_domain::caps::{Cap, Per, Then};
 use bytes::Bytes;
 
 use crate::delivered::{Delivered, PROVIDER, loop_over};
+use crate::least_guard::LeastGuard;
 use crate::plan::Plan;
 use crate::records::{Shape, webhook_body};
-use crate::redis_server::{Persistence, RedisServer};
 use crate::rows::{Report, Row};
 use crate::stores::StoreKind;
 use crate::webhook_sender::{Sender, WebhookLike};
@@ -102,24 +102,15 @@ async fn bare(sink: &Sink, path: &'static str, calls: u16, messages: usize) -> R
     .await
 }
 
-/// The same with the least that could be called a guard, and that no crash would respect: a key in Redis
-/// before each call, and the same key after it. What keeps anything in Redis cannot be cheaper.
+/// The same under the [least guard](LeastGuard).
 async fn guarded(sink: &Sink, calls: u16, messages: usize) -> Result<f64> {
-    let server = RedisServer::start(Persistence::EverySecond).await?;
-    let connection = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
+    let (server, guard) = LeastGuard::start().await?;
     let sender = Arc::new(Sender::new(sink.address(), NOW));
     let bodies: Vec<(usize, Bytes)> =
         (0..messages).map(|at| (at, Bytes::from(webhook_body(SHAPE.class, at)))).collect();
     let rate = loop_over(bodies, usize::from(calls), move |(at, body)| {
-        let (sender, mut connection) = (sender.clone(), connection.clone());
-        async move {
-            let key = format!("call:{at}");
-            let first = redis::cmd("SET").arg(&key).arg("node").arg("NX").arg("PX").arg(30_000).to_owned();
-            let () = first.query_async(&mut connection).await?;
-            sender.post(body).await?;
-            let done = redis::cmd("SET").arg(&key).arg("done").arg("PX").arg(86_400_000).to_owned();
-            Ok(done.query_async(&mut connection).await?)
-        }
+        let (sender, guard) = (sender.clone(), guard.clone());
+        async move { guard.around(at, sender.post(body)).await }
     })
     .await?;
     server.stop().await?;

@@ -6,11 +6,14 @@ use crate::ports::csv;
 /// Rows by their lines, counted from 1; each its cells, or what is wrong with their quotes.
 #[must_use]
 pub fn cells(text: &str) -> Vec<(usize, Result<Vec<String>, String>)> {
-    lines(text).enumerate().map(|(before, line)| (before + 1, csv::cells(line).map_err(str::to_owned))).collect()
+    let rows = lines(text).zip(1..).filter(|(line, number)| *number > 1 || !csv::names_separator(line));
+    let mut rows = rows.peekable();
+    let separator = csv::separator(rows.peek().map_or("", |(header, _)| header));
+    rows.map(|(line, number)| (number, csv::cells(line, separator).map_err(str::to_owned))).collect()
 }
 
 /// Its lines, whatever ends them.
-pub fn lines(text: &str) -> impl Iterator<Item = &str> {
+fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.split_inclusive(['\n', '\r'])
         .scan(false, |after_return, part| {
             let is_rest = *after_return && part == "\n";

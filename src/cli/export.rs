@@ -68,12 +68,13 @@ impl Export {
         Ok(made)
     }
 
-    /// Of a notification what may have reached somebody, or is on its way.
+    /// Of a notification what may have reached somebody, or is on its way: by itself, or in one of `digests`.
     ///
     /// # Errors
     /// It cannot be written.
-    pub fn add(&mut self, it: &NotificationView) -> Result<(), Failure> {
-        for one in it.deliveries.iter().filter(|one| one.may_have_arrived || one.state == "sending") {
+    pub fn add(&mut self, it: &NotificationView, digests: &[&String]) -> Result<(), Failure> {
+        let in_digest = |one: &DeliveryView| one.folded_into.as_ref().is_some_and(|id| digests.contains(&id));
+        for one in it.deliveries.iter().filter(|one| one.may_have_arrived || one.state == "sending" || in_digest(one)) {
             let row = row(it, one);
             let text = match self.form {
                 Form::Csv => csv::written(&row.map(Option::unwrap_or_default)),
@@ -152,7 +153,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("who.csv");
         let mut export = Export::to(&path).unwrap();
-        export.add(&notification()).unwrap();
+        export.add(&notification(), &[]).unwrap();
         assert!(!path.exists());
         assert_eq!(export.complete().unwrap(), 3);
         let text = fs::read_to_string(&path).unwrap();
@@ -171,7 +172,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("who.ndjson");
         let mut export = Export::to(&path).unwrap();
-        export.add(&notification()).unwrap();
+        export.add(&notification(), &[]).unwrap();
         export.complete().unwrap();
         let text = fs::read_to_string(&path).unwrap();
         let rows: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

@@ -92,6 +92,8 @@ pub struct DeliveryView {
     pub send: u32,
     #[serde(default)]
     pub may_have_arrived: bool,
+    /// The digest that it is an item of.
+    pub folded_into: Option<String>,
     pub ended_at: Option<jiff::Timestamp>,
     #[serde(default)]
     pub timeline: Vec<EntryView>,

@@ -44,8 +44,12 @@ pub struct CancellationPage {
     /// Had ended before otherwise.
     pub ended: u32,
     /// Of `cancelled` and `ended`, those that may have reached somebody: a provider took a call, or nobody knows what
-    /// became of one.
+    /// became of one, or it is part of a digest that is out or on its way.
     pub out: u32,
+    /// Broadcasts that would have gone on making what the filter finds: they are paused. On the first page.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub paused_broadcasts: Vec<String>,
     /// What to know before it is sent again as it should have been.
     pub corrected_run: CorrectedRun,
     pub has_more: bool,
@@ -95,6 +99,8 @@ pub async fn cancel_many(
 ) -> Result<Json<CancellationPage>, Problem> {
     let read = api.json_body(request, MOST_BODY).await?;
     let asked = read_asked(&api, &allowed.caller, &json(&read.bytes)?)?;
+    // First: what they add afterwards is newer than every page.
+    let paused = api.stored("write_broadcast", api.deps.broadcasts.pause_found_by(&asked.query, asked.dry_run)).await?;
     let page = api.deps.intake.cancel_page(&allowed.caller, asked.query, &asked.why, asked.dry_run);
     let tally = api.stored("apply", page).await?;
     Ok(Json(CancellationPage {
@@ -106,6 +112,7 @@ pub async fn cancel_many(
         in_flight: tally.in_flight,
         ended: tally.ended,
         out: tally.out,
+        paused_broadcasts: paused.iter().map(ToString::to_string).collect(),
         corrected_run: CorrectedRun { code: CorrectedRunCode::NeedsNewKeys, text: NEEDS_NEW_KEYS },
         has_more: tally.next.is_some(),
         next_cursor: tally.next.map(cursor),

@@ -9,7 +9,8 @@ pub mod broadcasts;
 pub mod cancellations;
 pub mod closed_sets;
 pub mod dead_tokens;
-pub mod deliveries;
+pub mod decoding;
+mod deliveries;
 pub mod drain;
 pub mod filters;
 pub mod guarded_io;
@@ -46,7 +47,7 @@ use axum::http::header;
 use axum::response::IntoResponse as _;
 use axum::routing::get;
 use axum::{Router, middleware};
-use tower_http::decompression::RequestDecompressionLayer;
+
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -87,7 +88,6 @@ fn answered(routes: Router<Shared>, deps: Deps) -> Router {
         .method_not_allowed_fallback(|| async {
             Problem::new(Code::MethodNotAllowed, "The path exists, but not with this method.")
         })
-        .layer(RequestDecompressionLayer::new())
         .layer(middleware::from_fn_with_state(Arc::clone(&api), observe::observe))
         .with_state(api)
 }

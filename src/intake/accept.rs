@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use belfry_domain::notification::{Fingerprint, Record, Tombstone};
 use belfry_domain::timeline::Hop;
-use belfry_domain::{Notification, NotificationId, UnixMs};
+use belfry_domain::{Lane, Notification, NotificationId, UnixMs};
 
 use super::answer::{Answer, Receipt, Remembered};
 use super::caller::Caller;
@@ -115,6 +115,11 @@ impl Candidate {
     /// [`Refusal::late`].
     pub(super) fn is_late(&self) -> bool {
         self.made.as_ref().is_err_and(Refusal::late)
+    }
+
+    /// Of each of its deliveries.
+    pub(super) fn lanes(&self) -> Vec<Lane> {
+        self.made.iter().flatten().flat_map(|new| &new.deliveries).map(|one| one.lane.clone()).collect()
     }
 
     /// Refuses it for one more reason, whatever the clock says.

@@ -1,6 +1,8 @@
 //! Cancelling: one notification, or page by page all that a query finds. What waits ends; what is being sent gets no
 //! further attempt; what has ended stays as it is. So a repeat finds everything as the first call left it.
 
+use std::collections::BTreeMap;
+
 use belfry_domain::delivery::{StateName, Stop};
 use belfry_domain::notification::Record;
 use belfry_domain::{Delivery, DeliveryId, Event, NotificationId};
@@ -131,11 +133,26 @@ impl Intake {
         let before: Vec<bool> = found.iter().map(was_cancelled).collect();
         let now = if dry_run { found } else { self.carry_out_all(found, stop(caller, why)).await? };
         before.into_iter().zip(&now).for_each(|(before, now)| tally.count(before, now));
+        tally.out += self.out_in_digests(caller, &now).await?;
         let cancelled = tally.cancelled - tally.cancelled_before;
         if !dry_run && cancelled + tally.in_flight > 0 {
             let (by, in_flight) = (caller.key.clone(), tally.in_flight);
             self.ports.facts.record(&Fact::ManyCancelled { by, cancelled, in_flight });
         }
         Ok(tally)
+    }
+
+    /// How many of these are items of a digest that may have reached somebody, or still may.
+    async fn out_in_digests(&self, caller: &Caller, all: &[Delivery]) -> Result<u32, StoreError> {
+        let mut items: BTreeMap<NotificationId, u32> = BTreeMap::new();
+        all.iter().filter_map(Delivery::folded_into).for_each(|digest| *items.entry(digest).or_default() += 1);
+        let mut out = 0;
+        for (digest, items) in items {
+            let record = self.ports.deliveries.read(&caller.owner(), digest).await?;
+            if record.is_none_or(|it| it.deliveries.iter().any(|one| one.may_have_arrived() || !one.ended())) {
+                out += items;
+            }
+        }
+        Ok(out)
     }
 }

@@ -13,13 +13,12 @@ use belfry_domain::timeline::Hop;
 use belfry_domain::{Class, Delivery, DeliveryId, Env, Event, NotificationId, UnixMs, hex, step};
 use futures::StreamExt as _;
 use futures::stream;
-use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::accept::Intake;
 use super::actions::stepped;
 use super::caller::Caller;
-use super::gathering::of_items;
+use super::gathering::{item_of, of_items};
 use super::links::Linked;
 use super::plan::{Arrival, Setting, plan};
 use super::slot::Slot;
@@ -78,13 +77,6 @@ enum Made {
     None,
 }
 
-/// Of an item's data.
-#[derive(Deserialize)]
-struct Wrapped<'a> {
-    #[serde(borrow)]
-    items: Vec<&'a RawValue>,
-}
-
 impl Item {
     fn delivery(&self) -> &Delivery {
         &self.record.deliveries[self.delivery]
@@ -103,7 +95,7 @@ impl Intake {
     pub async fn fold(&self, due: &DueSlot) -> Result<Folded, StoreError> {
         let slot = due.slot;
         let mut part = 0;
-        while part < MOST_PARTS {
+        for _ in 0..MOST_PARTS {
             let looked = self.look_at(due).await?;
             self.ports.gatherings.leave(slot, looked.gone).await?;
             // A slot that was full before its end would be broken up for the last item, which joined just now.
@@ -115,8 +107,9 @@ impl Intake {
             let Some(class) = policy.classes.get(&looked.items[0].record.notification.class) else {
                 return Ok(Folded::Later);
             };
+            let kept = self.open_part(due, &mut part, &looked.items).await?;
             let id = slot.digest(part);
-            let members = match self.members(&due.owner, id).await? {
+            let members = match kept {
                 Some(members) => members,
                 None => match self.make(due, (part, id), looked.items, (&policy, class)).await? {
                     Some(members) => members,
@@ -127,6 +120,23 @@ impl Intake {
             part += 1;
         }
         Ok(Folded::Later)
+    }
+
+    /// Moves `part` on over those that earlier looks are through with, and answers its [members](Self::members).
+    async fn open_part(
+        &self,
+        due: &DueSlot,
+        part: &mut u32,
+        items: &[Item],
+    ) -> Result<Option<BTreeSet<NotificationId>>, StoreError> {
+        loop {
+            let id = due.slot.digest(*part);
+            let Some(members) = self.members(&due.owner, id).await? else { return Ok(None) };
+            if items.iter().any(|item| members.contains(&item.id()) || item.delivery().folding() == Some(id)) {
+                return Ok(Some(members));
+            }
+            *part += 1;
+        }
     }
 
     /// Those that a digest was made of, where it is kept.
@@ -262,7 +272,7 @@ impl Intake {
     /// The digest of these items.
     fn digest(&self, due: &DueSlot, id: NotificationId, items: &[Item], (policy, class): (&Policy, &Class)) -> Made {
         let (Some(first), Some(last)) = (items.first(), items.last()) else { return Made::None };
-        let texts: Vec<&str> = items.iter().filter_map(|item| data(&item.inputs)).collect();
+        let texts: Vec<&str> = items.iter().filter_map(|item| item_of(&item.inputs)).collect();
         let Some((inputs, slot)) = inputs(last, of_items(&texts)) else { return Made::None };
         let caller = Caller {
             tenant: due.owner.tenant.clone(),
@@ -341,32 +351,10 @@ impl Looked {
 fn fitting(items: &[Item]) -> usize {
     let mut bytes = 0;
     let fit = items.iter().take_while(|item| {
-        bytes += data(&item.inputs).map_or(0, str::len);
+        bytes += item_of(&item.inputs).map_or(0, str::len);
         bytes <= MOST_BYTES
     });
     fit.count().max(1)
-}
-
-/// Borrowed, so that numbers keep every digit.
-fn data(inputs: &str) -> Option<&str> {
-    #[derive(Deserialize)]
-    struct Frozen<'a> {
-        #[serde(borrow)]
-        source: FrozenSource<'a>,
-    }
-    #[derive(Deserialize)]
-    struct FrozenSource<'a> {
-        #[serde(borrow)]
-        template: FrozenTemplate<'a>,
-    }
-    #[derive(Deserialize)]
-    struct FrozenTemplate<'a> {
-        #[serde(borrow)]
-        data: &'a RawValue,
-    }
-    let frozen: Frozen<'_> = serde_json::from_str(inputs).ok()?;
-    let wrapped: Wrapped<'_> = serde_json::from_str(frozen.source.template.data.get()).ok()?;
-    wrapped.items.first().map(|item| item.get())
 }
 
 /// What the digest is made from: the newest item's own, with the data of all, to the one address.

@@ -7,6 +7,8 @@ use belfry_domain::device::STORED;
 use belfry_domain::gather::{self, Gather, Slot};
 use belfry_domain::outcome::RepeatGuard;
 use belfry_domain::{Class, Delivery, DeliveryId, Env, Event, Key, Notification, UnixMs, step};
+use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::accept::Intake;
 use super::fields::{FieldProblem, Object, Problems, line};
@@ -60,6 +62,35 @@ pub(super) fn of_items<T: AsRef<str>>(items: &[T]) -> String {
     format!("{{\"items\":[{}],\"count\":{}}}", texts.join(","), items.len())
 }
 
+/// Of an item's data.
+#[derive(Deserialize)]
+struct Wrapped<'a> {
+    #[serde(borrow)]
+    items: Vec<&'a RawValue>,
+}
+
+/// What [`item`] made, out of frozen inputs. Borrowed, so that numbers keep every digit.
+pub(super) fn item_of(inputs: &str) -> Option<&str> {
+    #[derive(Deserialize)]
+    struct Frozen<'a> {
+        #[serde(borrow)]
+        source: FrozenSource<'a>,
+    }
+    #[derive(Deserialize)]
+    struct FrozenSource<'a> {
+        #[serde(borrow)]
+        template: FrozenTemplate<'a>,
+    }
+    #[derive(Deserialize)]
+    struct FrozenTemplate<'a> {
+        #[serde(borrow)]
+        data: &'a RawValue,
+    }
+    let frozen: Frozen<'_> = serde_json::from_str(inputs).ok()?;
+    let wrapped: Wrapped<'_> = serde_json::from_str(frozen.source.template.data.get()).ok()?;
+    wrapped.items.first().map(|item| item.get())
+}
+
 /// A problem of the digest of one, at the item's own place in the request.
 pub(super) fn own(problem: FieldProblem) -> FieldProblem {
     let pointer = match problem.pointer.strip_prefix("/data/items/0/data") {
@@ -81,7 +112,24 @@ fn group(of: &Notification, delivery: &Delivery) -> Key {
     let address = if delivery.slot.starts_with(STORED) { device.as_str() } else { delivery.address_hash.as_str() };
     let key = text(&of.digest);
     let channel = delivery.channel.name();
-    gather::group([&of.tenant, &of.environment, &of.class, &key, name, version, locale, channel, address])
+    // Preferences go by the recipient, pauses and cancellations by the group: a digest has one of each.
+    let (recipient, group) = (text(&of.recipient), text(&of.group));
+    // What is for later must neither go out with what is for now, nor make that wait.
+    let later = if delivery.due_at > delivery.created_at { delivery.due_at.0.to_string() } else { String::new() };
+    gather::group([
+        &of.tenant,
+        &of.environment,
+        &of.class,
+        &key,
+        name,
+        version,
+        locale,
+        channel,
+        address,
+        &recipient,
+        &group,
+        &later,
+    ])
 }
 
 impl Intake {

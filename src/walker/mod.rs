@@ -38,6 +38,8 @@ pub const LAPSE: Duration = Duration::from_secs(3);
 const PATIENCE: Duration = Duration::from_secs(4);
 /// Broadcasts that are looked after at once; the next ones follow when some of these are through.
 const MOST_WALKS: usize = 256;
+/// Of these, one tenant's: it must not take all places.
+const MOST_OF_ONE: usize = 32;
 
 /// What a walker works with.
 #[derive(Clone)]
@@ -118,7 +120,10 @@ impl Rounds<'_> {
         loop {
             let mut next = again;
             let mut moved = false;
-            for id in self.walks.keys().copied().collect::<Vec<_>>() {
+            // Whoever has waited longest is first, or one would always take all the room of a lane that they share.
+            let mut turns: Vec<_> = self.walks.values().map(|walk| (walk.moved_at, walk.id())).collect();
+            turns.sort_unstable();
+            for (_, id) in turns {
                 match self.step(id).await {
                     Stepped::On => moved = true,
                     Stepped::Waits(until) => next = next.min(until),
@@ -186,10 +191,12 @@ impl Rounds<'_> {
         if it.state == State::Running && hold.is_some_and(|at| it.touched_at <= at) {
             return self.write(&it.restored()).await.map(drop);
         }
-        if it.state != State::Running {
+        if !it.is_due(now) {
             return clearing::clear(self.deps, it).await.map(drop);
         }
-        if self.walks.len() >= MOST_WALKS {
+        if self.walks.len() >= MOST_WALKS
+            || self.walks.values().filter(|walk| walk.is_of(&it.tenant)).count() >= MOST_OF_ONE
+        {
             return Ok(());
         }
         let boot = self.deps.clock.boot();

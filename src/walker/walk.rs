@@ -1,9 +1,11 @@
 //! One walk, as this node knows it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_domain::broadcast::{Allowance, Broadcast, Cursor, State, Walked};
-use belfry_domain::{BroadcastId, Priority};
+use belfry_domain::{BroadcastId, Lane};
+use futures::future::try_join_all;
 
 use super::room::Room;
 use super::{Deps, LAPSE, patiently, tell};
@@ -20,8 +22,8 @@ const REST: Duration = Duration::from_secs(1);
 const MAKING: Duration = Duration::from_millis(500);
 /// A row whose template does not come to an end is tried again for so long, and refused then.
 const SLOW_FOR: Duration = Duration::from_secs(600);
-/// A rate is kept by steps of so many rows, where it is fast: one by one would cost a write each.
-const AT_ONCE: u32 = 32;
+/// A rate is kept by steps no closer than this: row by row a fast one would cost a write each.
+const APART: Duration = Duration::from_millis(20);
 
 /// What came of a step.
 pub(super) enum Stepped {
@@ -48,15 +50,33 @@ pub(super) struct Walk {
     allowance: Option<Allowance>,
     /// Since when the template is too slow for the next row.
     slow: Option<Boot>,
+    /// That its rows have gone to.
+    lanes: BTreeSet<Lane>,
+    /// When it last accepted rows.
+    pub(super) moved_at: Boot,
 }
 
 impl Walk {
     pub(super) const fn seen(it: Broadcast, now: Boot) -> Self {
-        Self { it, since: now, mine: false, said: None, chunk: None, allowance: None, slow: None }
+        Self {
+            it,
+            since: now,
+            mine: false,
+            said: None,
+            chunk: None,
+            allowance: None,
+            slow: None,
+            lanes: BTreeSet::new(),
+            moved_at: Boot::ZERO,
+        }
     }
 
     pub(super) const fn id(&self) -> BroadcastId {
         self.it.id
+    }
+
+    pub(super) fn is_of(&self, tenant: &str) -> bool {
+        self.it.tenant == tenant
     }
 
     /// It stands like this.
@@ -88,11 +108,11 @@ impl Walk {
         if !self.mine || !self.it.is_walked_by(&deps.node) || !self.it.is_due(deps.clock.now()) {
             return Ok(Stepped::Waits(boot + REST));
         }
-        let Some(priority) = (deps.policy)().classes.get(&self.it.class).map(|class| class.priority) else {
+        if !(deps.policy)().classes.contains_key(&self.it.class) {
             // It waits for a configuration that has its class.
             return Ok(Stepped::Waits(boot + REST));
-        };
-        let most = match self.most(deps, room, priority).await? {
+        }
+        let most = match self.most(deps, room).await? {
             Ok(most) => most,
             Err(until) => return Ok(Stepped::Waits(until)),
         };
@@ -101,16 +121,11 @@ impl Walk {
             let lost = self.it.lost_rows();
             return self.written(deps, lost).await;
         }
-        self.accept(deps, room, (most, priority)).await
+        self.accept(deps, room, most).await
     }
 
     /// Accepts what is next, then moves on over it.
-    async fn accept(
-        &mut self,
-        deps: &Deps,
-        room: &mut Room,
-        (most, priority): (usize, Priority),
-    ) -> Result<Stepped, StoreError> {
+    async fn accept(&mut self, deps: &Deps, room: &mut Room, most: usize) -> Result<Stepped, StoreError> {
         let boot = deps.clock.boot();
         let (Some(said), Some(chunk)) = (&self.said, &self.chunk) else { return Ok(Stepped::Waits(boot + REST)) };
         let from = usize::try_from(self.it.cursor.row).unwrap_or(usize::MAX).min(chunk.rows.len());
@@ -125,20 +140,43 @@ impl Walk {
             self.slow.get_or_insert(boot);
             return Ok(Stepped::Waits(boot + REST));
         }
+        // What is known here may be a second old: who has paused it was told that no further row goes.
+        if self.as_stored(deps).await?.is_none_or(|stored| stored.rev != self.it.rev) {
+            return Ok(Stepped::Over);
+        }
         let accepted = patiently(deps, deps.intake.accept_rows(&self.it, prepared)).await?;
         let walked = accepted.counts.walked;
         self.slow = None;
         if let Some(allowance) = &mut self.allowance {
             allowance.went(walked, boot);
         }
-        room.added(priority, accepted.counts.accepted);
+        self.moved_at = boot;
+        for lane in accepted.created.iter().flat_map(|(_, lanes)| lanes) {
+            room.added(lane);
+            self.lanes.insert(lane.clone());
+        }
         let next = from + usize::try_from(walked).unwrap_or(usize::MAX);
         let to = match next >= chunk.rows.len() {
             true => Cursor { chunk: self.it.cursor.chunk + 1, row: 0 },
             false => Cursor { row: u32::try_from(next).unwrap_or(u32::MAX), ..self.it.cursor },
         };
         let step = Walked { counts: accepted.counts, refused: accepted.refused, to };
-        self.written(deps, self.it.stepped(step, deps.clock.now())).await
+        let stepped = self.written(deps, self.it.stepped(step, deps.clock.now())).await?;
+        // Stopped between that look and this write: whoever cancels its group next may not have seen these.
+        if matches!(stepped, Stepped::Over)
+            && self.it.state == State::Running
+            && self.as_stored(deps).await?.is_some_and(|stored| stored.takes_back())
+        {
+            try_join_all(
+                accepted.created.iter().map(|(id, _)| patiently(deps, deps.intake.take_row_back(&self.it, *id))),
+            )
+            .await?;
+        }
+        Ok(stepped)
+    }
+
+    async fn as_stored(&self, deps: &Deps) -> Result<Option<Broadcast>, StoreError> {
+        patiently(deps, deps.broadcasts.broadcast(&owner_of(&self.it), self.it.id)).await
     }
 
     async fn written(&mut self, deps: &Deps, next: Broadcast) -> Result<Stepped, StoreError> {
@@ -156,23 +194,18 @@ impl Walk {
     }
 
     /// How many rows may be next; none: and when to ask again.
-    async fn most(
-        &mut self,
-        deps: &Deps,
-        room: &mut Room,
-        priority: Priority,
-    ) -> Result<Result<usize, Boot>, StoreError> {
+    async fn most(&mut self, deps: &Deps, room: &mut Room) -> Result<Result<usize, Boot>, StoreError> {
         let now = deps.clock.boot();
         let mut most = MOST_ITEMS as u64;
         if let Some(rate) = self.it.plan.rate {
             let allowance = self.allowance.get_or_insert_with(|| Allowance::new(rate, now));
-            let wanted = AT_ONCE.min(rate.rows());
+
             match allowance.rows(now) {
-                0 => return Ok(Err(allowance.room_for(wanted).min(now + REST))),
+                0 => return Ok(Err(allowance.next().clamp(now + APART, now + REST))),
                 rows => most = most.min(rows),
             }
         }
-        match room.left(deps, priority).await? {
+        match room.left(deps, &self.lanes).await? {
             Ok(left) => most = most.min(left),
             Err(until) => return Ok(Err(until)),
         }

@@ -94,7 +94,11 @@ impl<'a> Prober<'a> {
     fn planned(&mut self, shape: Shape, items: usize) -> Vec<NewNotification> {
         let from = self.next;
         self.next += items;
-        (from..self.next).map(|at| shape.planned(at, MachineClock.now())).collect()
+        let mut all: Vec<_> = (from..self.next).map(|at| shape.planned(at, MachineClock.now())).collect();
+        // Redis purges by its own clock at the latest: a note of when content goes would stay for three real days,
+        // and be counted as a part of the tombstone.
+        all.iter_mut().for_each(|one| one.notification.keep_content_ms = 0);
+        all
     }
 
     async fn settle_all(&self, items: usize) -> Result<()> {

@@ -57,9 +57,10 @@ impl Gathering {
 }
 
 /// Whose items go out together. `parts` in this order: tenant, environment, class, the caller's digest key, template,
-/// its version and locale, channel, and a keyed hash of the address or the stored device's own name.
+/// its version and locale, channel, and a keyed hash of the address or the stored device's own name; then the
+/// recipient, the caller's group, and the moment of what is for later.
 #[must_use]
-pub fn group(parts: [&str; 9]) -> Key {
+pub fn group<const N: usize>(parts: [&str; N]) -> Key {
     child_key(KeyKind::Gather, &parts.map(str::as_bytes))
 }
 

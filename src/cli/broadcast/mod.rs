@@ -67,7 +67,7 @@ pub struct UploadArgs {
 
 #[derive(Args)]
 pub struct AudienceArgs {
-    /// CSV with a header (id, email, …), or .ndjson or .jsonl: one JSON object on each line
+    /// CSV with a header (id, email, …), or .ndjson or .jsonl: one JSON object on each line; either also as .gz
     #[arg(required_unless_present = "recipients")]
     file: Option<PathBuf>,
     /// The recipients that the server keeps, in place of a file
@@ -182,15 +182,19 @@ impl Desk {
         if !about.is_file() {
             return Err(named("is no regular file".into()));
         }
-        let json_lines = file.extension().is_some_and(|end| ["ndjson", "jsonl"].iter().any(|known| end == *known));
+        let packed = file.extension().is_some_and(|end| end == "gz");
+        let plain = if packed { file.with_extension("") } else { file.to_owned() };
+        let encoding = if packed { "gzip" } else { "identity" };
+        let json_lines = plain.extension().is_some_and(|end| ["ndjson", "jsonl"].iter().any(|known| end == *known));
         let kind = if json_lines { "application/x-ndjson" } else { "text/csv" };
         let kib = |bytes: u64| usize::try_from(bytes.div_ceil(1024)).unwrap_or(usize::MAX);
         let progress = Arc::new(Mutex::new(Progress::of("KiB", Some(kib(about.len())))));
         let shown = Arc::clone(&progress);
         let sent = move |bytes| shown.lock().unwrap_or_else(PoisonError::into_inner).step(kib(bytes), None);
-        let answer = self.client.upload(&format!("{ALL}/{id}/audience"), kind, opened, sent).await;
+        let answer = self.client.upload(&format!("{ALL}/{id}/audience"), (kind, encoding), opened, sent).await;
         progress.lock().unwrap_or_else(PoisonError::into_inner).end();
-        answer?.ok_by_flags(&|pointer| (pointer == "/header").then(|| "the first line".to_owned()))
+        answer?
+            .ok_by_flags(&|pointer| Some(if pointer == "/header" { "the first line" } else { "the file" }.to_owned()))
     }
 
     /// All of it, page by page.

@@ -1,7 +1,9 @@
 //! What a new broadcast is asked for with.
 
+use belfry_domain::key::hex;
 use clap::Args;
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 use super::super::client::ServerArgs;
 use super::super::exit::{Exit, Failure};
@@ -66,7 +68,7 @@ impl NewArgs {
         match &self.key {
             Some(key) => key.clone(),
             None => {
-                let name: String = self.name.chars().flat_map(char::escape_unicode).take(200).collect();
+                let name = hex(&Sha256::digest(&self.name));
                 let plain = self.name.bytes().all(|byte| byte.is_ascii_graphic()) && self.name.len() <= 200;
                 format!("broadcast/{}", if plain { &self.name } else { &name })
             }
@@ -197,6 +199,10 @@ mod tests {
     fn the_same_name_is_the_same_key_and_other_names_are_others() {
         let key = |name: &str| Line::try_parse_from(["belfry", "--name", name, "--sms", "x"]).unwrap().new.key();
         assert_eq!(key("launch"), "broadcast/launch");
+        assert_ne!(
+            key("Weekly newsletter for all customers, week 1"),
+            key("Weekly newsletter for all customers, week 2")
+        );
         for name in ["spring sale", "frühling", "春"] {
             assert!(key(name).bytes().all(|byte| byte.is_ascii_graphic()), "{}", key(name));
             assert_ne!(key(name), key(&format!("{name}!")));

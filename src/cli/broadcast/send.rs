@@ -40,8 +40,14 @@ pub(super) async fn run(shell: &Shell, desk: &Desk, args: &SendArgs) -> anyhow::
     if ["draft", "ready"].contains(&made.state.as_str()) {
         let uploaded: Uploaded = desk.take(id, &args.audience).await?.read("an audience")?;
         eprint!("{}", uploaded.words());
+        if uploaded.broadcast.rows.is_none() {
+            return Err(Failure::new(Exit::Usage, "nothing was started: nobody is in this audience").into());
+        }
         let preview = desk.preview(id).await?;
         eprint!("{}", preview.words());
+        if preview.sendable == 0 {
+            return Err(Failure::new(Exit::Failed, "nothing was started: no row would go out").into());
+        }
         if !args.yes {
             if !(stdin().is_terminal() && stderr().is_terminal()) {
                 let what = format!("nothing was started: add --yes, or belfry broadcast start {id}{again}");
@@ -56,7 +62,13 @@ pub(super) async fn run(shell: &Shell, desk: &Desk, args: &SendArgs) -> anyhow::
             }
         }
         desk.say(id, "start").await?;
+    } else if made.state != "aborted" {
+        eprintln!(
+            "It was started before, and the audience was not read again. For a changed one: \
+             belfry broadcast upload {id} FILE{again}, then start."
+        );
     }
     let answer = if args.no_wait { desk.look(id).await? } else { desk.watch(id).await? };
-    shown(shell, &answer)
+    let exit = shown(shell, &answer)?;
+    Ok(if answer.body["state"] == "aborted" { Exit::Failed } else { exit })
 }

@@ -54,7 +54,7 @@ pub struct List {
 
 #[derive(Deserialize)]
 pub struct Uploaded {
-    broadcast: Broadcast,
+    pub broadcast: Broadcast,
     #[serde(default)]
     filling: Vec<String>,
     #[serde(default)]
@@ -72,7 +72,7 @@ struct Perhaps {
 #[derive(Default, Deserialize)]
 pub struct Preview {
     pub rows: u64,
-    sendable: u64,
+    pub sendable: u64,
     repeats: u64,
     no_address: u64,
     refused: u64,
@@ -129,7 +129,7 @@ impl Preview {
     pub fn words(&self) -> String {
         let of_them = joined([
             some(self.quiet, "wait for the end of quiet hours"),
-            some(self.capped, "find a cap full now"),
+            some(self.capped, "find a cap full now, and wait or are dropped as it says"),
             some(self.scheduled, "have a later time of their own"),
         ]);
         let of_them = if of_them.is_empty() { of_them } else { format!(" (of these {of_them})") };
@@ -137,7 +137,7 @@ impl Preview {
             some(self.suppressed, "suppressed or turned off"),
             some(self.no_address, "without an address"),
             some(self.refused, "refused"),
-            some(self.repeats, "accepted before or twice in the file"),
+            some(self.repeats, "repeats"),
         ]);
         let rest = if rest.is_empty() { rest } else { format!("; {rest}") };
         let problems: String = self.problems.iter().map(RowProblem::words).collect();
@@ -188,7 +188,8 @@ pub fn drawn(it: &Broadcast) -> String {
 fn in_words(why: &str) -> &str {
     match why {
         "asked" => "somebody said so",
-        "canary" => "its canary is out: look what became of it, then resume",
+        "canary" => "its canary is accepted: look what becomes of it, then resume",
+        "cancelled" => "what it sends was cancelled: abort it, or resume it to tell the rest",
         "rows_lost" => "the store has lost rows: upload the file again",
         "restored" => {
             "the store was restored from a backup: rows after this place may have been told; resume tells them again"
@@ -203,13 +204,13 @@ pub fn listed(look: &Look, found: &[Broadcast]) -> String {
         return "there are no broadcasts\n".into();
     }
     let row = |it: &Broadcast| {
-        let all = it.rows.unwrap_or(it.progress.walked);
+        let of_all = it.rows.map(|all| format!(" of {all}")).unwrap_or_default();
         vec![
             it.id.to_string(),
             it.name.clone(),
             it.class.clone(),
             it.state.clone(),
-            format!("{} of {all}", it.progress.walked),
+            format!("{}{of_all}", it.progress.walked),
             it.created_at.clone(),
         ]
     };

@@ -13,7 +13,7 @@ use super::super::export::Export;
 use super::super::filters::flag_of;
 use super::super::progress::Progress;
 use super::super::terminal::{Format, print, print_json};
-use super::super::view::Page;
+use super::super::view::{NotificationView, Page};
 use super::{CancelArgs, Tally};
 
 const ALL: &str = "/v1/cancellations";
@@ -197,6 +197,20 @@ impl Walk<'_> {
         Failure { text, ..failure }
     }
 
+    /// The digests that it is an item of, and that may have reached somebody or still may.
+    async fn digests_out<'v>(&self, it: &'v NotificationView) -> Result<Vec<&'v String>, Failure> {
+        let mut out = Vec::new();
+        for id in it.deliveries.iter().filter_map(|one| one.folded_into.as_ref()) {
+            let path = format!("/v1/notifications/{id}");
+            let digest: NotificationView =
+                self.client.patiently(|| self.client.get(&path)).await?.ok()?.read("a digest")?;
+            if digest.deliveries.iter().any(|one| one.may_have_arrived || one.ended_at.is_none()) {
+                out.push(id);
+            }
+        }
+        Ok(out)
+    }
+
     /// Who may have got it, as it stands now. Returns how many rows there are.
     async fn exported(&mut self, mut export: Export) -> Result<u64, Failure> {
         let mut progress = Progress::of(NOTIFICATIONS, None);
@@ -205,7 +219,7 @@ impl Walk<'_> {
         loop {
             let page: Page = self.post("/v1/notifications/search", &body).await?.read("a page of notifications")?;
             for one in page.found() {
-                export.add(one)?;
+                export.add(one, &self.digests_out(one).await?)?;
             }
             seen += page.found().len();
             let Some(cursor) = page.next_cursor else { break };

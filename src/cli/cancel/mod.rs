@@ -52,6 +52,8 @@ struct Tally {
     in_flight: u64,
     ended: u64,
     out: u64,
+    #[serde(default)]
+    paused_broadcasts: Vec<String>,
 }
 
 /// Of one notification, by delivery.
@@ -89,6 +91,7 @@ async fn one(shell: &Shell, args: &CancelArgs, client: &Client, id: &str) -> any
     let count = |ids: &[String]| ids.len() as u64;
     let out = told.notification.deliveries.iter().filter(|one| one.may_have_arrived && one.state != "sending");
     let tally = Tally {
+        paused_broadcasts: Vec::new(),
         notifications: 1,
         cancelled: count(&told.cancelled),
         cancelled_before: 0,
@@ -108,14 +111,19 @@ impl Tally {
         self.in_flight += page.in_flight;
         self.ended += page.ended;
         self.out += page.out;
+        self.paused_broadcasts.extend_from_slice(&page.paused_broadcasts);
     }
 
     fn members(&self, dry_run: bool) -> Value {
-        json!({
+        let mut members = json!({
             "dry_run": dry_run, "notifications": self.notifications, "cancelled": self.cancelled,
             "cancelled_before": self.cancelled_before, "in_flight": self.in_flight, "ended": self.ended,
             "out": self.out,
-        })
+        });
+        if !self.paused_broadcasts.is_empty() {
+            members["paused_broadcasts"] = json!(self.paused_broadcasts);
+        }
+        members
     }
 
     fn words(&self, dry_run: bool) -> String {
@@ -131,9 +139,12 @@ impl Tally {
             (false, 0) => format!("{} cancelled", deliveries(self.cancelled)),
             (false, _) => format!("{} cancelled ({before} had been before)", deliveries(self.cancelled)),
         };
+        let is = if dry_run { "would be" } else { "is" };
+        let paused = |id| format!("The broadcast {id} {is} paused; end it with: belfry broadcast abort {id}\n");
+        let paused: String = self.paused_broadcasts.iter().map(paused).collect();
         format!(
             "{found}: {verb}, {} in flight (no further attempt follows), {} ended before; {} of all may have reached \
-             somebody\n",
+             somebody\n{paused}",
             self.in_flight, self.ended, self.out,
         )
     }

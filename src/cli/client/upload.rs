@@ -38,7 +38,7 @@ impl Client {
     pub async fn upload(
         &self,
         path: &str,
-        kind: &str,
+        (kind, encoding): (&str, &str),
         file: File,
         sent: impl Fn(u64) + Send + Sync + 'static,
     ) -> Result<Answer, Failure> {
@@ -58,7 +58,7 @@ impl Client {
             request = request.bearer_auth(key.expose_secret());
         }
         let body = reqwest::Body::wrap(StreamBody::new(pieces));
-        let answer = request.header("Content-Type", kind).body(body).send().await;
+        let answer = request.header("Content-Type", kind).header("Content-Encoding", encoding).body(body).send().await;
         self.read(answer.map_err(|error| self.away(&error))?).await
     }
 }

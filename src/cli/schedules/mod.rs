@@ -156,6 +156,9 @@ pub async fn run(shell: &Shell, command: &SchedulesCommand) -> anyhow::Result<Ex
         }
         SchedulesCommand::Set(args) => {
             let path = path_of(&args.name)?;
+            if args.dry_run {
+                eprintln!("A dry run: nothing is kept.");
+            }
             let path = if args.dry_run { format!("{path}?dry_run=true") } else { path };
             let body = args.body()?;
             let answer = client(&args.server)?.put(&path, body).await?;
@@ -164,7 +167,12 @@ pub async fn run(shell: &Shell, command: &SchedulesCommand) -> anyhow::Result<Ex
         SchedulesCommand::Pause(args) => verb(shell, &client(&args.server)?, &args.name, "pause").await,
         SchedulesCommand::Resume(args) => verb(shell, &client(&args.server)?, &args.name, "resume").await,
         SchedulesCommand::Remove(args) => {
-            client(&args.server)?.delete(&path_of(&args.name)?).await?.ok()?;
+            let (client, path) = (client(&args.server)?, path_of(&args.name)?);
+            // A repeat is success; but a slip of the pen must not pass for the end of what goes on.
+            if client.get(&path).await?.status == 404 {
+                eprintln!("There was no schedule of this name: see belfry schedules list");
+            }
+            client.delete(&path).await?.ok()?;
             match shell.look.format {
                 Format::Json => print_json_text(&json!({ "removed": args.name }).to_string())?,
                 Format::Table => print(&format!("{} is gone: nothing more of it is sent\n", args.name))?,

@@ -95,6 +95,9 @@ pub struct SendArgs {
     /// What it belongs to, to find and cancel it by
     #[arg(long)]
     group: Option<String>,
+    /// In a class that gathers: what it goes out together with
+    #[arg(long, value_name = "KEY")]
+    digest: Option<String>,
     /// Business key that recognises a repeat under any Idempotency-Key
     #[arg(long)]
     unique: Option<String>,
@@ -104,7 +107,7 @@ pub struct SendArgs {
     /// With --collapse: an older unsent one to the same address ends superseded
     #[arg(long, value_name = "NUMBER", requires = "collapse")]
     collapse_version: Option<i64>,
-    /// Wait until it has been sent or has failed, for at most so many seconds (30 without a number)
+    /// Wait until it has been sent, has failed or is put off, for at most so many seconds (30 without a number)
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30")]
     wait: Option<u32>,
     /// RFC 3339 instant before which nothing is sent; without an offset, of the recipient's own day

@@ -100,6 +100,7 @@ fn from_flags(args: &SendArgs) -> Result<Members, Failure> {
         ("scope", &args.scope),
         ("reference", &args.reference),
         ("group", &args.group),
+        ("digest", &args.digest),
         ("unique", &args.unique),
         ("collapse", &args.collapse),
         ("expires_at", &args.expires_at),

@@ -20,9 +20,6 @@ pub struct Row {
 /// Its first row does not.
 pub fn read(text: &str) -> Result<Vec<Row>, String> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    if let Some(by) = other_separator(csv::lines(text).next().unwrap_or_default()) {
-        return Err(format!("line 1: looks like {by} separates the cells; a comma must"));
-    }
     let mut lines = csv::cells(text).into_iter();
     let known = COLUMNS.join(", ");
     let first = || format!("the first row must name the columns: address, and as needed others of {known}");
@@ -59,15 +56,6 @@ fn body(heading: &[String], cells: Vec<String>) -> Result<Map<String, Value>, St
         said.filter(|(_, cell)| !cell.is_empty()).map(|(name, cell)| (name.clone(), cell.into())).collect();
     body.entry("channel").or_insert_with(|| "email".into());
     Ok(body)
-}
-
-/// What the columns' names are separated by, where it is no comma.
-fn other_separator(heading: &str) -> Option<&'static str> {
-    let separates = |by: char| {
-        let mut names = heading.split(by).map(|name| name.trim_matches(['"', ' ']));
-        heading.contains(by) && names.any(|name| name.eq_ignore_ascii_case("address"))
-    };
-    [(';', "a semicolon"), ('\t', "a tab")].into_iter().find(|(by, _)| separates(*by)).map(|(_, name)| name)
 }
 
 #[cfg(test)]
@@ -119,12 +107,14 @@ mod tests {
     }
 
     #[test]
-    fn whoever_separates_by_something_else_is_told() {
-        for (heading, by) in
-            [("address;kind", "a semicolon"), ("\"Kind\";\"Address\"", "a semicolon"), ("address\tkind", "a tab")]
-        {
-            let why = read(&format!("{heading}\nann@example.com;manual\n")).unwrap_err();
-            assert_eq!(why, format!("line 1: looks like {by} separates the cells; a comma must"));
+    fn cells_are_parted_as_the_first_row_is() {
+        let ann = json!({"channel": "email", "address": "ann@example.com", "note": "a, b"});
+        for (line, text) in [
+            (2, "address;note\nann@example.com;a, b"),
+            (2, "\"Note\"\t\"Address\"\na, b\tann@example.com"),
+            (3, "sep=;\naddress;note\nann@example.com;a, b"),
+        ] {
+            assert_eq!(bodies(text), [(line, ann.clone())]);
         }
     }
 

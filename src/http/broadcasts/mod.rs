@@ -180,13 +180,12 @@ macro_rules! wishes {
 wishes! {
     /// Start a broadcast
     ///
-    /// Its rows are walked from now on. Safe to repeat: of one that runs or is through nothing changes, and nobody is told
-    /// twice.
+    /// Its rows are walked from now on. Safe to repeat: of one that runs, is paused or is through nothing changes.
     start = "/v1/broadcasts/{id}/start", "start_broadcast", Wish::Start;
     /// Let a broadcast go on
     ///
     /// From where it was paused, by hand or by its canary. Safe to repeat.
-    resume = "/v1/broadcasts/{id}/resume", "resume_broadcast", Wish::Start;
+    resume = "/v1/broadcasts/{id}/resume", "resume_broadcast", Wish::Resume;
     /// Pause a broadcast
     ///
     /// No further row is accepted. What was accepted goes out all the same: to hold it as well, pause its group. Safe to
@@ -218,7 +217,7 @@ fn refused(why: Refused) -> Problem {
         }
         Refused::Overtaken => (Code::NotInThisState, "Another upload has begun, or it was started or aborted since."),
         Refused::Running => (Code::NotInThisState, "It runs: pause it first."),
-        Refused::NotRunning => (Code::NotInThisState, "It does not run."),
+        Refused::NotRunning => (Code::NotInThisState, "It has not been started."),
         Refused::Over => (Code::NotInThisState, "It is over: make another one."),
         Refused::Clearing => (Code::Busy, "Earlier uploads are still being cleared away."),
         Refused::TooLarge => (Code::BodyTooLarge, "An audience has at most 12,800,000 rows; with large ones fewer."),

@@ -64,6 +64,10 @@ fn notification(intake: &Intake, caller: &Caller, node: &Node<'_>, problems: &mu
     let pointer = format!("/{NOTIFICATION}");
     let known: Vec<&str> = TOP.iter().copied().filter(|name| !OF_ROWS.contains(name)).collect();
     let object = Object::open(node, &pointer, &known, problems)?;
+    if node.member("data").is_some_and(|shared| !shared.raw.starts_with('{')) {
+        problems.add(format!("{pointer}/data"), "must be an object");
+        return None;
+    }
     let said = Said::of(node, "none")?;
     let anybody = Row { line: 0, id: "anybody".into(), to: ANYBODY.into(), filling: "{}".into() };
     let request = said.request(&anybody, None);
@@ -122,15 +126,19 @@ fn local_time(object: &Object<'_, '_>, now: UnixMs, problems: &mut Problems) -> 
     }
     let (at, zone) = (local.text("at", line(32), problems), local.text("zone", line(64), problems));
     let (at, zone) = (at?, zone?);
-    if at.parse::<LocalTime>().is_err() {
+    let (is_time, is_zone) = (at.parse::<LocalTime>().is_ok(), zone.parse::<Zone>().is_ok());
+    if !is_time {
         problems.add("/local_time/at", "must be a date and time of day without an offset such as 2026-12-24T09:00:00");
     }
-    if zone.parse::<Zone>().is_err() {
+    if !is_zone {
         problems.add("/local_time/zone", "must be an IANA time zone such as Europe/Stockholm");
     }
     let local = LocalSend { at, zone };
     // There is no place where it is more than a day later.
-    if local.moment(None).is_some_and(|at| at > now.plus(MOST_AHEAD - Duration::from_secs(2 * 24 * 3600))) {
+    if is_time
+        && is_zone
+        && local.moment(None).is_none_or(|at| at > now.plus(MOST_AHEAD - Duration::from_secs(2 * 24 * 3600)))
+    {
         problems.add("/local_time/at", "must lie within 88 days from now");
     }
     Some(local)

@@ -2,6 +2,7 @@
 //! had come alone. What stands of one is [`belfry_domain::broadcast`]'s to say.
 
 pub mod asked;
+mod cancelling;
 pub mod file;
 pub mod preview;
 pub mod row;
@@ -50,8 +51,8 @@ pub enum Created {
 /// What a person asks of one that there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// From the beginning, or on from where it is.
     Start,
+    Resume,
     Pause,
     Abort,
 }
@@ -60,6 +61,7 @@ impl Wish {
     fn of(self, it: &Broadcast, now: UnixMs) -> Result<Broadcast, Refused> {
         match self {
             Self::Start => it.start(now),
+            Self::Resume => it.resume(now),
             Self::Pause => it.pause(now),
             Self::Abort => it.abort(Halt::Asked, now),
         }

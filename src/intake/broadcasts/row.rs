@@ -57,6 +57,8 @@ pub struct Said {
     shared: Vec<(String, String)>,
     /// There is a template to fill.
     fills: bool,
+    /// It has a `reference` for all.
+    referred: bool,
 }
 
 /// The member of a request that says what each row gets.
@@ -92,7 +94,7 @@ impl Said {
         if notification.member("group").is_none() {
             common.push(format!("\"group\":\"{}\"", Escaped(group)));
         }
-        Some(Self { common: common.join(","), shared, fills })
+        Some(Self { common: common.join(","), shared, fills, referred: notification.member("reference").is_some() })
     }
 
     /// Whether rows fill a template; else what they say besides their address has no place.
@@ -105,6 +107,10 @@ impl Said {
     #[must_use]
     pub fn request(&self, row: &Row, send_at: Option<UnixMs>) -> String {
         let mut text = format!("{{{},\"to\":{}", self.common, row.to);
+        if !self.referred {
+            // Addresses are only ever shown masked: by this a list of who got it leads back to the file.
+            write!(text, ",\"reference\":\"{}\"", Escaped(&row.id)).unwrap_or_default();
+        }
         if self.fills {
             text.push_str(",\"data\":");
             self.fill(&row.filling, &mut text);
@@ -165,12 +171,12 @@ mod tests {
         .unwrap();
         assert_eq!(
             said.request(&row(r#"{"b":"own","c":[3]}"#), None),
-            r#"{"class":"marketing","template":"news","group":"brc_1","to":{"email":"ann@example.com"},"data":{"a":1,"b":"own","c":[3]}}"#
+            r#"{"class":"marketing","template":"news","group":"brc_1","to":{"email":"ann@example.com"},"reference":"\"a\"","data":{"a":1,"b":"own","c":[3]}}"#
         );
         let at = Some(UnixMs(1_500));
         assert_eq!(
             said.request(&row("{}"), at),
-            r#"{"class":"marketing","template":"news","group":"brc_1","to":{"email":"ann@example.com"},"data":{"a":1,"b":2.50},"send_at":"1970-01-01T00:00:01.500Z"}"#
+            r#"{"class":"marketing","template":"news","group":"brc_1","to":{"email":"ann@example.com"},"reference":"\"a\"","data":{"a":1,"b":2.50},"send_at":"1970-01-01T00:00:01.500Z"}"#
         );
     }
 
@@ -181,7 +187,7 @@ mod tests {
         assert!(!said.fills());
         assert_eq!(
             said.request(&row(r#"{"b":1}"#), None),
-            r#"{"class":"m","content":{"text":"Hi"},"group":"g","to":{"email":"ann@example.com"}}"#
+            r#"{"class":"m","content":{"text":"Hi"},"group":"g","to":{"email":"ann@example.com"},"reference":"\"a\""}"#
         );
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use belfry_domain::broadcast::{Broadcast, Counts, RowProblem};
 use belfry_domain::timeline::Hop;
-use belfry_domain::{NotificationId, UnixMs};
+use belfry_domain::{Lane, NotificationId, UnixMs};
 
 use super::super::accept::{Candidate, Intake};
 use super::super::answer::Answer;
@@ -29,6 +29,8 @@ const NOTHING: Node<'static> = Node { raw: "null", value: Value::Null };
 pub struct Accepted {
     pub counts: Counts,
     pub refused: Vec<RowProblem>,
+    /// The new notifications, each with the lanes of its deliveries.
+    pub created: Vec<(NotificationId, Vec<Lane>)>,
 }
 
 /// A row, read and planned.
@@ -96,14 +98,25 @@ impl Intake {
     /// # Errors
     /// [`StoreError`]: nothing is known to have been accepted. The same call again finishes it.
     pub async fn accept_rows(&self, it: &Broadcast, prepared: Vec<Prepared>) -> Result<Accepted, StoreError> {
-        let (lines, candidates): (Vec<u64>, Vec<Candidate>) =
-            prepared.into_iter().map(|row| (row.line, row.candidate)).unzip();
+        let (rows, candidates): (Vec<_>, Vec<Candidate>) =
+            prepared.into_iter().map(|row| ((row.line, row.id, row.candidate.lanes()), row.candidate)).unzip();
         let answers = self.accept(&caller_of(it), candidates).await?;
         let mut accepted = Accepted::default();
-        for (line, answer) in lines.into_iter().zip(answers) {
+        for ((line, id, lanes), answer) in rows.into_iter().zip(answers) {
+            if matches!(answer, Answer::Created(_)) {
+                accepted.created.push((id, lanes));
+            }
             accepted.count(line, answer);
         }
         Ok(accepted)
+    }
+
+    /// Cancels a row that was accepted while its broadcast was stopped.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn take_row_back(&self, it: &Broadcast, id: NotificationId) -> Result<(), StoreError> {
+        self.cancel(&caller_of(it), id, "its broadcast was stopped").await.map(drop)
     }
 
     fn prepare_row(&self, it: &Broadcast, said: &Said, row: &Row, asker: Asker<'_>) -> Prepared {

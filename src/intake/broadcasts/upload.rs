@@ -13,6 +13,9 @@ use crate::ports::broadcasts::{ChunkAt, MOST_CHUNK_BYTES};
 use crate::ports::deliveries::{MOST_ITEMS, Owner};
 use crate::ports::near::near_match;
 
+/// Bytes that are read at once: with the names of their columns, rows may be hundreds of times as large.
+const PIECE: usize = 4 * 1024;
+
 /// Why an upload does not go on.
 #[derive(Debug)]
 pub enum Broken {
@@ -99,9 +102,12 @@ impl Uploading<'_> {
     /// # Errors
     /// [`Broken`]: it has to be given up.
     pub async fn push(&mut self, bytes: &[u8]) -> Result<(), Broken> {
-        let mut rows = Vec::new();
-        self.reader.push(bytes, &mut rows).map_err(Broken::File)?;
-        self.keep(rows).await
+        for piece in bytes.chunks(PIECE) {
+            let mut rows = Vec::new();
+            self.reader.push(piece, &mut rows).map_err(Broken::File)?;
+            self.keep(rows).await?;
+        }
+        Ok(())
     }
 
     /// The file is complete: from now on it is the audience.
@@ -175,6 +181,12 @@ impl Uploading<'_> {
         }
         let at = ChunkAt { broadcast: self.id, upload: self.number, chunk: self.chunks };
         self.desk.store.put_rows(at, &self.chunk).await?;
+        // Where it was aborted or overtaken its chunks may have been cleared away already: this one would stay for ever.
+        let current = self.desk.find(&self.owner, self.id).await?.and_then(|it| it.upload);
+        if current.is_none_or(|upload| upload.number != self.number) {
+            self.desk.store.clear_rows(self.id, self.number, self.chunks..self.chunks + 1).await?;
+            return Err(Broken::Refused(Refused::Overtaken));
+        }
         self.chunk.clear();
         self.in_chunk = 0;
         self.chunks += 1;

@@ -65,6 +65,8 @@ on_either_store!(
     items_go_out_together_and_each_leads_to_the_other,
     a_full_digest_goes_at_once_and_what_comes_after_waits_for_the_next,
     addresses_keys_and_templates_gather_apart,
+    groups_recipients_and_what_is_for_later_gather_apart,
+    a_cancellation_counts_an_item_whose_digest_is_out,
     what_is_cancelled_in_time_is_in_no_digest,
     an_item_that_is_sent_again_goes_by_itself,
     what_gathers_outlives_a_restart_and_a_reload_that_gathers_no_more,
@@ -221,4 +223,39 @@ fn what_cannot_be_an_item_is_refused_at_its_own_place(live: Live) {
     assert_eq!((status, &told["errors"][0]["pointer"]), (422, &json!("/digest")), "{told}");
     let detail = told["errors"][0]["detail"].as_str().unwrap();
     assert_eq!(detail, "stands only in a class that gathers; receipt does not");
+}
+
+fn groups_recipients_and_what_is_for_later_gather_apart(live: Live) {
+    let with = |member: &str, value: Value| {
+        let mut body = item(member);
+        body[member] = value;
+        live.send(member, &body)
+    };
+    let later = with("send_at", json!((jiff::Timestamp::now() + jiff::SignedDuration::from_hours(48)).to_string()));
+    let named = with("to", json!({"email": "ann@example.com", "recipient": "ann"}));
+    for id in [live.send("plain", &item("Bob")), with("group", json!("launch")), named] {
+        assert_eq!(whole(&live, &digest_of(&live, &live.ended(&id)))["gathered"], json!([id]));
+    }
+    assert_eq!(whole(&live, &later)["deliveries"][0].get("folded_into"), None);
+}
+
+fn a_cancellation_counts_an_item_whose_digest_is_out(live: Live) {
+    let mut body = item("Bob");
+    body["reference"] = json!("comment-1");
+    live.ended(&digest_of(&live, &live.ended(&live.send("1", &body))));
+    let asked = json!({"filter": {"reference": "comment-1"}, "dry_run": true});
+    let (_, told) = live.asked("POST", "/v1/cancellations", None, Some(&asked));
+    assert_eq!((&told["notifications"], &told["out"]), (&json!(1), &json!(1)), "{told}");
+}
+
+#[test]
+fn a_slot_of_more_parts_than_one_look_makes_comes_to_its_end() {
+    const ITEMS: usize = 70;
+    let class = class("1h").replace("gather_most = 3", &format!("gather_most = {ITEMS}"));
+    // No message can be made of two.
+    let live = Live::start_with(runtime(), None, &class, |dir| write_template(dir, "{{ ['', 'one'][count] }}"));
+    let ids: Vec<String> = (0..ITEMS).map(|number| live.send(&number.to_string(), &item("Bob"))).collect();
+    for id in ids {
+        assert_eq!(whole(&live, &digest_of(&live, &live.ended(&id)))["gathered"], json!([id]));
+    }
 }

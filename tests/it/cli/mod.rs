@@ -1,6 +1,7 @@
 //! The built program, from outside.
 
 mod asking;
+mod broadcasting;
 mod cancelling;
 mod keys;
 mod looking;

@@ -41,7 +41,7 @@ async fn the_limit_counts_what_comes_out_of_the_compression() {
 }
 
 /// A gzip member of one stored block.
-fn gzip_stored(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn gzip_stored(bytes: &[u8]) -> Vec<u8> {
     let length = u16::try_from(bytes.len()).unwrap();
     let mut packed = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255, 1];
     packed.extend(length.to_le_bytes());

@@ -47,7 +47,7 @@ pub(super) async fn say(bed: &Bed, path: &str, word: &str) -> Told {
     bed.ask(Method::POST, &format!("{path}/{word}")).told().await
 }
 
-async fn stands(bed: &Bed, path: &str) -> Value {
+pub(super) async fn stands(bed: &Bed, path: &str) -> Value {
     let told = bed.get(path).await;
     assert_eq!(told.status, 200, "{}", told.text);
     told.json()
@@ -176,6 +176,12 @@ async fn every_bad_field_is_named() {
     assert_eq!(told.pointers(), expected, "{}", told.text);
     for (body, pointer) in [
         (json!({"name": "n"}), "/notification"),
+        (json!({"name": "n", "notification": {"class": "marketing", "data": "x"}}), "/notification/data"),
+        (
+            json!({"name": "n", "notification": asked()["notification"],
+                "local_time": {"at": "9999-12-31T23:59:59", "zone": "UTC"}}),
+            "/local_time/at",
+        ),
         (json!({"name": "n", "notification": {"class": "marketing", "template": "none"}}), "/notification/template"),
         (
             json!({"name": "n", "notification": {"class": "marketing", "content": {"text": "T", "subject": "S"},
@@ -299,6 +305,7 @@ async fn a_canary_stops_by_itself_and_rows_have_their_own_local_time() {
     say(&bed, &path, "start").await;
     let paused = until(&bed, &path, "paused").await;
     assert_eq!((&paused["why"], &paused["progress"]["walked"]), (&json!("canary"), &json!(2)));
+    assert_eq!(say(&bed, &path, "start").await.json(), paused, "a start that is repeated passes no canary");
     say(&bed, &path, "resume").await;
     let done = until(&bed, &path, "done").await;
     assert_eq!((&done["progress"]["scheduled"], &done["progress"]["accepted"]), (&json!(3), &json!(3)));

@@ -10,6 +10,7 @@ mod batches;
 mod bed;
 mod bodies;
 mod broadcasting;
+mod broadcasts_stopped;
 mod cancelling;
 mod describing;
 mod fields;

@@ -1,12 +1,11 @@
 //! A broadcast while the nodes that walk it are killed: every row is told, and none is told twice.
 //!
-//! The suite does it with 20,000 rows and six kills. The same with another number, and what it took, is printed by
-//! `BELFRY_BROADCAST_ROWS=1000000 cargo test -p belfry --test it kill::broadcasting -- --nocapture`.
+//! `scripts/bench broadcast` does the same with a million rows, and measures it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -20,22 +19,10 @@ const ROWS: usize = 20_000;
 const NODES: usize = 2;
 /// For each thousand rows; a walk of its own takes a fraction of it.
 const PER_THOUSAND: Duration = Duration::from_secs(2);
-/// Codes that are measured before the broadcast starts.
-const IDLE: usize = 500;
+const KILLS: usize = 6;
 const LONG: Duration = Duration::from_secs(30);
 /// A slow relay holds up a broadcast's lane, and no other.
 const MORE: &str = "connections = 16\n";
-
-fn asked_rows() -> Option<usize> {
-    std::env::var("BELFRY_BROADCAST_ROWS").ok()?.parse().ok()
-}
-
-/// Of every kill's node: how much memory it ever had, in KiB.
-fn peak(node: &Node) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmHWM")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse().unwrap()
-}
 
 fn progress(client: &mut Client, path: &str) -> Option<Value> {
     Some(client.get(path).ok()?.json())
@@ -45,28 +32,13 @@ fn walked(it: &Value) -> usize {
     usize::try_from(it["progress"]["walked"].as_u64().unwrap()).unwrap()
 }
 
-/// Login codes beside all that: how long each took until its mail was there.
-#[derive(Default)]
-struct Codes(Vec<Duration>);
-
-impl Codes {
-    fn ask(&mut self, client: &mut Client, sink: &Sink, subject: &str) {
-        let began = Instant::now();
-        let body = json!({"class": "receipt", "to": {"email": "ann@example.com"}, "channels": ["email"],
-            "content": {"subject": subject, "text": "Your code."}});
-        let answer = client.post("/v1/notifications", subject, &body).unwrap();
-        assert_eq!(answer.status, 202, "{answer:?}");
-        until("the code is there", LONG, || (!sink.effects(subject).is_empty()).then_some(()));
-        self.0.push(began.elapsed());
-    }
-
-    /// Half of them, of a hundred all but one, and all.
-    fn spread(&mut self) -> String {
-        let Self(took) = self;
-        took.sort_unstable();
-        let at = |of_hundred: usize| took[(took.len() - 1) * of_hundred / 100];
-        format!("{} codes, median {:?}, p99 {:?}, slowest {:?}", took.len(), at(50), at(99), at(100))
-    }
+/// Other lanes go on beside all that.
+fn receipt_goes_out(client: &mut Client, sink: &Sink, subject: &str) {
+    let body = json!({"class": "receipt", "to": {"email": "ann@example.com"}, "channels": ["email"],
+        "content": {"subject": subject, "text": "Thank you."}});
+    let answer = client.post("/v1/notifications", subject, &body).unwrap();
+    assert_eq!(answer.status, 202, "{answer:?}");
+    until("the receipt is there", LONG, || (!sink.effects(subject).is_empty()).then_some(()));
 }
 
 /// Everybody who is told, by the mail's own header; how often.
@@ -125,20 +97,14 @@ fn uploaded(client: &mut Client, rows: usize) -> String {
 
 #[test]
 fn case_16_every_row_of_a_broadcast_is_told_once_while_its_nodes_are_killed() {
-    let rows = asked_rows().unwrap_or(ROWS);
-    let kills = if rows > ROWS { 10 } else { 6 };
+    let (rows, kills) = (ROWS, KILLS);
     let (redis, sink) = (Server::plain(), Sink::brief());
     let store = format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url());
     let sites: Vec<Site> = (0..NODES).map(|_| site(&store, &sink)).collect();
     let mut nodes: Vec<Node> = sites.iter().map(Site::start).collect();
     let mut client = nodes[0].client();
-    let began = Instant::now();
     let group = uploaded(&mut client, rows);
     let path = format!("/v1/broadcasts/{group}");
-    let upload = began.elapsed();
-    let mut memory = nodes.iter().map(peak).max().unwrap();
-    let (mut idle, mut beside) = (Codes::default(), Codes::default());
-    (0..if asked_rows().is_some() { IDLE } else { 0 }).for_each(|n| idle.ask(&mut client, &sink, &format!("idle-{n}")));
     assert_eq!(client.post(&format!("{path}/start"), "start", &json!({})).unwrap().status, 200);
     for kill in 0..kills {
         let (dies, lives) = (kill % NODES, (kill + 1) % NODES);
@@ -146,14 +112,9 @@ fn case_16_every_row_of_a_broadcast_is_told_once_while_its_nodes_are_killed() {
         let far = rows * (kill + 1) / (kills + 2);
         let within = PER_THOUSAND * u32::try_from(rows / 1_000).unwrap() + LONG;
         until("enough to kill", within, || {
-            if asked_rows().is_some() {
-                let subject = format!("code-{}", beside.0.len());
-                beside.ask(&mut other, &sink, &subject);
-            }
             progress(&mut other, &path).filter(|it| walked(it) >= far || it["state"] == "done")
         });
-        beside.ask(&mut other, &sink, &format!("kill-{kill}"));
-        memory = memory.max(peak(&nodes[dies]));
+        receipt_goes_out(&mut other, &sink, &format!("kill-{kill}"));
         let next = sites[dies].start();
         std::mem::replace(&mut nodes[dies], next).kill();
     }
@@ -173,16 +134,5 @@ fn case_16_every_row_of_a_broadcast_is_told_once_while_its_nodes_are_killed() {
     });
     let twice: Vec<_> = told.iter().filter(|(_, times)| **times > 1).collect();
     assert!(twice.is_empty(), "told twice: {twice:?}");
-    memory = nodes.iter().map(peak).fold(memory, u64::max);
     assert!(told.len() + unknown(&mut client, &group).len() >= rows, "{} of {rows} are told", told.len());
-    if asked_rows().is_some() {
-        let (walk, unknown) = (began.elapsed() - upload, unknown(&mut client, &group).len());
-        println!(
-            "{rows} rows: uploaded in {upload:?}, walked and told in {walk:?} with {kills} kills; {} told, {unknown} of \
-             unknown outcome; most memory of a node {memory} KiB; idle {}; beside it {}",
-            told.len(),
-            idle.spread(),
-            beside.spread()
-        );
-    }
 }

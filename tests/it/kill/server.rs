@@ -125,10 +125,6 @@ impl Server {
         Client::new(self.address)
     }
 
-    pub(crate) fn id(&self) -> u32 {
-        self.child.id()
-    }
-
     pub(crate) fn signal(&self, signal: Signal) {
         signal::send(Pid::from_child(&self.child), signal);
     }

@@ -11,10 +11,10 @@ use belfry::intake::accept::{Intake, IntakePorts};
 use belfry::intake::broadcasts::row::Row;
 use belfry::ports::StoreError;
 use belfry::ports::broadcasts::{ActivePage, Broadcasts, ChunkAt, Made};
-use belfry::ports::deliveries::Owner;
+use belfry::ports::deliveries::{Deliveries as _, Owner};
 use belfry::ports::holds::Holds as _;
 use belfry::walker::{self, Walker};
-use belfry_domain::broadcast::{Audience, Broadcast, Counts, Halt, NewBroadcast, State};
+use belfry_domain::broadcast::{Audience, Broadcast, Counts, Halt, LocalSend, NewBroadcast, State};
 use belfry_domain::broadcast::{Plan as HowToSend, Rate};
 use belfry_domain::{BroadcastId, ChannelKind, NotificationId};
 use futures::FutureExt as _;
@@ -266,7 +266,7 @@ fn a_canary_waits_for_somebody_and_a_rate_takes_its_time() {
             if seen != (State::Paused(Halt::Canary), 5, 5) {
                 world.told().broken.push(format!("after a minute: {seen:?}"));
             }
-            assert!(store.write_broadcast(&it.start(world.now()).unwrap()).await.unwrap());
+            assert!(store.write_broadcast(&it.resume(world.now()).unwrap()).await.unwrap());
         }),
     );
     assert!(run.play());
@@ -297,7 +297,7 @@ fn a_walk_from_before_a_restore_waits_for_somebody() {
                 world.told().broken.push(format!("while the hold stands: {seen:?}"));
             }
             store.release(hold).await.unwrap();
-            assert!(store.write_broadcast(&it.start(world.now()).unwrap()).await.unwrap());
+            assert!(store.write_broadcast(&it.resume(world.now()).unwrap()).await.unwrap());
         }),
     );
     assert!(run.play());
@@ -316,4 +316,39 @@ fn rows_that_are_lost_stop_the_walk() {
     let stopped = || now(store.broadcasts(&owner()))[0].state == State::Paused(Halt::RowsLost);
     assert!(world.sim.run(limit, stopped));
     assert_eq!(the_broadcast(&run).counts.walked, 12);
+}
+
+/// Somebody aborts it before, within and after its first step.
+#[test]
+fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
+    let mut taken_back = 0;
+    for moment in 0..200 {
+        let run = Run::walking(plan(moment, 1));
+        // For tomorrow, so that no worker is quicker than whoever takes a row back.
+        let at = belfry::intake::instant::rfc3339(run.world.now().plus(Duration::from_secs(86_400)))[..19].to_owned();
+        prepare(
+            &run,
+            "marketing",
+            HowToSend { local: Some(LocalSend { at, zone: "UTC".into() }), ..HowToSend::default() },
+        );
+        run.boot_all();
+        let (world, store) = (run.world.clone(), run.store.clone());
+        let mut ids: Vec<_> = rows().map(|number| id_of(&run, number)).collect();
+        let (tell, to_come) = std::sync::mpsc::sync_channel(1);
+        let abort = async move {
+            world.sim.yields(moment / 4).await;
+            let aborted = now(store.broadcasts(&owner()))[0].abort(Halt::Asked, world.now()).unwrap();
+            assert!(now(store.write_broadcast(&aborted)));
+            ids.retain(|id| now(store.read(&owner(), *id)).is_none());
+            tell.send(ids).unwrap();
+        };
+        let sim = &run.world.sim;
+        sim.start(WORLD, Box::pin(abort));
+        sim.run(sim.now() + Duration::from_secs(5), || false);
+        for record in to_come.try_recv().unwrap().into_iter().filter_map(|id| run.record(id)) {
+            assert_eq!(record.deliveries[0].state, belfry_domain::State::Cancelled, "seed {moment}");
+            taken_back += 1;
+        }
+    }
+    assert!(taken_back > 0, "no abort came in the middle of a step");
 }

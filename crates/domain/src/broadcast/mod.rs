@@ -11,6 +11,7 @@ mod local;
 mod rate;
 mod upload;
 mod walk;
+mod wishes;
 
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ named_enum!(
         Asked = "asked",
         /// The first rows are out, and somebody is to look at what became of them.
         Canary = "canary",
+        /// What it sends was cancelled by a filter.
+        Cancelled = "cancelled",
         /// The store has lost rows of its audience.
         RowsLost = "rows_lost",
         /// The store was restored from a backup, and who was told since then is not on record.
@@ -302,60 +305,6 @@ impl Broadcast {
         let took = now.since(stretch.since).as_millis();
         let left = (u128::from(self.left()) * took).checked_div(walked)?;
         Some(now.plus(Duration::from_millis(u64::try_from(left).ok()?)))
-    }
-
-    /// Starts it, or lets it go on. Of one that runs, or is through, nothing changes.
-    ///
-    /// # Errors
-    /// [`Refused`].
-    pub fn start(&self, now: UnixMs) -> Result<Self, Refused> {
-        match self.state {
-            State::Running | State::Done => return Ok(self.clone()),
-            State::Aborted(_) => return Err(Refused::Over),
-            State::Draft | State::Ready | State::Paused(_) => {}
-        }
-        if self.upload.is_some() {
-            return Err(Refused::Uploading);
-        }
-        if self.audience.is_none() {
-            return Err(Refused::NoAudience);
-        }
-        let since = self.plan.starts_at.map_or(now, |at| at.max(now));
-        Ok(Self {
-            state: State::Running,
-            touched_at: now,
-            canary_over: self.canary_over || self.state == State::Paused(Halt::Canary),
-            walker: None,
-            stretch: Some(Stretch { since, walked: self.counts.walked }),
-            ..self.next()
-        })
-    }
-
-    /// Stops it before the next rows. Of one that is paused nothing changes.
-    ///
-    /// # Errors
-    /// [`Refused`].
-    pub fn pause(&self, now: UnixMs) -> Result<Self, Refused> {
-        match self.state {
-            State::Running => Ok(Self { touched_at: now, ..self.halted(Halt::Asked) }),
-            State::Paused(_) => Ok(self.clone()),
-            State::Draft | State::Ready => Err(Refused::NotRunning),
-            State::Done | State::Aborted(_) => Err(Refused::Over),
-        }
-    }
-
-    /// Ends it for good: no further row is walked, and its audience is forgotten. Of one that is aborted nothing changes.
-    ///
-    /// # Errors
-    /// [`Refused`].
-    pub fn abort(&self, why: Halt, now: UnixMs) -> Result<Self, Refused> {
-        match self.state {
-            State::Aborted(_) => Ok(self.clone()),
-            State::Done => Err(Refused::Over),
-            State::Draft | State::Ready | State::Running | State::Paused(_) => {
-                Ok(Self { touched_at: now, ..self.ended(State::Aborted(why), now) })
-            }
-        }
     }
 
     /// Whether nobody has touched it for so long that it is to be aborted.

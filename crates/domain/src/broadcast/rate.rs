@@ -47,11 +47,6 @@ impl Rate {
     pub const fn per(&self) -> Duration {
         self.per
     }
-
-    /// Between two rows.
-    fn apart(&self) -> Duration {
-        self.per / self.rows
-    }
 }
 
 /// Longest rest that is made up for: a node that was held up goes on no faster than this much at once.
@@ -96,11 +91,5 @@ impl Allowance {
     #[must_use]
     pub const fn next(&self) -> Duration {
         self.next
-    }
-
-    /// When there is room for `rows` at once, or as many as a rest saves up.
-    #[must_use]
-    pub fn room_for(&self, rows: u32) -> Duration {
-        self.next + (self.rate.apart() * rows.saturating_sub(1)).min(SAVED)
     }
 }

@@ -41,7 +41,8 @@ impl Broadcast {
     #[must_use]
     pub fn until_canary(&self) -> Option<u64> {
         let canary = self.plan.canary.filter(|_| !self.canary_over)?;
-        Some(canary.saturating_sub(self.counts.walked))
+        // Repeats count: else each crash, and each upload that is tried again, would let as many more out.
+        Some(canary.saturating_sub(self.counts.walked - self.counts.suppressed))
     }
 
     /// After a step. It may be through by that, or at the end of its canary.
@@ -57,6 +58,12 @@ impl Broadcast {
             Some(0) => walked.halted(Halt::Canary),
             _ => walked.next(),
         }
+    }
+
+    /// Whether rows that were on their way when it came to this state are to be taken back.
+    #[must_use]
+    pub const fn takes_back(&self) -> bool {
+        matches!(self.state, State::Aborted(_) | State::Paused(Halt::Cancelled))
     }
 
     /// The store was restored from a backup: how far it was is not on record, and somebody has to decide.

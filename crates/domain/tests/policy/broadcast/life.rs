@@ -84,10 +84,14 @@ fn a_canary_pauses_by_itself_and_goes_on_when_somebody_says_so() {
     assert_eq!((first.state, first.until_canary()), (State::Running, Some(1)));
     let out = first.stepped(step(1, 0, 3), NOW);
     assert_eq!((out.state, out.walker.as_ref()), (State::Paused(Halt::Canary), None));
-    let on = out.start(NOW).unwrap();
+    assert_eq!(out.start(NOW).unwrap(), out, "a start that is repeated passes no canary");
+    let mut nobody = step(3, 0, 3);
+    nobody.counts.suppressed = 2;
+    assert_eq!(it.stepped(nobody, NOW).until_canary(), Some(2));
+    let on = out.resume(NOW).unwrap();
     assert_eq!((on.state, on.until_canary()), (State::Running, None));
     // One that was paused by hand before its end is one still.
-    let again = first.pause(NOW).unwrap().start(NOW).unwrap();
+    let again = first.pause(NOW).unwrap().resume(NOW).unwrap();
     assert_eq!(again.until_canary(), Some(1));
     // One that is the whole audience ends it.
     let all = running(Plan { canary: Some(20), ..Plan::default() }, 2);
@@ -110,7 +114,7 @@ fn an_upload_counts_once_it_is_complete_and_takes_the_place_of_the_one_before() 
     // A file that is given again later: its walk begins at the first row, and who was accepted is recognised.
     let walked = sealed.start(NOW).unwrap().taken("node-1").stepped(step(5, 0, 5), NOW).pause(NOW).unwrap();
     let third = walked.begin_upload(NOW).unwrap();
-    assert_eq!((third.audience, third.start(NOW)), (sealed.audience, Err(Refused::Uploading)));
+    assert_eq!((third.audience, third.resume(NOW)), (sealed.audience, Err(Refused::Uploading)));
     let third = third.seal(audience(3, 4), Vec::new(), NOW).unwrap();
     assert_eq!((third.state, third.cursor, third.counts), (State::Ready, Cursor::default(), Counts::default()));
     assert_eq!(third.leftovers.last(), Some(&Leftover { upload: 2, chunks: 2 }));
@@ -189,7 +193,7 @@ fn the_end_is_estimated_by_the_speed_since_it_went_on() {
     assert_eq!(half.estimated_end(at(1_000)), Some(at(2_000)));
     let again = half.pause(at(1_000)).unwrap();
     assert_eq!(again.estimated_end(at(5_000)), None);
-    let again = again.start(at(9_000)).unwrap().taken("node-1").stepped(step(10, 6, 0), at(10_000));
+    let again = again.resume(at(9_000)).unwrap().taken("node-1").stepped(step(10, 6, 0), at(10_000));
     assert_eq!(again.estimated_end(at(10_000)), Some(at(14_000)));
 }
 

@@ -35,7 +35,7 @@ fn rows_go_evenly_and_a_rest_is_not_made_up_for() {
     assert_eq!(allowed.rows(ms(3_600_000)), 11);
     allowed.went(11, ms(3_600_000));
     assert_eq!(allowed.rows(ms(3_600_000)), 0);
-    assert_eq!((allowed.next(), allowed.room_for(3)), (ms(3_600_100), ms(3_600_300)));
+    assert_eq!(allowed.next(), ms(3_600_100));
 }
 
 proptest! {

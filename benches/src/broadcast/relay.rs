@@ -1,0 +1,87 @@
+//! An SMTP relay that counts how often each row was told, and says when a code came.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+/// What a slow relay takes for a mail.
+const SLOW: Duration = Duration::from_millis(20);
+
+pub(super) struct Relay {
+    /// By the number in `row<number>@…`.
+    told: Vec<AtomicU8>,
+    /// Any other mail is a code.
+    codes: mpsc::Sender<Instant>,
+    pub slow: AtomicBool,
+}
+
+impl Relay {
+    pub(super) fn new(rows: usize, codes: mpsc::Sender<Instant>) -> Arc<Self> {
+        Arc::new(Self { told: (0..rows).map(|_| AtomicU8::new(0)).collect(), codes, slow: AtomicBool::new(true) })
+    }
+
+    /// How many rows were told at least so often.
+    pub(super) fn told(&self, times: u8) -> usize {
+        self.told.iter().filter(|told| told.load(Ordering::Relaxed) >= times).count()
+    }
+
+    pub(super) async fn listen(self: Arc<Self>, listener: TcpListener) {
+        // A connection that breaks is that of a node that was killed.
+        let mut connections = JoinSet::new();
+        while let Ok((stream, _)) = listener.accept().await {
+            connections.spawn(self.clone().converse(stream));
+            while connections.try_join_next().is_some() {}
+        }
+    }
+
+    async fn converse(self: Arc<Self>, stream: TcpStream) -> Result<()> {
+        stream.set_nodelay(true)?;
+        let mut stream = BufReader::new(stream);
+        let (mut line, mut mail, mut row) = (String::new(), Vec::with_capacity(64 << 10), None);
+        let mut answers = "220 relay\r\n".to_owned();
+        loop {
+            // Commands that came together are answered together (RFC 2920).
+            if stream.buffer().is_empty() {
+                stream.write_all(std::mem::take(&mut answers).as_bytes()).await?;
+            }
+            line.clear();
+            if stream.read_line(&mut line).await? == 0 || line.starts_with("QUIT") {
+                return Ok(());
+            }
+            if line.starts_with("EHLO") {
+                answers += "250-relay\r\n250-PIPELINING\r\n250 8BITMIME\r\n";
+                continue;
+            }
+            if let Some(to) = line.strip_prefix("RCPT TO:<") {
+                row = to.strip_prefix("row").and_then(|rest| rest.split('@').next()?.parse::<usize>().ok());
+            } else if line.starts_with("DATA") {
+                stream.write_all((std::mem::take(&mut answers) + "354 go on\r\n").as_bytes()).await?;
+                mail.clear();
+                while !mail.ends_with(b"\r\n.\r\n") {
+                    if stream.read_buf(&mut mail).await? == 0 {
+                        return Ok(());
+                    }
+                }
+                self.came(row).await?;
+            }
+            answers += "250 ok\r\n";
+        }
+    }
+
+    async fn came(&self, row: Option<usize>) -> Result<()> {
+        match row {
+            Some(row) => drop(self.told[row].fetch_add(1, Ordering::Relaxed)),
+            None => self.codes.send(Instant::now()).await?,
+        }
+        if row.is_some() && self.slow.load(Ordering::Relaxed) {
+            tokio::time::sleep(SLOW).await;
+        }
+        Ok(())
+    }
+}
