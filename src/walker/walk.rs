@@ -22,6 +22,8 @@ const REST: Duration = Duration::from_secs(1);
 const MAKING: Duration = Duration::from_millis(500);
 /// A row whose template does not come to an end is tried again for so long, and refused then.
 const SLOW_FOR: Duration = Duration::from_secs(600);
+/// Rows of the first step, by which it is learnt whose room they take.
+const FIRST_STEP: u64 = 8;
 /// A rate is kept by steps no closer than this: row by row a fast one would cost a write each.
 const APART: Duration = Duration::from_millis(20);
 
@@ -196,7 +198,7 @@ impl Walk {
     /// How many rows may be next; none: and when to ask again.
     async fn most(&mut self, deps: &Deps, room: &mut Room) -> Result<Result<usize, Boot>, StoreError> {
         let now = deps.clock.boot();
-        let mut most = MOST_ITEMS as u64;
+        let mut most = if self.chunk.is_some() { MOST_ITEMS as u64 } else { FIRST_STEP };
         if let Some(rate) = self.it.plan.rate {
             let allowance = self.allowance.get_or_insert_with(|| Allowance::new(rate, now));
 

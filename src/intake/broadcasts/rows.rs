@@ -18,9 +18,6 @@ use super::row::{Row, Said};
 use crate::ports::StoreError;
 use crate::ports::clock::Boot;
 
-/// Others get a turn after so many rows: to read and plan one takes as long as many a request.
-const AT_ONCE: usize = 16;
-
 /// In place of a request that is too deep only once it is put together: refused as it stands.
 const NOTHING: Node<'static> = Node { raw: "null", value: Value::Null };
 
@@ -85,9 +82,8 @@ impl Intake {
             if at > 0 && until.is_some_and(is_over) {
                 break;
             }
-            if at % AT_ONCE == AT_ONCE - 1 {
-                tokio::task::yield_now().await;
-            }
+            // To plan a row takes as long as many a request, and no socket may be looked at until this task yields.
+            tokio::task::yield_now().await;
             prepared.push(self.prepare_row(it, said, row, Asker { caller: &caller, stored }));
         }
         prepared
