@@ -183,6 +183,7 @@ pub(crate) fn outgoing(content: &Content, new: &NewNotification) -> Result<Outgo
     let (slot, address) = inputs.to.slots(delivery.channel).remove(0);
     Ok(Outgoing {
         channel: delivery.channel,
+        class: delivery.class.clone(),
         tenant: new.notification.tenant.clone(),
         environment: new.notification.environment.clone(),
         notification: new.notification.id,

@@ -7,6 +7,7 @@ use super::stores::Surroundings;
 use super::{Away, NotBegun, Stores};
 use crate::channel::apns::{ApnsChannel, Mints};
 use crate::channel::fcm::FcmChannel;
+use crate::channel::sms::twilio::TwilioChannel;
 use crate::channel::smtp::SmtpChannel;
 use crate::channel::web_push::WebPushChannel;
 use crate::config::{Config, ProviderConfig, ProviderKind, StoreKind};
@@ -102,6 +103,12 @@ pub async fn provider(provider: &ProviderConfig) -> Result<String, String> {
             let channel = WebPushChannel::new(web, Arc::new(MachineClock)).map_err(|error| error.to_string())?;
             Ok(channel.check())
         }
+        ProviderKind::Twilio(twilio) => {
+            let channel =
+                TwilioChannel::new(twilio, None, Arc::new(MachineClock)).map_err(|error| error.to_string())?;
+            told(&twilio.url, channel.check().await)
+        }
+        ProviderKind::HttpSms(_) | ProviderKind::Chat(_) => Ok("its settings hold together; it was not called".into()),
         ProviderKind::Smtp(smtp) => {
             let channel = SmtpChannel::new(smtp).map_err(|error| error.to_string())?;
             let place = channel.place();

@@ -7,9 +7,12 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 
 use crate::channel::apns::{ApnsChannel, Mints};
+use crate::channel::chat::ChatChannel;
 use crate::channel::fcm::FcmChannel;
 use crate::channel::outbox::OutboxChannel;
 use crate::channel::setting::WrongSetting;
+use crate::channel::sms::described::HttpSmsChannel;
+use crate::channel::sms::twilio::TwilioChannel;
 use crate::channel::smtp::SmtpChannel;
 use crate::channel::web_push::WebPushChannel;
 use crate::config::{Config, ConfigErrors, Problem, ProviderConfig, ProviderKind};
@@ -54,7 +57,7 @@ impl Providers {
         let mut providers = BTreeMap::new();
         let mut problems = Vec::new();
         for (name, provider) in &config.providers {
-            match self.build(config, provider) {
+            match self.build(config, name, provider) {
                 Ok(built) => {
                     providers.insert(name.clone(), built);
                 }
@@ -80,7 +83,7 @@ impl Providers {
         })
     }
 
-    fn build(&self, config: &Config, provider: &ProviderConfig) -> Result<Provider, WrongSetting> {
+    fn build(&self, config: &Config, name: &str, provider: &ProviderConfig) -> Result<Provider, WrongSetting> {
         // What makes no pace was refused when the configuration was read.
         let pace = provider.pace.as_ref().and_then(|pace| pace.plan().ok());
         match &provider.kind {
@@ -103,6 +106,19 @@ impl Providers {
                 // Of which each push service gets half: all that its own connections take, and none of the others'.
                 let concurrency = at_once(web.connections, web.streams).saturating_mul(2);
                 Ok(Provider { channel: Arc::new(channel), concurrency, pace })
+            }
+            ProviderKind::Twilio(twilio) => {
+                let channel = TwilioChannel::new(twilio, config.callback_url(name), self.clock.clone())?;
+                Ok(Provider { channel: Arc::new(channel), concurrency: twilio.connections, pace })
+            }
+            ProviderKind::HttpSms(sms) => {
+                let channel = HttpSmsChannel::new(sms, self.clock.clone())?;
+                Ok(Provider { channel: Arc::new(channel), concurrency: sms.connections, pace })
+            }
+            ProviderKind::Chat(chat) => {
+                let channel = ChatChannel::new(chat, self.clock.clone())?;
+                // As with push services: each platform gets half.
+                Ok(Provider { channel: Arc::new(channel), concurrency: chat.connections.saturating_mul(2), pace })
             }
             ProviderKind::Outbox(_) => Ok(Provider { pace, ..self.outbox_provider(config) }),
         }

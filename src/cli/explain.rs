@@ -114,7 +114,7 @@ fn happened(entry: &EntryView, provider: &str, start: Timestamp) -> String {
         "looked_up" => "asked the provider: it has it not".into(),
         "readdressed" => "sent to the device's newer token from here on".into(),
         "stop_asked" => format!("asked to stop by {}{}", by(), text(": ")),
-        "receipt" => format!("receipt from {provider}: {}", word(&entry.receipt)),
+        "receipt" => format!("receipt from {provider}: {}{}", word(&entry.receipt), text(", ")),
         "redriven" => format!("put back by {}", by()),
         "sent_again" => format!("sent again by {}: send {}", by(), entry.send.unwrap_or_default()),
         "resolved" => format!("resolved as {} by {}{}", word(&entry.resolution), by(), text(": ")),

@@ -7,11 +7,14 @@ use hyper::Uri;
 use hyper::http::uri::Authority;
 
 use super::problem::{Origin, Problem};
-use super::sections::{EnvironmentConfig, ProviderConfig, ProviderKind, RedisConfig};
+use super::sections::{EnvironmentConfig, ProviderConfig, ProviderKind, RedisConfig, own_kind};
 use super::{Config, HttpConfig, caps, class, paces};
 use crate::channel::apns::ApnsChannel;
+use crate::channel::chat::ChatChannel;
 use crate::channel::fcm::FcmChannel;
 use crate::channel::setting::WrongSetting;
+use crate::channel::sms::described::HttpSmsChannel;
+use crate::channel::sms::twilio::TwilioChannel;
 use crate::channel::smtp::SmtpChannel;
 use crate::channel::smtp::config::SmtpConfig;
 use crate::channel::web_push::WebPushChannel;
@@ -157,7 +160,7 @@ impl Checks<'_> {
         self.several(config, kind, providers);
         for name in providers {
             match config.providers.get(name) {
-                Some(provider) if provider.serves(kind) => {}
+                Some(provider) if provider.serves(kind) => self.senders(config, name, provider),
                 Some(_) => {
                     let own = own_kind(kind).map(|own| format!("; name one of kind \"{own}\" or \"outbox\""));
                     let hint = own.unwrap_or("; only the outbox can as yet".into());
@@ -173,6 +176,14 @@ impl Checks<'_> {
                     self.refuse(&key, format!("there is no provider \"{name}\"{hint}"));
                 }
             }
+        }
+    }
+
+    /// A sender for a class that there is not would never be chosen, and nobody would notice.
+    fn senders(&mut self, config: &Config, name: &str, provider: &ProviderConfig) {
+        let mut classes = provider.senders().iter().flat_map(|sender| &sender.classes);
+        if let Some(class) = classes.find(|class| !config.classes.contains_key(*class)) {
+            self.refuse(&format!("providers.{name}.senders"), format!("there is no class \"{class}\""));
         }
     }
 
@@ -207,15 +218,16 @@ impl Checks<'_> {
                 self.refuse(&format!("{at}.pace"), "the built-in outbox has no pace; give it to one of another name");
             }
             ProviderKind::Outbox(_) => {}
-            ProviderKind::Smtp(_) | ProviderKind::Apns(_) | ProviderKind::Fcm(_) | ProviderKind::WebPush(_)
-                if name == OUTBOX =>
-            {
+            _ if name == OUTBOX => {
                 self.refuse(&at, "the name \"outbox\" is the built-in outbox's; take another");
             }
             ProviderKind::Smtp(smtp) => self.smtp(&at, smtp),
             ProviderKind::Apns(apns) => self.channels_own(&at, ApnsChannel::problems(apns)),
             ProviderKind::Fcm(fcm) => self.channels_own(&at, FcmChannel::problems(fcm)),
             ProviderKind::WebPush(web) => self.channels_own(&at, WebPushChannel::problems(web)),
+            ProviderKind::Twilio(twilio) => self.channels_own(&at, TwilioChannel::problems(twilio)),
+            ProviderKind::HttpSms(sms) => self.channels_own(&at, HttpSmsChannel::problems(sms)),
+            ProviderKind::Chat(chat) => self.channels_own(&at, ChatChannel::problems(chat)),
         }
     }
 
@@ -297,41 +309,6 @@ impl Checks<'_> {
             }
             (Some(_), false) | (None, true) => {}
         }
-    }
-}
-
-impl ProviderConfig {
-    /// Of which app and environment the devices are that it serves; absent: of any.
-    #[must_use]
-    pub fn serves_only(&self) -> (Option<String>, Option<String>) {
-        match &self.kind {
-            ProviderKind::Apns(apns) => (Some(apns.topic.clone()), Some(apns.environment.name().to_owned())),
-            ProviderKind::Fcm(fcm) => (fcm.app.clone(), None),
-            ProviderKind::WebPush(web) => (web.app.clone(), None),
-            ProviderKind::Smtp(_) | ProviderKind::Outbox(_) => (None, None),
-        }
-    }
-
-    #[must_use]
-    pub fn serves(&self, kind: ChannelKind) -> bool {
-        match self.kind {
-            ProviderKind::Smtp(_) => kind == ChannelKind::Email,
-            ProviderKind::Apns(_) => kind == ChannelKind::Apns,
-            ProviderKind::Fcm(_) => kind == ChannelKind::Fcm,
-            ProviderKind::WebPush(_) => kind == ChannelKind::WebPush,
-            ProviderKind::Outbox(_) => true,
-        }
-    }
-}
-
-/// The kind of provider that a channel has for its own.
-const fn own_kind(kind: ChannelKind) -> Option<&'static str> {
-    match kind {
-        ChannelKind::Email => Some("smtp"),
-        ChannelKind::Apns => Some("apns"),
-        ChannelKind::Fcm => Some("fcm"),
-        ChannelKind::WebPush => Some("web_push"),
-        ChannelKind::Sms | ChannelKind::Webhook | ChannelKind::Chat | ChannelKind::Inbox => None,
     }
 }
 

@@ -11,6 +11,7 @@ use belfry_domain::{ChannelKind, Class, Pace};
 use secrecy::SecretString;
 use serde::Serialize;
 
+use crate::ports::callback;
 use crate::ports::links::LinkPolicy;
 use crate::ports::policy::{EnvironmentRule, OUTBOX, Route};
 
@@ -47,7 +48,7 @@ use reading::Reading;
 pub const BOOTSTRAP_KEY: &str = "BELFRY_BOOTSTRAP_KEY";
 
 /// The kinds of providers that are built.
-pub(crate) const KINDS: [&str; 5] = ["smtp", "apns", "fcm", "web_push", "outbox"];
+pub(crate) const KINDS: [&str; 8] = ["smtp", "apns", "fcm", "web_push", "twilio", "http_sms", "chat", "outbox"];
 
 const SECTIONS: [&str; 13] = [
     "http",
@@ -226,6 +227,12 @@ impl Config {
             .map_or_else(|| format!("http://{listening}"), |url| url.trim_end_matches('/').into())
     }
 
+    /// Where a provider can call us; nowhere without a public address.
+    #[must_use]
+    pub fn callback_url(&self, provider: &str) -> Option<String> {
+        Some(format!("{}{}{provider}", self.http.public_url.as_ref()?.trim_end_matches('/'), callback::PATH))
+    }
+
     /// How often each API key may call one node.
     #[must_use]
     pub fn limit(&self) -> Option<Pace> {
@@ -308,6 +315,9 @@ fn provider(reading: &mut Reading, key: &str) -> Option<ProviderConfig> {
         Some("apns") => reading.section(key).map(Box::new).map(ProviderKind::Apns),
         Some("fcm") => reading.section(key).map(Box::new).map(ProviderKind::Fcm),
         Some("web_push") => reading.section(key).map(Box::new).map(ProviderKind::WebPush),
+        Some("twilio") => reading.section(key).map(Box::new).map(ProviderKind::Twilio),
+        Some("http_sms") => reading.section(key).map(Box::new).map(ProviderKind::HttpSms),
+        Some("chat") => reading.section(key).map(Box::new).map(ProviderKind::Chat),
         Some("outbox") => reading.section(key).map(ProviderKind::Outbox),
         Some(other) => {
             let near = near_match(other, KINDS);

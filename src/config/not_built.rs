@@ -14,7 +14,7 @@ const KEYS: [(&str, &str); 3] = [
     ("classes.*.failover_after_unknown", "failover between providers is"),
 ];
 
-const PROVIDER_KINDS: [&str; 8] = ["twilio", "sms", "webhook", "slack", "discord", "teams", "telegram", "chat"];
+const PROVIDER_KINDS: [&str; 1] = ["webhook"];
 
 /// Reports and takes out every such key, so that the rest can still be read.
 pub(super) fn refuse(reading: &mut Reading) {

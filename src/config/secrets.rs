@@ -50,6 +50,13 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
                 filling.secret("vapid_key", &mut web.vapid_key, web.vapid_key_file.as_deref());
                 filling.text("ca", &mut web.ca, web.ca_file.as_deref());
             }
+            ProviderKind::Twilio(twilio) => {
+                filling.secret("auth_token", &mut twilio.auth_token, twilio.auth_token_file.as_deref())
+            }
+            ProviderKind::HttpSms(sms) => filling.secret("secret", &mut sms.secret, sms.secret_file.as_deref()),
+            ProviderKind::Chat(chat) => {
+                filling.secret("telegram_token", &mut chat.telegram_token, chat.telegram_token_file.as_deref())
+            }
             ProviderKind::Outbox(_) => {}
         }
     }

@@ -8,12 +8,16 @@ use std::sync::Arc;
 
 use belfry_domain::pace::NoPace;
 use belfry_domain::warm_up::WarmUp;
-use belfry_domain::{Pace, PacePlan};
+use belfry_domain::{ChannelKind, Pace, PacePlan};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 
 use crate::channel::apns::config::ApnsConfig;
+use crate::channel::chat::config::ChatConfig;
 use crate::channel::fcm::config::FcmConfig;
+use crate::channel::sms::described::config::HttpSmsConfig;
+use crate::channel::sms::rules::Sender;
+use crate::channel::sms::twilio::config::TwilioConfig;
 use crate::channel::smtp::config::SmtpConfig;
 use crate::channel::web_push::config::WebPushConfig;
 use crate::ports::links::SealingKey;
@@ -227,6 +231,9 @@ pub enum ProviderKind {
     Apns(Box<ApnsConfig>),
     Fcm(Box<FcmConfig>),
     WebPush(Box<WebPushConfig>),
+    Twilio(Box<TwilioConfig>),
+    HttpSms(Box<HttpSmsConfig>),
+    Chat(Box<ChatConfig>),
     Outbox(OutboxProvider),
 }
 
@@ -234,3 +241,54 @@ pub enum ProviderKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct OutboxProvider {}
+
+impl ProviderConfig {
+    /// Of which app and environment the devices are that it serves; absent: of any.
+    #[must_use]
+    pub fn serves_only(&self) -> (Option<String>, Option<String>) {
+        match &self.kind {
+            ProviderKind::Apns(apns) => (Some(apns.topic.clone()), Some(apns.environment.name().to_owned())),
+            ProviderKind::Fcm(fcm) => (fcm.app.clone(), None),
+            ProviderKind::WebPush(web) => (web.app.clone(), None),
+            ProviderKind::Smtp(_)
+            | ProviderKind::Twilio(_)
+            | ProviderKind::HttpSms(_)
+            | ProviderKind::Chat(_)
+            | ProviderKind::Outbox(_) => (None, None),
+        }
+    }
+
+    #[must_use]
+    pub fn serves(&self, kind: ChannelKind) -> bool {
+        match self.kind {
+            ProviderKind::Smtp(_) => kind == ChannelKind::Email,
+            ProviderKind::Apns(_) => kind == ChannelKind::Apns,
+            ProviderKind::Fcm(_) => kind == ChannelKind::Fcm,
+            ProviderKind::WebPush(_) => kind == ChannelKind::WebPush,
+            ProviderKind::Twilio(_) | ProviderKind::HttpSms(_) => kind == ChannelKind::Sms,
+            ProviderKind::Chat(_) => kind == ChannelKind::Chat,
+            ProviderKind::Outbox(_) => true,
+        }
+    }
+
+    pub(super) fn senders(&self) -> &[Sender] {
+        match &self.kind {
+            ProviderKind::Twilio(twilio) => &twilio.senders,
+            ProviderKind::HttpSms(sms) => &sms.senders,
+            _ => &[],
+        }
+    }
+}
+
+/// The kind of provider that a channel has for its own.
+pub(super) const fn own_kind(kind: ChannelKind) -> Option<&'static str> {
+    match kind {
+        ChannelKind::Email => Some("smtp"),
+        ChannelKind::Apns => Some("apns"),
+        ChannelKind::Fcm => Some("fcm"),
+        ChannelKind::WebPush => Some("web_push"),
+        ChannelKind::Sms => Some("twilio"),
+        ChannelKind::Chat => Some("chat"),
+        ChannelKind::Webhook | ChannelKind::Inbox => None,
+    }
+}

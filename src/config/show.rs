@@ -69,7 +69,11 @@ fn certificates(config: &Config) -> Vec<String> {
             ],
             ProviderKind::Fcm(fcm) => vec![("ca", fcm.ca.is_some() && fcm.ca_file.is_none())],
             ProviderKind::WebPush(web) => vec![("ca", web.ca.is_some() && web.ca_file.is_none())],
-            ProviderKind::Smtp(_) | ProviderKind::Outbox(_) => Vec::new(),
+            ProviderKind::Smtp(_)
+            | ProviderKind::Twilio(_)
+            | ProviderKind::HttpSms(_)
+            | ProviderKind::Chat(_)
+            | ProviderKind::Outbox(_) => Vec::new(),
         };
         let given = texts.into_iter().filter(|(_, given)| *given);
         found.extend(given.map(|(key, _)| format!("providers.{name}.{key}")));
@@ -110,6 +114,9 @@ impl Config {
                 ProviderKind::Apns(apns) => ("key", &apns.key, &apns.key_file),
                 ProviderKind::Fcm(fcm) => ("service_account", &fcm.service_account, &fcm.service_account_file),
                 ProviderKind::WebPush(web) => ("vapid_key", &web.vapid_key, &web.vapid_key_file),
+                ProviderKind::Twilio(twilio) => ("auth_token", &twilio.auth_token, &twilio.auth_token_file),
+                ProviderKind::HttpSms(sms) => ("secret", &sms.secret, &sms.secret_file),
+                ProviderKind::Chat(chat) => ("telegram_token", &chat.telegram_token, &chat.telegram_token_file),
                 ProviderKind::Outbox(_) => continue,
             };
             if secret.is_some() {

@@ -11,8 +11,9 @@ use super::show::Value;
 use super::*;
 use crate::channel::apns::config::{ApnsConfig, ApnsTimeouts};
 use crate::channel::fcm::config::{FcmConfig, FcmTimeouts};
+use crate::channel::https;
 use crate::channel::smtp::config::{DkimConfig, SmtpConfig, SmtpReuse, SmtpTimeouts};
-use crate::channel::web_push::config::{WebPushConfig, WebPushTimeouts};
+use crate::channel::web_push::config::WebPushConfig;
 use crate::ports::policy::Route;
 
 fn with_env(pairs: &[(&str, &str)]) -> Sources {
@@ -41,6 +42,7 @@ mod caps;
 mod links;
 mod push;
 mod refusals;
+mod texts;
 
 #[test]
 fn the_defaults_alone_are_a_configuration() {
@@ -134,7 +136,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
         ("providers.android", keys_of::<FcmConfig>()),
         ("providers.android.timeouts", keys_of::<FcmTimeouts>()),
         ("providers.web", keys_of::<WebPushConfig>()),
-        ("providers.web.timeouts", keys_of::<WebPushTimeouts>()),
+        ("providers.web.timeouts", keys_of::<https::Timeouts>()),
     ];
     let classes = keys_at(&tree, "classes");
     let class_paths: Vec<(String, String)> =
@@ -165,7 +167,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
     assert_eq!(tree.keys().map(String::as_str).collect::<BTreeSet<_>>(), SECTIONS.into_iter().collect());
 }
 
-const PUSH: [&str; 3] = ["ios", "android", "web"];
+const WITH_FILES: [&str; 6] = ["ios", "android", "web", "texts", "gateway", "chats"];
 
 /// The members of `name`'s example that are called a default, as `T` has them without.
 fn defaults_of<T: DeserializeOwned + serde::Serialize>(name: &str, needed: &str, called: &[&str]) {
@@ -222,7 +224,7 @@ fn what_the_comments_call_a_default_is_one() {
     let dir = Dir::new();
     let mut everything = links::without_files(everything_on());
     // Their keys are files; compared below.
-    everything["providers"].as_table_mut().unwrap().retain(|name, _| !PUSH.contains(&name));
+    everything["providers"].as_table_mut().unwrap().retain(|name, _| !WITH_FILES.contains(&name));
     everything["channels"].as_table_mut().unwrap().remove("apns");
     // No class of the example names it.
     everything.remove("caps");
@@ -329,7 +331,7 @@ fn a_reload_says_what_it_cannot_carry_out() {
 #[test]
 fn every_problem_is_named_at_once() {
     let text = "[http]\nlisten = 1\nidel_timeout = \"1s\"\nmax_connections = -1\n[engine]\npoll = true\n\
-        [classes.receipt]\nlease = \"soon\"\n[quiet_hours]\n[providers.a]\nkind = \"twilio\"\n[providers.b]\nkind = \"smtp\"\nfrom = \"x\"\nurl = \"y\"\n";
+        [classes.receipt]\nlease = \"soon\"\n[quiet_hours]\n[providers.a]\nkind = \"webhook\"\n[providers.b]\nkind = \"smtp\"\nfrom = \"x\"\nurl = \"y\"\n";
     let refused = Dir::new().load(text).map(|_| ()).unwrap_err();
     let keys: Vec<&str> = refused.problems.iter().map(|one| one.key.as_str()).collect();
     assert_eq!(

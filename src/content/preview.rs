@@ -12,10 +12,10 @@ use thiserror::Error;
 
 use super::files::{HTML, PUSH, SMS, SUBJECT, TEXT};
 use super::inputs::{Device, Inputs, Links, Source, To};
-use super::text::sms_segments;
 use super::{Content, LARGEST_PUSH, RenderFault, RenderProblem};
 use crate::ports::locale::{NO_TAG, is_tag};
 use crate::ports::message::{Address, Attachment, EmailMessage, Mailbox, Rendered};
+use crate::ports::sms::sms_segments;
 
 /// What a preview shows.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use belfry_domain::admission::{Verdict, admit};
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::DeferWhy;
-use belfry_domain::outcome::{Looked, RepeatGuard};
+
 use belfry_domain::timeline::ClaimMark;
 use belfry_domain::{Class, Delivery, Event, Lane, Outcome, UnixMs, Why, WhyCode};
 use futures::FutureExt;
@@ -130,7 +130,7 @@ impl<'a> Work<'a> {
         if let Some(event) = self.waits(&held.delivery, &seen).await {
             return Some((held, event));
         }
-        if held.delivery.maybe_sent && self.provider.channel.repeat_guard() == RepeatGuard::Lookup {
+        if self.looks_up(&held.delivery) {
             held = self.look_up(held).await?;
         }
         let aimed = match self.aim(&held.delivery).await {
@@ -140,7 +140,7 @@ impl<'a> Work<'a> {
         if let Some(aimed) = &aimed {
             held = self.readdress(held, aimed).await?;
         }
-        let mut out = match self.make(&mut held).await {
+        let mut out = match self.make(&mut held).await.and_then(|out| self.unless_stopped(out, &seen)) {
             Ok(out) => out,
             Err(event) => return Some((held, event)),
         };
@@ -233,27 +233,8 @@ impl<'a> Work<'a> {
         None
     }
 
-    /// Asks the provider about the earlier call before making another.
-    async fn look_up(&self, mut held: Held<'a>) -> Option<Held<'a>> {
-        let out = match self.make(&mut held).await {
-            Ok(out) => out,
-            Err(event) => {
-                self.shared.settle(held, event).await;
-                return None;
-            }
-        };
-        let looked = self.provider.channel.look_up(&out).await;
-        let absent = looked == Looked::Absent;
-        let (token, class, provider) = (held.token, held.class, held.provider);
-        match self.shared.settle(held, Event::LookedUp(looked)).await {
-            // Its record now says so, and the claim goes on.
-            Settled::Done(delivery) if absent => Some(Held { delivery: *delivery, token, class, provider }),
-            Settled::Done(_) | Settled::Not => None,
-        }
-    }
-
     /// The message, the same as before where an earlier one may have arrived.
-    async fn make(&self, held: &mut Held<'a>) -> Result<Outgoing, Event> {
+    pub(super) async fn make(&self, held: &mut Held<'a>) -> Result<Outgoing, Event> {
         let delivery = &held.delivery;
         let Some(inputs) = &self.claim.inputs else {
             return Err(Event::Uncallable(Why::said(WhyCode::RenderFailed, "its content is no longer kept")));
@@ -275,6 +256,7 @@ impl<'a> Work<'a> {
         let (delivery, notification) = (&held.delivery, &self.claim.notification);
         Ok(Outgoing {
             channel: delivery.channel,
+            class: delivery.class.clone(),
             tenant: notification.tenant.clone(),
             environment: notification.environment.clone(),
             notification: notification.id,
@@ -340,6 +322,7 @@ impl<'a> Work<'a> {
         self.shared.calls.took(&held.delivery.lane.provider, took);
         let outcome = self.heard(outcome, &held.delivery, (&out.address, aimed)).await;
         self.note_health(&held.delivery.lane.provider, service, &outcome);
+        self.note_stop(out, &outcome).await;
         if matches!(&outcome, Outcome::NotAccepted { why, .. } if why.code == WhyCode::LeaseLost) {
             return Event::Released;
         }

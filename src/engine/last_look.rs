@@ -77,10 +77,10 @@ impl Work<'_> {
         admitted() && (waited < LONG || !self.stop_asked(delivery).await && admitted())
     }
 
-    /// Where the store does not answer, what was read with the claim counts.
+    /// By a person, or by a receipt of an earlier call. Where the store does not answer, what was read with the claim counts.
     async fn stop_asked(&self, delivery: &Delivery) -> bool {
         let found = self.shared.deps.deliveries.load(vec![delivery.id]).await;
-        found.is_ok_and(|found| found.iter().any(|one| one.stop.is_some()))
+        found.is_ok_and(|found| found.iter().any(|one| one.stop.is_some() || one.is_reported_taken()))
     }
 
     pub(super) fn gate(&self, delivery: &Delivery) -> Arc<dyn LeaseGate> {

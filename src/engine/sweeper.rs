@@ -73,8 +73,11 @@ async fn reclaim(shared: &Shared, watch: &mut Watch) -> Result<(), StoreError> {
             let claim = ClaimMark { worker: seen.worker.clone(), fence: seen.token.fence };
             let event = Event::Lapsed { claim, alone: seen.alone };
             let class = shared.class_of(delivery);
+
+            // With its provider: a receipt that came under the claim may make it accepted, and others follow.
+            let env = shared.env(shared.policy().providers.get(&delivery.lane.provider));
             // An error here means that it was settled since it was seen.
-            let Ok(transition) = step(delivery, &class, event, shared.env(None)) else { continue };
+            let Ok(transition) = step(delivery, &class, event, env) else { continue };
             writes.push(Reclaim { next: transition.next.clone(), seen: seen.clone() });
             told.push((transition.next, transition.facts));
         }

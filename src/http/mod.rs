@@ -30,6 +30,7 @@ pub mod preferences;
 pub mod problem;
 pub mod push_schema;
 pub mod query;
+mod receipts;
 pub mod recipients;
 pub mod restored;
 pub mod schedules;
@@ -113,6 +114,7 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(deliveries::send_again))
         .routes(routes!(deliveries::resolve))
         .routes(routes!(seen::seen))
+        .routes(routes!(receipts::receive))
         .routes(routes!(recipients::put, recipients::read, recipients::remove))
         .routes(routes!(recipients::register, recipients::read_one, recipients::remove_one))
         .routes(routes!(dead_tokens::list))

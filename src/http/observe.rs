@@ -19,6 +19,9 @@ use super::query::Params;
 use super::{dead_tokens, lists, outbox, schedules, suppressions};
 use crate::facts::Fact;
 
+/// Its query is the provider's, and under its signature.
+const RECEIPTS: &str = "/v1/receipts/{provider}";
+
 /// Route templates, for metrics: a label is one of these or `other`, never a path as asked for.
 pub const ROUTES: &[&str] = &[
     "/v1/notifications",
@@ -32,6 +35,7 @@ pub const ROUTES: &[&str] = &[
     "/v1/deliveries/{id}/send-again",
     "/v1/deliveries/{id}/resolve",
     "/v1/deliveries/{id}/seen",
+    RECEIPTS,
     "/v1/recipients/{id}",
     "/v1/recipients/{id}/devices/{device}",
     "/v1/devices/dead",
@@ -166,7 +170,7 @@ const PAGES: &[&str] =
 
 /// Refused wherever they come: a mistyped parameter must not be answered as if it were none.
 fn unknown_parameter(request: &Request, route: &str) -> Option<Problem> {
-    if PAGES.contains(&route) || request.uri().query().is_none_or(str::is_empty) {
+    if PAGES.contains(&route) || route == RECEIPTS || request.uri().query().is_none_or(str::is_empty) {
         return None;
     }
     let method = if request.method() == Method::HEAD { &Method::GET } else { request.method() };

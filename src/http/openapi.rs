@@ -1,5 +1,7 @@
 //! The OpenAPI document: generated from the handlers, completed with what they share.
 
+mod problem_sets;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -7,11 +9,12 @@ use utoipa::openapi::path::Operation;
 use utoipa::openapi::schema::{AdditionalProperties, ObjectBuilder, Schema, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
-use utoipa::{IntoResponses, OpenApi as _, PartialSchema, ToSchema};
+use utoipa::{OpenApi as _, PartialSchema, ToSchema};
 
 use super::problem::{Code, ErrorBody, ProblemBody};
 use super::schema::NewNotification;
 use crate::intake::schedules::NOT_SCHEDULED;
+pub use problem_sets::*;
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -224,150 +227,6 @@ impl ToSchema for ScheduledNotification {
         NewNotification::schemas(schemas);
     }
 }
-
-macro_rules! problem_set {
-    ($(#[$doc:meta])* $name:ident = $($set:expr),+) => {
-        $(#[$doc])*
-        pub struct $name;
-
-        impl IntoResponses for $name {
-            fn responses() -> BTreeMap<String, RefOr<Response>> {
-                problem_responses(&[$(&$set[..]),+].concat())
-            }
-        }
-    };
-}
-
-const ALWAYS: [Code; 8] = [
-    Code::BadParameter,
-    Code::Unauthenticated,
-    Code::Forbidden,
-    Code::MethodNotAllowed,
-    Code::NotAcceptable,
-    Code::RateLimited,
-    Code::Internal,
-    Code::StoreUnavailable,
-];
-const BODY: [Code; 8] = [
-    Code::InvalidJson,
-    Code::BadBody,
-    Code::RequestTimeout,
-    Code::BodyTooLarge,
-    Code::UnsupportedMediaType,
-    Code::UnsupportedEncoding,
-    Code::Invalid,
-    Code::Busy,
-];
-const KEYED: [Code; 2] = [Code::MissingIdempotencyKey, Code::BadIdempotencyKey];
-
-problem_set!(
-    /// Of `POST /v1/notifications`.
-    SendProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::TooOldToKnow]
-);
-problem_set!(
-    /// Of calls that take a body.
-    BodyProblems = ALWAYS, BODY
-);
-problem_set!(
-    /// Of calls that name a notification.
-    ReadProblems = ALWAYS, [Code::NotFound, Code::UnsupportedEncoding]
-);
-problem_set!(
-    /// Of calls that filter by query parameters.
-    ListProblems = ALWAYS, [Code::UnsupportedEncoding]
-);
-problem_set!(
-    /// Of calls that name a recipient or a device, whether there is one or not.
-    NamedProblems = ALWAYS, [Code::Invalid, Code::UnsupportedEncoding]
-);
-problem_set!(
-    /// Of calls that read one.
-    StoredProblems = ALWAYS, [Code::NotFound, Code::Invalid, Code::UnsupportedEncoding]
-);
-problem_set!(
-    /// Of a registration.
-    DeviceProblems = ALWAYS, BODY, [Code::TooManyDevices]
-);
-problem_set!(
-    /// Of a suppression.
-    SuppressionProblems = ALWAYS, BODY, [Code::TooManySuppressions]
-);
-problem_set!(
-    /// Of a new broadcast.
-    NewBroadcastProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::TooManyBroadcasts]
-);
-problem_set!(
-    /// Of an audience.
-    AudienceProblems =
-        ALWAYS,
-        [
-            Code::BadBody,
-            Code::RequestTimeout,
-            Code::BodyTooLarge,
-            Code::UnsupportedAudience,
-            Code::UnsupportedEncoding,
-            Code::Invalid,
-            Code::Busy,
-            Code::NotFound,
-            Code::NotInThisState
-        ]
-);
-problem_set!(
-    /// Of a preview.
-    PreviewProblems = ALWAYS, BODY, [Code::NotFound, Code::NotInThisState]
-);
-problem_set!(
-    /// Of what is said to a broadcast.
-    BroadcastProblems = ALWAYS, [Code::NotFound, Code::NotInThisState, Code::UnsupportedEncoding]
-);
-problem_set!(
-    /// Of a pause.
-    PauseProblems = ALWAYS, BODY, [Code::TooManyPauses]
-);
-problem_set!(
-    /// Of a schedule.
-    ScheduleProblems = ALWAYS, BODY, [Code::TooManySchedules]
-);
-problem_set!(
-    /// Of what is done about what is held after a restore.
-    HeldProblems = ALWAYS, BODY, [Code::HoldMoved]
-);
-problem_set!(
-    /// Of health and metrics.
-    OpsProblems = [Code::BadParameter]
-);
-problem_set!(
-    /// Of a cancellation.
-    CancelProblems = ALWAYS, BODY, [Code::NotFound]
-);
-problem_set!(
-    /// Of redrive, send-again and resolve.
-    ActProblems =
-        ALWAYS,
-        BODY,
-        KEYED,
-        [Code::NotFound, Code::NotInThisState, Code::SendMoved, Code::ContentPurged, Code::KeyReused]
-);
-
-problem_set!(
-    /// Of what a recipient's device tells.
-    SeenProblems =
-        [
-            Code::BadParameter,
-            Code::MethodNotAllowed,
-            Code::NotAcceptable,
-            Code::Internal,
-            Code::StoreUnavailable,
-            Code::NotFound,
-            Code::NotInThisState
-        ],
-        BODY
-);
-
-problem_set!(
-    /// Of recipients' pages, beside the pages themselves.
-    PageProblems = [Code::MethodNotAllowed, Code::UnsupportedEncoding, Code::Internal]
-);
 
 /// One response per status, which names the codes that come with it.
 fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {

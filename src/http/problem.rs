@@ -48,6 +48,8 @@ codes! {
     Unauthenticated = "unauthenticated", UNAUTHORIZED, "A valid API key is needed";
     /// The key is valid but lacks the permission that `detail` names.
     Forbidden = "forbidden", FORBIDDEN, "The key may not do this";
+    /// A callback lacks the signature of the provider that it names.
+    Unverified = "unverified", FORBIDDEN, "The callback is not the provider's";
     /// There is no such thing, or it belongs to another tenant or environment: the two are never told apart.
     NotFound = "not_found", NOT_FOUND, "Not found";
     /// The path exists, but not with this method; the Allow header names those it has.

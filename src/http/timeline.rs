@@ -2,6 +2,7 @@
 
 use belfry_domain::delivery::{DeferWhy, StateName};
 use belfry_domain::outcome::{OutcomeKind, WhyCode};
+use belfry_domain::report::Report;
 use belfry_domain::timeline::{Entry, Happened, Hop, ReceiptKind, Resolution};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -93,6 +94,11 @@ impl EntryView {
         Self { what: "folded", into: Some(into), ..base }
     }
 
+    fn reported(report: &Report, base: Self) -> Self {
+        let Report { status, why, .. } = report;
+        Self { what: "receipt", receipt: Some(status.name()), why: Some(why.code), text: why.answer.clone(), ..base }
+    }
+
     fn stop_asked(by: String, text: Option<String>, base: Self) -> Self {
         Self { what: "stop_asked", by: Some(by), text, ..base }
     }
@@ -149,6 +155,7 @@ impl EntryView {
             Happened::Readdressed => Self { what: "readdressed", ..base },
             Happened::StopAsked { by, why } => Self::stop_asked(by.clone(), said(why), base),
             Happened::Receipt { kind } => Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..base },
+            Happened::Reported(report) => Self::reported(report, base),
             Happened::Redriven { by } => Self { what: "redriven", by: Some(by.clone()), ..base },
             Happened::SentAgain { by, send } => {
                 Self { what: "sent_again", by: Some(by.clone()), send: Some(*send), ..base }

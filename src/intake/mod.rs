@@ -24,6 +24,7 @@ pub mod pages;
 pub mod pauses;
 pub mod plan;
 pub mod preferences;
+mod receipts;
 pub mod recipient;
 pub mod registrar;
 pub mod restored;

@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use belfry_domain::outcome::{Looked, RepeatGuard};
 use belfry_domain::timeline::ReceiptKind;
-use belfry_domain::{DeliveryId, Outcome, Why};
+use belfry_domain::{DeliveryId, Outcome, UnixMs, Why};
 
+use super::callback::{Callback, Told, Unverified};
 use super::certificate::CertificateEnd;
 use super::message::{Address, Outgoing};
 
@@ -70,6 +71,15 @@ pub struct Service {
     pub known: bool,
 }
 
+/// Which of a provider's messages a look-up may take for its own, where the provider keeps no id of ours.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Among {
+    /// The call did not begin before.
+    pub since: UnixMs,
+    /// The provider's ids that are known to be of other calls.
+    pub but: Vec<String>,
+}
+
 #[async_trait]
 pub trait Channel: Send + Sync + 'static {
     /// What this provider can do about a repeated call.
@@ -95,8 +105,21 @@ pub trait Channel: Send + Sync + 'static {
     async fn send(&self, out: &Outgoing, call: &Call) -> Outcome;
 
     /// Asks the provider about an earlier call; only where the guard is `Lookup`.
-    async fn look_up(&self, _out: &Outgoing) -> Looked {
+    async fn look_up(&self, _out: &Outgoing, _among: &Among) -> Looked {
         Looked::NotYet
+    }
+
+    /// Whom a message would come from, where a recipient can tell one sender to stop and hear from the others.
+    fn sender(&self, _out: &Outgoing) -> Option<&str> {
+        None
+    }
+
+    /// Verifies and reads what the provider tells by calling us.
+    ///
+    /// # Errors
+    /// [`Unverified`].
+    fn callback(&self, _callback: &Callback<'_>) -> Result<Told, Unverified> {
+        Err(Unverified)
     }
 
     /// Until when the certificate is good that it logs in with, where it does so by one.

@@ -144,6 +144,7 @@ pub struct Outgoing {
     pub channel: ChannelKind,
     pub tenant: String,
     pub environment: String,
+    pub class: String,
     pub notification: NotificationId,
     pub delivery: DeliveryId,
     pub send: u32,

@@ -6,6 +6,7 @@
 pub mod admin;
 pub mod attachments;
 pub mod broadcasts;
+pub mod callback;
 pub mod caps;
 pub mod certificate;
 pub mod channel;
@@ -30,6 +31,7 @@ pub mod recipients;
 pub mod reminders;
 pub mod schedules;
 pub mod search;
+pub mod sms;
 pub mod span;
 pub mod store_news;
 pub mod suppressions;

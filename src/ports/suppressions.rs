@@ -7,7 +7,7 @@ use std::str::FromStr;
 use async_trait::async_trait;
 use belfry_domain::key::{KeyKind, NotAnId, child_key};
 use belfry_domain::suppression::{Suppression, SuppressionKind};
-use belfry_domain::{ChannelKind, Key, UnixMs};
+use belfry_domain::{ChannelKind, Delivery, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
@@ -79,6 +79,23 @@ pub struct Suppressed {
 }
 
 impl Suppressed {
+    /// Whom `delivery` went to has told `sender` to stop.
+    #[must_use]
+    pub fn stop(delivery: &Delivery, sender: &str, now: UnixMs) -> Self {
+        Self {
+            channel: delivery.channel,
+            address_hash: delivery.address_hash.clone(),
+            address_mask: delivery.address_mask.clone(),
+            kind: SuppressionKind::Stop,
+            category: None,
+            sender: Some(sender.to_owned()),
+            since: now,
+            until: None,
+            origin: delivery.id.to_string(),
+            note: None,
+        }
+    }
+
     #[must_use]
     pub fn addressee(&self, owner: &Owner) -> Addressee {
         Addressee { owner: owner.clone(), channel: self.channel, address_hash: self.address_hash.clone() }

@@ -7,6 +7,7 @@
 )]
 
 mod admission;
+mod chat;
 mod cli;
 mod contract;
 mod drill;
@@ -19,6 +20,7 @@ mod peers;
 mod push;
 mod redis;
 mod sim;
+mod sms;
 mod smtp;
 mod templates;
 mod tidy;

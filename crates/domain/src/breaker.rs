@@ -186,7 +186,14 @@ impl Breaker {
             },
             // Nobody was asked.
             Outcome::Refused { why }
-                if matches!(why.code, WhyCode::TokenMalformed | WhyCode::InternalEndpoint | WhyCode::RenderFailed) =>
+                if matches!(
+                    why.code,
+                    WhyCode::TokenMalformed
+                        | WhyCode::InternalEndpoint
+                        | WhyCode::RenderFailed
+                        | WhyCode::NotAllowed
+                        | WhyCode::BadNumber
+                ) =>
             {
                 Change::None
             }

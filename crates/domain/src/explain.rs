@@ -141,7 +141,7 @@ impl Delivery {
     }
 
     fn bounced(&self) -> String {
-        if self.gone() {
+        if self.gone() || self.reports().any(|report| report.failed()) {
             return format!("Bounced: {}.", self.last_words(""));
         }
         if self.in_outbox() {
@@ -260,6 +260,9 @@ impl Delivery {
             WhyCode::NoSuchRecipient,
             WhyCode::RecipientRefused,
             WhyCode::NotSupported,
+            WhyCode::BadNumber,
+            WhyCode::NotAllowed,
+            WhyCode::SenderStopped,
             WhyCode::TooLarge,
             WhyCode::BadToken,
             WhyCode::TokenMalformed,
@@ -336,6 +339,9 @@ impl Why {
             }
             WhyCode::NotSupported => "the provider lacks something that the address needs",
             WhyCode::RenderFailed => "the message could not be made from its template and data",
+            WhyCode::BadNumber => "the number is none, or takes no SMS",
+            WhyCode::NotAllowed => "the provider's configuration here does not allow it",
+            WhyCode::PhoneUnreachable => "the carrier could not reach the phone",
             WhyCode::TooLarge => "the message is too large for the provider",
             WhyCode::TryLater => "the provider asked to try later",
             WhyCode::RateLimited => "the provider limits the rate",
@@ -378,7 +384,9 @@ impl Why {
             WhyCode::CapReached => return format!("as many as {} allows were counted", self.cap()),
         };
         match &self.answer {
-            Some(which) if WISHES.contains(&self.code) => format!("{words} ({which})"),
+            Some(which) if WISHES.contains(&self.code) || self.code == WhyCode::NotAllowed => {
+                format!("{words} ({which})")
+            }
             _ => words.into(),
         }
     }

@@ -23,6 +23,7 @@ pub mod pace;
 pub mod pause;
 pub mod preferences;
 pub mod quiet;
+pub mod report;
 pub mod retry;
 pub mod schedule;
 pub mod share;

@@ -25,6 +25,12 @@ named_enum!(
         NotSupported = "not_supported",
         /// A content part could not be rendered.
         RenderFailed = "render_failed",
+        /// The number is none, or takes no SMS.
+        BadNumber = "bad_number",
+        /// The configuration lets nothing go there: nobody was asked.
+        NotAllowed = "not_allowed",
+        /// The carrier could not reach the phone.
+        PhoneUnreachable = "phone_unreachable",
         /// Too large for the provider.
         TooLarge = "too_large",
         /// The provider asked us to come back (4yz, greylisting, 503 that says so).
@@ -233,8 +239,10 @@ pub enum Looked {
     Found {
         provider_ref: Option<String>,
     },
-    /// Not there yet; lists lag, so this is not *absent*.
+    /// Nothing can be said yet.
     NotYet,
+    /// Not in a list that lags: *absent* only where the look before found the same.
+    Unlisted,
     Absent,
 }
 

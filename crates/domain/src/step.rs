@@ -11,8 +11,9 @@ use crate::delivery::{ByHand, DeferWhy, Delivery, ParkWhy, State, StateName, Sto
 use crate::device::Undeliverable;
 use crate::gather::{Gathering, LATE, Slot};
 use crate::key::NotificationId;
-use crate::lane::Lane;
+use crate::lane::{ChannelKind, Lane};
 use crate::outcome::{Looked, Outcome, OutcomeKind, RepeatGuard, ThrottleScope, Why, WhyCode};
+use crate::report::{Report, Status};
 use crate::retry;
 use crate::time::UnixMs;
 use crate::timeline::{ClaimMark, Happened, ReceiptKind, Resolution};
@@ -23,6 +24,8 @@ pub const POISON_LAPSES: u32 = 3;
 const UNRECOGNISED_ATTEMPTS: u32 = 2;
 /// Providers' lists lag: this long after an empty look comes the next one.
 const NEXT_LOOK: Duration = Duration::from_secs(60);
+/// So many messages of one send may be taken and then not arrive: each is paid for.
+const UNDELIVERED: usize = 3;
 /// So many operators' actions are remembered per delivery.
 const ACTIONS_KEPT: usize = 8;
 
@@ -89,6 +92,11 @@ pub enum Event {
     },
     StopAsked(Stop),
     Receipt(ReceiptKind),
+    /// A receipt that names the provider's own message, and the send that it was of.
+    Reported {
+        send: u32,
+        report: Report,
+    },
     ReceiptWindowClosed,
     /// A person acts.
     Act {
@@ -189,8 +197,13 @@ pub fn step(delivery: &Delivery, class: &Class, event: Event, env: Env) -> Resul
         Event::Stale { send, claim, outcome } => draft.stale(send, claim, &outcome),
         Event::StopAsked(stop) => draft.stop_asked(stop)?,
         Event::Receipt(kind) => draft.receipt(kind)?,
+        Event::Reported { send, report } => draft.reported(send, report)?,
         Event::ReceiptWindowClosed => draft.receipt_window_closed()?,
         Event::Act { by, action } => draft.act(by, action)?,
+    }
+    if matches!(delivery.state, State::Sending { .. }) {
+        // What was reported while the claim was out has been held until now.
+        draft.follow_reports();
     }
     draft.next.rev += 1;
     Ok(Transition { next: draft.next, facts: draft.facts })
@@ -536,9 +549,15 @@ impl Draft<'_> {
         self.next.timeline.push(self.env.now, Happened::LookedUp { found });
         match looked {
             Looked::Found { provider_ref } => self.accepted(provider_ref),
+            // Reported while it was looked for.
+            _ if self.next.is_reported_taken() => self.queue_again(),
             Looked::NotYet => self.put_off(self.env.now.plus(NEXT_LOOK), DeferWhy::Retry),
+            Looked::Unlisted if self.next.last != Some(Why::new(WhyCode::LookedUpAbsent)) => {
+                self.next.last = Some(Why::new(WhyCode::LookedUpAbsent));
+                self.put_off(self.env.now.plus(NEXT_LOOK), DeferWhy::Retry);
+            }
             // It never arrived, so the next call is no repeat. The claim goes on under the new rev.
-            Looked::Absent => {
+            Looked::Absent | Looked::Unlisted => {
                 self.next.maybe_sent = false;
                 self.next.last = Some(Why::new(WhyCode::LookedUpAbsent));
             }
@@ -581,6 +600,8 @@ impl Draft<'_> {
         self.next.reached |= matches!(kind, OutcomeKind::Accepted | OutcomeKind::Unknown);
         let open = self.next.state.waiting() || matches!(self.next.state, State::Unknown | State::Parked { .. });
         match outcome {
+            // It has been reported since that this one did not arrive.
+            Outcome::Accepted { provider_ref: Some(one), .. } if self.next.failure_of(one).is_some() => {}
             // An earlier send's acceptance says nothing about the current one.
             Outcome::Accepted { provider_ref, .. } if open && send == self.next.send => {
                 self.accepted(provider_ref.clone())
@@ -609,6 +630,9 @@ impl Draft<'_> {
             }
             // It has ended; but it would be put back if it turned out that its token was not at fault.
             State::Failed if self.may_be_spared() => Ok(()),
+            // Likewise an SMS, if its carrier reports that it did not arrive.
+            State::Accepted if self.next.channel == ChannelKind::Sms && !self.next.ended() => Ok(()),
+            State::Parked { .. } if self.next.channel == ChannelKind::Sms && self.next.maybe_sent => Ok(()),
             _ => Err(self.rejected()),
         }
     }
@@ -640,6 +664,72 @@ impl Draft<'_> {
             (ReceiptKind::Seen | ReceiptKind::Complained, _) => {}
         }
         Ok(())
+    }
+
+    fn reported(&mut self, send: u32, report: Report) -> Result<(), Rejected> {
+        if send != self.next.send {
+            return Err(Rejected::SendMoved { current: self.next.send });
+        }
+        let own = Some(report.provider_ref.as_str());
+        let before: Vec<Status> =
+            self.next.reports().filter(|one| one.provider_ref == report.provider_ref).map(|one| one.status).collect();
+        // Providers tell of every stage on the way: once it is known that they have it, none is news.
+        if report.status == Status::Accepted && (self.next.provider_ref.as_deref() == own || !before.is_empty()) {
+            return Err(self.rejected());
+        }
+        if before.contains(&report.status) {
+            return Err(Rejected::Repeat);
+        }
+        self.next.reached = true;
+        self.next.timeline.push(self.env.now, Happened::Reported(report));
+        self.follow_reports();
+        Ok(())
+    }
+
+    /// Never backwards: accepted < delivered < bounced. A claim's state is its worker's, and a person's word stands.
+    fn follow_reports(&mut self) {
+        let it = &self.next;
+        if it.reports().next().is_none()
+            || it.resolved.is_some()
+            || matches!(it.state, State::Sending { .. } | State::Bounced)
+        {
+            return;
+        }
+        let bounced = it.reports().find(|one| one.status == Status::Bounced);
+        let arrived = it.reports().find(|one| {
+            one.status == Status::Delivered && bounced.is_none_or(|bounced| bounced.provider_ref != one.provider_ref)
+        });
+        let open = it.state.waiting() || matches!(it.state, State::Unknown | State::Parked { .. });
+        let failed = bounced.or_else(|| it.reports().filter(|one| one.failed()).last());
+        match (arrived.cloned(), it.under_way().map(str::to_owned), failed.cloned()) {
+            (Some(_), ..) if it.state == State::Delivered => {}
+            (Some(arrived), ..) => self.end_as_reported(ReceiptKind::Delivered, arrived),
+            (None, Some(under_way), _) if open => self.accepted(Some(under_way)),
+            (None, None, Some(failed)) => self.did_not_arrive(failed),
+            (None, ..) => {}
+        }
+    }
+
+    /// No message of the provider's is under way any more.
+    fn did_not_arrive(&mut self, report: Report) {
+        let last = self.class.at_most_once()
+            || self.next.ended()
+            || self.next.reports().filter(|one| one.failed()).count() >= UNDELIVERED;
+        let awaited = matches!(self.next.state, State::Accepted | State::Unknown);
+        if report.status == Status::Bounced || awaited && last {
+            self.end_as_reported(ReceiptKind::Bounced, report);
+        } else if awaited {
+            self.next.receipt_until = None;
+            self.next.last = Some(report.why.clone());
+            self.not_accepted(None, report.why.code);
+        }
+    }
+
+    fn end_as_reported(&mut self, kind: ReceiptKind, report: Report) {
+        self.next.provider_ref = Some(report.provider_ref);
+        self.next.last = Some(report.why);
+        self.facts.push(StepFact::ReceiptApplied { kind });
+        self.end(if kind == ReceiptKind::Delivered { State::Delivered } else { State::Bounced });
     }
 
     fn receipt_window_closed(&mut self) -> Result<(), Rejected> {

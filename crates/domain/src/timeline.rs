@@ -9,6 +9,7 @@ use crate::delivery::{DeferWhy, StateName};
 use crate::key::NotificationId;
 use crate::lane::named_enum;
 use crate::outcome::{OutcomeKind, Why};
+use crate::report::Report;
 use crate::time::{UnixMs, duration_ms};
 
 named_enum!(
@@ -121,6 +122,7 @@ pub enum Happened {
     Receipt {
         kind: ReceiptKind,
     },
+    Reported(Report),
     Redriven {
         by: String,
     },
@@ -176,7 +178,11 @@ impl Happened {
             }
             Self::Lapsed { may_have_sent, .. } => *may_have_sent,
             Self::LookedUp { found } => *found,
-            Self::Receipt { .. } | Self::SentAgain { .. } | Self::Redriven { .. } | Self::Resolved { .. } => true,
+            Self::Receipt { .. }
+            | Self::Reported(_)
+            | Self::SentAgain { .. }
+            | Self::Redriven { .. }
+            | Self::Resolved { .. } => true,
             Self::Received { .. }
             | Self::Deferred { .. }
             | Self::CapFull { .. }

@@ -12,6 +12,7 @@ fn out(key: &str) -> Outgoing {
     let notification = NotificationId::http("default", "live", "main", key);
     let delivery = DeliveryId::of(notification, "fcm", "device/1");
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::Fcm,
         tenant: "default".to_owned(),
         environment: "live".to_owned(),

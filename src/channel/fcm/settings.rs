@@ -1,6 +1,5 @@
 //! The configuration, read and checked once: what is wrong is said at start, by its key.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use http::Uri;
@@ -10,6 +9,7 @@ use super::account::Account;
 use super::config::FcmConfig;
 use crate::channel::https::{Https, HttpsSettings};
 use crate::channel::setting::{CA, Ways, WrongSetting, wrong};
+use crate::channel::url::{origin, safe};
 
 const ACCOUNT: Ways = Ways { text: "service_account", file: "service_account_file" };
 
@@ -85,38 +85,6 @@ fn project(config: &FcmConfig, account: &Account) -> Result<String, WrongSetting
 
 fn no_url(must: &str) -> WrongSetting {
     wrong("url", format!("must {must}; without it, it is Google's own: \"https://fcm.googleapis.com\""))
-}
-
-/// The address without its last slash, or what it must do.
-fn origin(url: &str) -> Result<String, String> {
-    let url = url.strip_suffix('/').unwrap_or(url);
-    let uri = safe(url)?;
-    if uri.path_and_query().is_some_and(|path| path.as_str() != "/") {
-        return Err("end after the host and port".to_owned());
-    }
-    Ok(url.to_owned())
-}
-
-/// An address that secrets may be sent to: over TLS, or to this machine. Else what it must do.
-fn safe(url: &str) -> Result<Uri, String> {
-    let uri = url.parse::<Uri>().map_err(|_| "be an address".to_owned())?;
-    match uri.scheme_str() {
-        Some("https" | "http") => {}
-        _ => return Err("begin with https://".to_owned()),
-    }
-    let Some(host) = uri.host().filter(|host| !host.is_empty()) else { return Err("name a host".to_owned()) };
-    if uri.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-        return Err("hold no login".to_owned());
-    }
-    if uri.scheme_str() == Some("https") || is_loopback(host) {
-        return Ok(uri);
-    }
-    Err("begin with https:// (http:// goes to this machine only)".to_owned())
-}
-
-fn is_loopback(host: &str) -> bool {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    host == "localhost" || bare.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 fn https(config: &FcmConfig) -> Result<Https, WrongSetting> {

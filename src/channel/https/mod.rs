@@ -15,6 +15,7 @@ pub mod retry_after;
 mod seen;
 mod settings;
 mod tls;
+pub(super) mod usual;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use self::address::is_inside;
-pub use self::settings::{Addresses, HttpsSettings, Identity, Limits, Protocol};
+pub use self::settings::{Addresses, HttpsSettings, Identity, Limits, Protocol, Timeouts};
 
 use self::dial::Target;
 use self::exchange::Lost;
@@ -40,6 +41,14 @@ pub struct Answer {
     pub headers: HeaderMap,
     /// `None`: the headers came, but the body did not end in time, within bounds, or whole.
     pub body: Option<Bytes>,
+}
+
+impl Answer {
+    /// Its body; `null` where that is no JSON.
+    #[must_use]
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::from_slice(self.body.as_deref().unwrap_or_default()).unwrap_or_default()
+    }
 }
 
 /// Why there is no answer.

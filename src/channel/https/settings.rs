@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::channel::setting::{Given, WrongSetting, zeros};
 use crate::ports::span::Span;
 
@@ -107,5 +109,30 @@ impl HttpsSettings {
             keepalive_wait: KEEPALIVE_WAIT,
             idle: IDLE,
         }
+    }
+}
+
+/// One wait each.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Timeouts {
+    /// Name, connection and TLS together.
+    pub connect: Span,
+    /// From the request's first byte to the answer's headers.
+    pub answer: Span,
+    /// From there to the answer's end.
+    pub body: Span,
+}
+
+impl Default for Timeouts {
+    fn default() -> Self {
+        Self { connect: Span::secs(10), answer: Span::secs(30), body: Span::secs(5) }
+    }
+}
+
+impl Timeouts {
+    #[must_use]
+    pub const fn limits(&self, connections: u16, streams: u16) -> Limits {
+        Limits { connections, streams, connect: self.connect, answer: self.answer, body: self.body }
     }
 }

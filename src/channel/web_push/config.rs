@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use crate::channel::https::Limits;
-use crate::ports::span::Span;
+use crate::channel::https::{Limits, Timeouts};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -40,20 +39,13 @@ pub struct WebPushConfig {
     #[serde(default = "default_streams")]
     pub streams: u16,
     #[serde(default)]
-    pub timeouts: WebPushTimeouts,
+    pub timeouts: Timeouts,
 }
 
 impl WebPushConfig {
     #[must_use]
     pub fn limits(&self) -> Limits {
-        let timeouts = &self.timeouts;
-        Limits {
-            connections: self.connections,
-            streams: self.streams,
-            connect: timeouts.connect,
-            answer: timeouts.answer,
-            body: timeouts.body,
-        }
+        self.timeouts.limits(self.connections, self.streams)
     }
 }
 
@@ -63,22 +55,4 @@ const fn default_connections() -> u16 {
 
 const fn default_streams() -> u16 {
     50
-}
-
-/// One wait each.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct WebPushTimeouts {
-    /// Name, connection and TLS together.
-    pub connect: Span,
-    /// From the request's first byte to the answer's headers.
-    pub answer: Span,
-    /// From there to the answer's end.
-    pub body: Span,
-}
-
-impl Default for WebPushTimeouts {
-    fn default() -> Self {
-        Self { connect: Span::secs(10), answer: Span::secs(30), body: Span::secs(5) }
-    }
 }

@@ -85,9 +85,9 @@ pub(super) fn connect(config: &WebPushConfig) -> Result<Https, WrongSetting> {
 mod tests {
     use secrecy::SecretString;
 
-    use super::super::config::WebPushTimeouts;
     use super::super::vapid::generate;
     use super::*;
+    use crate::channel::https;
     use crate::ports::span::Span;
 
     fn config(subject: &str) -> WebPushConfig {
@@ -101,7 +101,7 @@ mod tests {
             allow_internal: false,
             connections: 2,
             streams: 50,
-            timeouts: WebPushTimeouts::default(),
+            timeouts: https::Timeouts::default(),
         }
     }
 
@@ -137,7 +137,7 @@ mod tests {
         assert_eq!(keys_of(&WebPushConfig { ca: Some("no certificate".into()), ..usual() }), ["ca"]);
         assert_eq!(keys_of(&WebPushConfig { connections: 0, ..usual() }), ["connections"]);
         assert_eq!(keys_of(&WebPushConfig { streams: 0, ..usual() }), ["streams"]);
-        let timeouts = WebPushTimeouts { body: Span::secs(0), ..WebPushTimeouts::default() };
+        let timeouts = https::Timeouts { body: Span::secs(0), ..https::Timeouts::default() };
         assert_eq!(keys_of(&WebPushConfig { timeouts, ..usual() }), ["timeouts.body"]);
         let all = WebPushConfig { subject: String::new(), vapid_key: None, ..usual() };
         assert_eq!(keys_of(&all), ["vapid_key_file", "subject"]);

@@ -114,10 +114,12 @@ const BAD: &[(&str, &[&str])] = &[
         &["classes.digest.quiet_hours: lacks the key \"zone\""],
     ),
     ("[escalation]\n", &["escalation: escalation is not built yet"]),
-    ("[providers.p]\nkind = \"twilio\"\n", &["providers.p.kind: providers of kind \"twilio\" are not built yet"]),
+    ("[providers.p]\nkind = \"webhook\"\n", &["providers.p.kind: providers of kind \"webhook\" are not built yet"]),
     (
         "[providers.p]\nkind = \"smpt\"\n",
-        &["providers.p.kind: expected one of smtp, apns, fcm, web_push, outbox; did you mean \"smtp\"?"],
+        &[
+            "providers.p.kind: expected one of smtp, apns, fcm, web_push, twilio, http_sms, chat, outbox; did you mean \"smtp\"?",
+        ],
     ),
     ("[providers.p]\nurl = \"smtp://x\"\n", &["providers.p: lacks the key \"kind\""]),
     ("[providers.p]\nkind = \"smtp\"\nfrom = \"a@b.c\"\n", &["providers.p: lacks the key \"url\""]),
@@ -136,7 +138,7 @@ const BAD: &[(&str, &[&str])] = &[
     ("[channels.email]\nproviders = [5]\n", &["channels.email.providers: in its list, expected text, found a number"]),
     (
         "[channels.sms]\nproviders = [\"m\"]\n[providers.m]\nkind = \"smtp\"\nurl = \"smtp://localhost\"\nfrom = \"a@b.c\"\n",
-        &["channels.sms.providers: \"m\" cannot send sms; only the outbox can as yet"],
+        &["channels.sms.providers: \"m\" cannot send sms; name one of kind \"twilio\" or \"outbox\""],
     ),
     (
         "[channels.apns]\nproviders = [\"m\"]\n[providers.m]\nkind = \"smtp\"\nurl = \"smtp://localhost\"\nfrom = \"a@b.c\"\n",

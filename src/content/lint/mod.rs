@@ -17,9 +17,9 @@ use super::files::{HTML, META, MJML, PARTS, PUSH, SAMPLE, SHARED, SMS, SUBJECT, 
 use super::json::Json;
 use super::preview::{Trial, decoded_len, rule_of, slot};
 use super::template::Template;
-use super::text::sms_segments;
 use super::{Content, RenderProblem};
 use crate::ports::message::{EmailMessage, Rendered};
+use crate::ports::sms::sms_segments;
 
 /// How much it matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

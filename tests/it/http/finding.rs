@@ -66,8 +66,12 @@ async fn an_unknown_parameter_is_refused_wherever_it_comes() {
     let id = told["id"].as_str().unwrap();
     let document = serde_json::to_value(document()).unwrap();
     let mut asked = 0;
-    // What a mail program adds to a recipient's link is nobody's filter.
-    let calls = document["paths"].as_object().unwrap().iter().filter(|(path, _)| !path.starts_with("/u/"));
+    // What a mail program adds to a recipient's link is nobody's filter, and a callback's query is its provider's.
+    let calls = document["paths"]
+        .as_object()
+        .unwrap()
+        .iter()
+        .filter(|(path, _)| !path.starts_with("/u/") && !path.starts_with("/v1/receipts/"));
     for (path, item) in calls {
         for method in item.as_object().unwrap().keys() {
             let method: Method = method.to_uppercase().parse().unwrap();

@@ -133,6 +133,7 @@ fn outgoing(intent: &str, address: &str) -> Outgoing {
     let notification = NotificationId(child_key(KeyKind::Http, &[intent.as_bytes()]));
     let delivery = DeliveryId(child_key(KeyKind::Delivery, &[intent.as_bytes()]));
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::Email,
         tenant: "t".to_owned(),
         environment: "test".to_owned(),

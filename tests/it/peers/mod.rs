@@ -3,6 +3,7 @@
 pub mod apns_sim;
 pub mod fcm_sim;
 pub mod guarantees;
+pub mod http_stub;
 pub mod mail_server;
 pub mod rng;
 pub mod signal;

@@ -94,6 +94,7 @@ fn push_of(key: &str, token: &str, payload: &str) -> Outgoing {
     let notification = NotificationId::http("default", "live", "main", key);
     let delivery = DeliveryId::of(notification, "apns", token);
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::Apns,
         tenant: "default".to_owned(),
         environment: "live".to_owned(),

@@ -133,6 +133,7 @@ pub fn outgoing(token: &str, key: &str, payload: &str) -> Outgoing {
     let notification = NotificationId::http("default", "live", "main", key);
     let delivery = DeliveryId::of(notification, "fcm", token);
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::Fcm,
         tenant: "default".to_owned(),
         environment: "live".to_owned(),

@@ -93,6 +93,13 @@ impl Live {
         self.app.as_ref().unwrap()
     }
 
+    /// A form as a provider posts it, with one header and no API key; the status.
+    pub fn called_back(&self, path: &str, (name, value): (&str, &str), form: String) -> u16 {
+        let request = self.client.post(format!("http://{}{path}", self.app().address)).header(name, value);
+        let request = request.header("content-type", "application/x-www-form-urlencoded").body(form);
+        self.runtime.block_on(async { request.send().await.unwrap().status().as_u16() })
+    }
+
     /// As SIGHUP does.
     pub fn reload(&self, providers: &str) {
         let sources = self.sources(providers);

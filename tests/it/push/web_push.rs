@@ -15,8 +15,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry::channel::https;
 use belfry::channel::web_push::WebPushChannel;
-use belfry::channel::web_push::config::{WebPushConfig, WebPushTimeouts};
+use belfry::channel::web_push::config::WebPushConfig;
 use belfry::channel::web_push::vapid;
 use belfry::ports::channel::{Call, Channel as _, LeaseGate};
 use belfry::ports::clock::{Boot, Clock};
@@ -98,7 +99,7 @@ fn config(ca: &str) -> WebPushConfig {
         allow_internal: true,
         connections: 1,
         streams: 50,
-        timeouts: WebPushTimeouts { connect: long, answer: long, body: long },
+        timeouts: https::Timeouts { connect: long, answer: long, body: long },
     }
 }
 
@@ -149,6 +150,7 @@ fn outgoing(key: &str, address: &str, payload: &str) -> Outgoing {
     let notification = NotificationId::http("default", "live", "main", key);
     let delivery = DeliveryId::of(notification, "web_push", "dev_1");
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::WebPush,
         tenant: "default".to_owned(),
         environment: "live".to_owned(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry::ports::channel::{Call, Channel, Receipt};
+use belfry::ports::channel::{Among, Call, Channel, Receipt};
 use belfry::ports::deliveries::Deliveries;
 use belfry::ports::message::Outgoing;
 use belfry_domain::outcome::{Looked, RepeatGuard, ThrottleScope};
@@ -176,7 +176,7 @@ impl Channel for ScriptedProvider {
         outcome
     }
 
-    async fn look_up(&self, out: &Outgoing) -> Looked {
+    async fn look_up(&self, out: &Outgoing, _among: &Among) -> Looked {
         self.world.sim.yields(1).await;
         let told = self.world.told();
         if told.effects.iter().any(|effect| effect.delivery == out.delivery && effect.send == out.send) {

@@ -56,6 +56,7 @@ pub fn outgoing_of(key: &str, mail: EmailMessage, address: &str) -> Outgoing {
     let notification = NotificationId::http("default", "live", "main", key);
     let delivery = DeliveryId::of(notification, "email", "to");
     Outgoing {
+        class: "receipt".into(),
         channel: ChannelKind::Email,
         tenant: "default".to_owned(),
         environment: "live".to_owned(),

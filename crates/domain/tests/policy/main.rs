@@ -21,6 +21,7 @@ mod quiet;
 mod readdressed;
 mod reasons;
 mod receipts;
+mod reports;
 mod schedule;
 mod table;
 mod waiting;

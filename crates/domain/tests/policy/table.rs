@@ -128,6 +128,7 @@ fn what(happened: &Happened) -> String {
         Happened::Ended { state } => format!("{text} {state}"),
         Happened::Receipt { kind } => format!("{text} {kind}"),
         Happened::Received { .. }
+        | Happened::Reported(_)
         | Happened::StaleReport { .. }
         | Happened::Deferred { .. }
         | Happened::CapFull { .. }
@@ -153,7 +154,7 @@ const fn serde_name(happened: &Happened) -> &'static str {
         Happened::LookedUp { .. } => "looked up",
         Happened::Readdressed => "readdressed",
         Happened::StopAsked { .. } => "stop asked",
-        Happened::Receipt { .. } => "receipt",
+        Happened::Receipt { .. } | Happened::Reported(_) => "receipt",
         Happened::Redriven { .. } => "redriven",
         Happened::SentAgain { .. } => "sent again",
         Happened::Resolved { .. } => "resolved",

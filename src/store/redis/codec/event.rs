@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_domain::delivery::{DeferWhy, ParkWhy, StateName};
+use belfry_domain::report::Report;
 use belfry_domain::timeline::{ClaimMark, Entry, Happened};
 use belfry_domain::{State, UnixMs};
 use minicbor::bytes::ByteArray;
@@ -64,6 +65,7 @@ const ENDED: u8 = 11;
 const READDRESSED: u8 = 12;
 const CAP_FULL: u8 = 13;
 const FOLDED: u8 = 14;
+const REPORTED: u8 = 15;
 
 impl<'a> Event<'a> {
     pub fn of(entry: &'a Entry) -> Self {
@@ -106,6 +108,13 @@ impl<'a> Event<'a> {
             Happened::Readdressed => Self { what: READDRESSED, ..it },
             Happened::StopAsked { by, why } => Self { what: STOP_ASKED, by: Some(by), text: Some(why), ..it },
             Happened::Receipt { kind } => Self { what: RECEIPT, name: Some(kind.name()), ..it },
+            Happened::Reported(Report { provider_ref, status, why }) => Self {
+                what: REPORTED,
+                name: Some(status.name()),
+                text: Some(provider_ref),
+                why: Some(StoredWhy::of(why)),
+                ..it
+            },
             Happened::Redriven { by } => Self { what: REDRIVEN, by: Some(by), ..it },
             Happened::SentAgain { by, send } => Self { what: SENT_AGAIN, by: Some(by), send: Some(*send), ..it },
             Happened::Resolved { by, to, why } => {
@@ -147,6 +156,7 @@ impl<'a> Event<'a> {
             READDRESSED => Happened::Readdressed,
             STOP_ASKED => Happened::StopAsked { by, why: text },
             RECEIPT => Happened::Receipt { kind: name.parse().ok()? },
+            REPORTED => Happened::Reported(Report { provider_ref: text, status: name.parse().ok()?, why: why()? }),
             REDRIVEN => Happened::Redriven { by },
             SENT_AGAIN => Happened::SentAgain { by, send },
             RESOLVED => Happened::Resolved { by, to: name.parse().ok()?, why: text },

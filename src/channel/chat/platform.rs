@@ -1,0 +1,105 @@
+//! The platforms: whose address is whose, and what each is posted. Pure.
+//!
+//! A text may hold what anybody typed, so none is posted in a way that lets it call a whole channel.
+
+use belfry_domain::{Why, WhyCode};
+use http::Uri;
+use serde_json::json;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Platform {
+    Slack,
+    Discord,
+    Teams,
+    Telegram,
+}
+
+/// Of Teams' workflows, old and new, and of its connectors.
+const TEAMS: [&str; 3] = [".logic.azure.com", ".api.powerplatform.com", ".webhook.office.com"];
+
+impl Platform {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Slack => "Slack",
+            Self::Discord => "Discord",
+            Self::Teams => "Microsoft Teams",
+            Self::Telegram => "Telegram",
+        }
+    }
+
+    /// Whose incoming webhook this is.
+    pub fn of(uri: &Uri) -> Option<Self> {
+        let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https"))?.as_str().to_ascii_lowercase();
+        match authority.strip_suffix(":443").unwrap_or(&authority) {
+            "hooks.slack.com" | "hooks.slack-gov.com" => Some(Self::Slack),
+            "discord.com" | "discordapp.com" | "ptb.discord.com" | "canary.discord.com" => {
+                uri.path().contains("/webhooks/").then_some(Self::Discord)
+            }
+            host => (!host.contains('@') && TEAMS.iter().any(|end| host.ends_with(end))).then_some(Self::Teams),
+        }
+    }
+
+    /// The JSON to post; `chat` is Telegram's.
+    ///
+    /// # Errors
+    /// It is longer than the platform takes. It is never cut, nor split: half a message cannot be repeated safely.
+    pub fn body(self, text: &str, chat: &str) -> Result<String, Why> {
+        let body = match self {
+            Self::Slack => {
+                json!({"text": text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"), "mrkdwn": false})
+            }
+            Self::Discord => json!({"content": text, "allowed_mentions": {"parse": []}}),
+            Self::Teams => {
+                // A run, unlike a text block, is not read as Markdown.
+                let block = json!({"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": text}]});
+                let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [block]});
+                let attached = json!({"contentType": "application/vnd.microsoft.card.adaptive", "content": card});
+                json!({"type": "message", "attachments": [attached]})
+            }
+            Self::Telegram => json!({"chat_id": chat, "text": text}),
+        }
+        .to_string();
+        let (size, most, unit) = match self {
+            Self::Slack => (text.chars().count(), 40_000, "characters"),
+            Self::Discord => (text.chars().count(), 2_000, "characters"),
+            Self::Teams => (body.len(), 28_000, "bytes"),
+            Self::Telegram => (text.chars().count(), 4_096, "characters"),
+        };
+        if size > most {
+            return Err(Why::said(WhyCode::TooLarge, format!("{size} {unit}, of which {} takes {most}", self.name())));
+        }
+        Ok(body)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_platforms_own_hosts_are_theirs() {
+        for (url, platform) in [
+            ("https://Hooks.Slack.com/services/T/B/x", Some(Platform::Slack)),
+            ("https://discord.com/api/v10/webhooks/1/x", Some(Platform::Discord)),
+            ("https://prod-1.westus.logic.azure.com:443/workflows/x", Some(Platform::Teams)),
+            ("http://hooks.slack.com/x", None),
+            ("https://hooks.slack.com:8443/x", None),
+            ("https://hooks.slack.com.example.com/x", None),
+            ("https://hooks.slack.com@10.0.0.1/x", None),
+            ("https://example.com/.logic.azure.com", None),
+            ("https://discord.com/channels/1/2", None),
+        ] {
+            assert_eq!(Platform::of(&url.parse().unwrap()), platform, "{url}");
+        }
+    }
+
+    #[test]
+    fn what_is_too_long_is_refused_with_its_size() {
+        for (platform, most) in [(Platform::Slack, 40_000), (Platform::Discord, 2_000), (Platform::Telegram, 4_096)] {
+            assert!(platform.body(&"ö".repeat(most), "1").is_ok());
+            assert_eq!(platform.body(&"ö".repeat(most + 1), "1").unwrap_err().code, WhyCode::TooLarge);
+        }
+        let refused = Platform::Teams.body(&"ö".repeat(14_000), "").unwrap_err();
+        assert!(refused.answer.unwrap().ends_with("bytes, of which Microsoft Teams takes 28000"));
+    }
+}

@@ -1,0 +1,59 @@
+//! The segments of an SMS: one count for the preview, the lint, the limit and the record.
+
+/// How many SMS a text takes: 160 and 153 characters where all are of the GSM alphabet (some count
+/// twice), else 70 and 67 UTF-16 units, no character split between two.
+#[must_use]
+pub fn sms_segments(text: &str) -> usize {
+    let widths: Option<Vec<usize>> = text.chars().map(gsm_width).collect();
+    let (widths, single, each) = match widths {
+        Some(widths) => (widths, 160, 153),
+        None => (text.chars().map(char::len_utf16).collect(), 70, 67),
+    };
+    if widths.iter().sum::<usize>() <= single {
+        return 1;
+    }
+    let mut segments = 1;
+    let mut used = 0;
+    for width in widths {
+        if used + width > each {
+            segments += 1;
+            used = 0;
+        }
+        used += width;
+    }
+    segments
+}
+
+/// GSM 03.38: its alphabet counts one, its extension two; anything else is not in it.
+fn gsm_width(c: char) -> Option<usize> {
+    const BASIC: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?\
+                         ¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà";
+    const EXTENSION: &str = "\u{c}^{}\\[~]|€";
+    if BASIC.contains(c) { Some(1) } else { EXTENSION.contains(c).then_some(2) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segments() {
+        for (text, segments) in [
+            ("".to_owned(), 1),
+            ("æøå".repeat(53), 1),
+            ("a".repeat(160), 1),
+            ("a".repeat(161), 2),
+            ("a".repeat(306), 2),
+            ("€".repeat(80), 1),
+            ("€".repeat(81), 2),
+            // 153 is odd, and an escape pair is not split.
+            ("€".repeat(153), 3),
+            ("ж".repeat(70), 1),
+            ("ж".repeat(71), 2),
+            ("😀".repeat(35), 1),
+            ("😀".repeat(67), 3),
+        ] {
+            assert_eq!(sms_segments(&text), segments, "{text}");
+        }
+    }
+}

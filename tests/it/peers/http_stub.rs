@@ -1,0 +1,66 @@
+//! An HTTP server that hands each request to the test, which answers it when and how it likes.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Duration;
+
+use axum::Router;
+use http::{HeaderMap, Method, StatusCode, Uri};
+use serde_json::Value;
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+use tokio::sync::oneshot;
+
+pub struct HttpStub {
+    /// `http://127.0.0.1:port`.
+    pub url: String,
+    asked: Receiver<Asked>,
+}
+
+/// A request that waits for its answer. Dropped, it gets a 502: nobody knows what became of it.
+#[derive(Debug)]
+pub struct Asked {
+    /// Method, path and query.
+    pub line: String,
+    pub headers: HeaderMap,
+    pub body: String,
+    answer: oneshot::Sender<(StatusCode, String)>,
+}
+
+impl HttpStub {
+    /// It ends with the runtime.
+    pub fn start(runtime: &Runtime) -> Self {
+        let (tell, asked) = sync_channel(64);
+        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let take = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
+            let (answer, answered) = oneshot::channel();
+            drop(tell.try_send(Asked { line: format!("{method} {uri}"), headers, body, answer }));
+            answered.await.unwrap_or((StatusCode::BAD_GATEWAY, String::new()))
+        };
+        runtime.spawn(async { axum::serve(listener, Router::new().fallback(take)).await });
+        Self { url, asked }
+    }
+
+    pub fn next(&self) -> Asked {
+        self.asked.recv_timeout(Duration::from_secs(60)).expect("a request")
+    }
+
+    pub fn assert_unasked(&self) {
+        assert_eq!(self.asked.try_recv().ok().map(|asked| asked.line), None);
+    }
+}
+
+impl Asked {
+    pub fn form(&self) -> BTreeMap<String, String> {
+        form_urlencoded::parse(self.body.as_bytes()).into_owned().collect()
+    }
+
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap()
+    }
+
+    pub fn answer(self, status: u16, body: &Value) {
+        self.answer.send((status.try_into().unwrap(), body.to_string())).unwrap();
+    }
+}

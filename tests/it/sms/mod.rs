@@ -1,0 +1,22 @@
+//! SMS, over the API of a whole server.
+
+mod described;
+mod shop;
+mod twilio;
+
+use serde_json::{Value, json};
+
+use crate::push::live::Live;
+
+const ANN: &str = "+46701234567";
+
+fn sms(class: &str, to: &str, text: &str) -> Value {
+    json!({"class": class, "to": {"phone": to}, "channels": ["sms"], "content": {"sms": text}})
+}
+
+/// Its delivery, once that waits no more and is in this state.
+pub(crate) fn ends(live: &Live, id: &str, state: &str) -> Value {
+    let delivery = live.ended(id)["deliveries"][0].take();
+    assert_eq!(delivery["state"], state, "{delivery}");
+    delivery
+}
