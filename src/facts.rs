@@ -224,6 +224,8 @@ pub enum ProviderNews {
     WaitCut { asked: Duration },
     /// Until when the certificate is good that it knows us by; told at each start and reload.
     Certificate(CertificateEnd),
+    /// It is slow while another is not, which gets its messages; or that is over.
+    Standing { lowered: bool },
 }
 
 /// A pause as it is told: a group is the caller's own word, and may be anything.

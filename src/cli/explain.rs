@@ -112,6 +112,8 @@ fn happened(entry: &EntryView, provider: &str, start: Timestamp) -> String {
         "folded" => format!("part of the digest {}", word(&entry.into)),
         "looked_up" if entry.found == Some(true) => "asked the provider: it has it".into(),
         "looked_up" => "asked the provider: it has it not".into(),
+        "escalated" => "escalated: the channels before it were not enough".into(),
+        "failed_over" => format!("failed over{}", text(" ")),
         "readdressed" => "sent to the device's newer token from here on".into(),
         "stop_asked" => format!("asked to stop by {}{}", by(), text(": ")),
         "receipt" => format!("receipt from {provider}: {}{}", word(&entry.receipt), text(", ")),

@@ -8,7 +8,7 @@ use hyper::http::uri::Authority;
 
 use super::problem::{Origin, Problem};
 use super::sections::{EnvironmentConfig, ProviderConfig, ProviderKind, RedisConfig, own_kind};
-use super::{Config, HttpConfig, caps, class, paces};
+use super::{Config, HttpConfig, caps, class, paces, routes};
 use crate::channel::apns::ApnsChannel;
 use crate::channel::chat::ChatChannel;
 use crate::channel::fcm::FcmChannel;
@@ -19,7 +19,7 @@ use crate::channel::smtp::SmtpChannel;
 use crate::channel::smtp::config::SmtpConfig;
 use crate::channel::web_push::WebPushChannel;
 use crate::ports::near::near_match;
-use crate::ports::policy::{OUTBOX, Route, UNSERVED};
+use crate::ports::policy::{OUTBOX, UNSERVED};
 use crate::ports::span::Span;
 use crate::store::redis::link::{LinkSettings, check_roots};
 
@@ -36,6 +36,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
     checks.redis(&config.store.redis);
     for (kind, channel) in &config.channels {
         checks.channel(config, *kind, &channel.providers);
+        if let Some((key, what)) = routes::contradiction(config, *kind, channel) {
+            checks.refuse(&format!("channels.{kind}.{key}"), what);
+        }
     }
     for (name, provider) in &config.providers {
         checks.provider(name, provider);
@@ -157,7 +160,7 @@ impl Checks<'_> {
 
     fn channel(&mut self, config: &Config, kind: ChannelKind, providers: &[String]) {
         let key = format!("channels.{kind}.providers");
-        self.several(config, kind, providers);
+
         for name in providers {
             match config.providers.get(name) {
                 Some(provider) if provider.serves(kind) => self.senders(config, name, provider),
@@ -184,26 +187,6 @@ impl Checks<'_> {
         let mut classes = provider.senders().iter().flat_map(|sender| &sender.classes);
         if let Some(class) = classes.find(|class| !config.classes.contains_key(*class)) {
             self.refuse(&format!("providers.{name}.senders"), format!("there is no class \"{class}\""));
-        }
-    }
-
-    /// Several providers of a channel are for devices of different apps; one in place of another is not built.
-    fn several(&mut self, config: &Config, kind: ChannelKind, providers: &[String]) {
-        let key = format!("channels.{kind}.providers");
-        let devices = matches!(kind, ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush);
-        if !devices && providers.len() > 1 {
-            return self.refuse(&key, "names several; failover between providers is not built yet, name one");
-        }
-        let routes: Vec<Route> = providers.iter().map(|name| config.route(name)).collect();
-        for (at, later) in routes.iter().enumerate() {
-            if let Some(earlier) = routes[..at].iter().find(|earlier| earlier.overlaps(later)) {
-                let (one, other) = (&earlier.provider, &later.provider);
-                let what = format!(
-                    "\"{one}\" and \"{other}\" would serve the same devices, and failover between providers is not \
-                     built yet; tell them apart by app (APNs: topic or environment), or name one"
-                );
-                self.refuse(&key, what);
-            }
         }
     }
 

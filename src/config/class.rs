@@ -12,6 +12,7 @@ use belfry_domain::{ChannelKind, Class, Order, Priority};
 use serde::{Deserialize, Serialize};
 
 use super::Config;
+use super::escalation::EscalationConfig;
 use crate::ports::links::ClassPage;
 use crate::ports::locale::is_locale;
 use crate::ports::span::Span;
@@ -48,6 +49,12 @@ pub struct ClassConfig {
     /// Only a forced pause holds it.
     #[serde(default)]
     pub pause_exempt: bool,
+    /// What may have arrived goes to another provider all the same.
+    #[serde(default)]
+    pub failover_after_unknown: bool,
+    /// In place of `channels`: one after the other, as far as needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub escalation: Option<EscalationConfig>,
     /// Those that its messages come under, by name.
     #[serde(default)]
     pub caps: Vec<String>,
@@ -199,7 +206,14 @@ mod defaults {
 pub(super) fn contradictions(config: &Config) -> Vec<(String, String)> {
     let of = |name: &String, class: &ClassConfig| {
         let found = class.class(name).contradictions().into_iter().map(|one| (one.key.to_owned(), one.problem));
-        let others = [class.wrong_defaults(), class.wrong_unsubscribe(), class.wrong_titles(), class.wrong_gather()];
+        let others = [
+            class.wrong_defaults(),
+            class.wrong_unsubscribe(),
+            class.wrong_titles(),
+            class.wrong_gather(),
+            class.wrong_escalation(),
+            class.wrong_failover(),
+        ];
         let found = class.wrong_hours().into_iter().chain(others.into_iter().flatten()).chain(found);
         found.map(|(key, problem)| (format!("classes.{name}.{key}"), problem)).collect::<Vec<_>>()
     };
@@ -214,8 +228,23 @@ impl ClassConfig {
             quiet_hours: self.quiet_hours.as_ref().and_then(|hours| hours.read().ok()),
             defaults: self.defaults.switches(),
             pause_exempt: self.pause_exempt,
+            escalation: self.escalation.as_ref().and_then(|it| it.read(self.expiry).ok()),
+            failover_after_unknown: self.failover_after_unknown,
             gather: self.gather.map(|span| Gather { span: span.0, most: self.gather_most.unwrap_or(MOST_GATHERED) }),
         }
+    }
+
+    fn wrong_escalation(&self) -> Option<(String, String)> {
+        let wrong = self.escalation.as_ref()?.read(self.expiry).err();
+        let gathers =
+            self.gather.map(|_| "cannot stand beside gather: each channel has a digest of its own".to_owned());
+        Some(("escalation".to_owned(), wrong.or(gathers)?))
+    }
+
+    fn wrong_failover(&self) -> Option<(String, String)> {
+        let problem = "must be false: record_then_send never sends again after an unknown outcome";
+        (self.failover_after_unknown && self.order == Order::RecordThenSend)
+            .then(|| ("failover_after_unknown".to_owned(), problem.to_owned()))
     }
 
     /// What is wrong with how it gathers.

@@ -18,12 +18,14 @@ use crate::ports::policy::{EnvironmentRule, OUTBOX, Route};
 mod caps;
 mod check;
 mod class;
+mod escalation;
 mod layers;
 mod not_built;
 mod notes;
 mod paces;
 mod problem;
 mod reading;
+mod routes;
 mod secrets;
 mod sections;
 mod show;
@@ -187,7 +189,7 @@ impl Config {
                 .channels
                 .iter()
                 .filter(|(_, channel)| !channel.providers.is_empty())
-                .map(|(kind, channel)| (*kind, channel.providers.iter().map(|name| self.route(name)).collect()))
+                .map(|(kind, channel)| (*kind, self.routes(channel)))
                 .collect(),
             environments: self.environments.iter().map(|(name, one)| (name.clone(), rule(one))).collect(),
             keep_record: self.remember.record.0,
@@ -209,12 +211,6 @@ impl Config {
             keys: self.links.sealing_keys(),
             pages: self.classes.iter().map(|(name, class)| (name.clone(), class.page())).collect(),
         }
-    }
-
-    /// The provider of this name, and which devices it is for.
-    pub(crate) fn route(&self, name: &str) -> Route {
-        let (app, environment) = self.providers.get(name).map(ProviderConfig::serves_only).unwrap_or_default();
-        Route { provider: name.to_owned(), app, environment }
     }
 
     /// The address for links, without a slash at its end. `listening`: where the server really

@@ -7,23 +7,10 @@ use super::KINDS;
 use super::layers::remove;
 use super::reading::Reading;
 
-/// `*` stands for one name.
-const KEYS: [(&str, &str); 3] = [
-    ("escalation", "escalation is"),
-    ("classes.*.escalation", "escalation is"),
-    ("classes.*.failover_after_unknown", "failover between providers is"),
-];
-
 const PROVIDER_KINDS: [&str; 1] = ["webhook"];
 
 /// Reports and takes out every such key, so that the rest can still be read.
 pub(super) fn refuse(reading: &mut Reading) {
-    for (pattern, feature) in KEYS {
-        for key in matching(&reading.tree, pattern) {
-            reading.report(&key, format!("{feature} not built yet"));
-            remove(&mut reading.tree, &key);
-        }
-    }
     for key in matching(&reading.tree, "providers.*.kind") {
         let Some(kind) = text_at(&reading.tree, &key) else { continue };
         if PROVIDER_KINDS.contains(&kind.as_str()) {

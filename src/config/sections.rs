@@ -2,6 +2,7 @@
 //! optional by nature: the embedded defaults give the rest, so that there is one place to read
 //! what a default is.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -169,6 +170,12 @@ pub struct LogConfig {
 pub struct ChannelConfig {
     /// In order of preference. Empty: the outbox.
     pub providers: Vec<String>,
+    /// Shares of new messages; a provider without one only stands in. Empty: the first takes all.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub weights: BTreeMap<String, u16>,
+    /// A call that takes longer is slow. Absent: nobody is passed over for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_after: Option<Span>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

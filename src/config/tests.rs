@@ -158,7 +158,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
             "environments.staging" => written.extend(keys_at(&tree, "environments.preview")),
             // Shown with one class.
             _ if known.contains("quiet_hours") => {
-                written.extend(["quiet_hours", "gather", "gather_most"].map(str::to_owned))
+                written.extend(["quiet_hours", "gather", "gather_most", "escalation"].map(str::to_owned))
             }
             _ => {}
         }
@@ -359,7 +359,6 @@ fn the_environment_is_checked_like_a_file() {
             "lots",
             "http.max_connections: expected a whole number from 1 to 4294967295, found text",
         ),
-        ("BELFRY__ESCALATION__X", "3", "escalation: escalation is not built yet (BELFRY__ESCALATION__X)"),
         ("BELFRY__HTTP", "3", "BELFRY__HTTP: names no key"),
         ("BELFRY_BOOTSTRAP_KEY", "hunter2", "BELFRY_BOOTSTRAP_KEY: expected 32 to 128 visible"),
     ] {

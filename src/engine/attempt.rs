@@ -20,23 +20,20 @@ use super::look::{Look, Seen};
 use super::pacer::PacedCall;
 use super::permits::Permit;
 use super::settle::{Held, Settled, SharedRef};
-use super::{RenderFault, Shared, suppressions};
-use crate::content::stamped;
+use super::{Shared, suppressions};
 use crate::facts::Fact;
 use crate::ports::channel::{Call, Service};
 use crate::ports::deliveries::{Claim, Owner, Spend, Written};
-use crate::ports::message::{Outgoing, Rendered};
-use crate::ports::policy::{DeviceOf, Provider};
+use crate::ports::message::Outgoing;
+use crate::ports::policy::{DeviceOf, Provider, Route};
 
 /// How long a delivery is put off whose class or provider is not configured (any more).
 const UNCONFIGURED: std::time::Duration = std::time::Duration::from_secs(30);
-const BEHIND_CIRCUIT: std::time::Duration = std::time::Duration::from_secs(1);
+pub(super) const BEHIND_CIRCUIT: std::time::Duration = std::time::Duration::from_secs(1);
 /// How long after a store fault the newest version is asked for again.
 const VERSION_AWAY: std::time::Duration = std::time::Duration::from_secs(1);
 /// How long after a store fault it is asked again what those have said whom it goes to.
 const WISHES_AWAY: std::time::Duration = std::time::Duration::from_secs(1);
-/// How long after a store fault a frozen template, or what is attached, is asked for again.
-const TEMPLATE_AWAY: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Runs one attempt to its end. The permit goes with the call, the claim's place in the ledger with
 /// the record of its outcome.
@@ -51,10 +48,13 @@ pub(super) async fn run(
     let provider = policy.providers.get(&claim.delivery.lane.provider);
     let held = Held { delivery: claim.delivery.clone(), token: claim.token, class: &class, provider };
     let configured = policy.classes.contains_key(&claim.delivery.class);
-    let to_settle = match provider {
-        Some(provider) if configured => {
+    let to_settle = match (shared.out_of_turn(&claim).await, provider) {
+        (Some(event), _) => Some((held, event)),
+        (None, Some(provider)) if configured => {
+            let peers = policy.peers(claim.delivery.channel, &claim.delivery.lane.provider);
             let caps = policy.caps.get(&claim.delivery.class).map(Vec::as_slice);
-            let work = Work { shared: &shared, claim: &claim, look, class: &class, caps, provider, live: &place.live };
+            let work =
+                Work { shared: &shared, claim: &claim, look, class: &class, caps, provider, peers, live: &place.live };
             work.run(held, paced).await
         }
         _ => {
@@ -107,6 +107,8 @@ pub(super) struct Work<'a> {
     /// Those of the class, where it has any.
     pub(super) caps: Option<&'a [Cap]>,
     pub(super) provider: &'a Provider,
+    /// Those that stand in for each other, it among them.
+    pub(super) peers: &'a [Route],
     pub(super) live: &'a Arc<Live>,
 }
 
@@ -114,20 +116,30 @@ pub(super) struct Work<'a> {
 type ToSettle<'a> = Option<(Held<'a>, Event)>;
 
 impl<'a> Work<'a> {
-    async fn run(&self, mut held: Held<'a>, mut paced: Option<PacedCall>) -> ToSettle<'a> {
+    async fn run(&self, held: Held<'a>, paced: Option<PacedCall>) -> ToSettle<'a> {
         // Before its turn: a provider need not wait while a replica hears of the claim.
         if self.claim.unconfirmed && !self.class.at_most_once() && !self.confirmed().await {
             return Some((held, Event::Released));
         }
         // While it waits for its turn.
         let seen = self.look.clone().await;
+        let _trial = match self.stays(&held.delivery, &seen) {
+            Ok(trial) => trial,
+            Err(event) => return Some((held, event)),
+        };
+        let (held, event) = self.attempt(held, &seen, paced).await?;
+        let event = self.failing_over(event, &held.delivery, &seen);
+        Some((held, event))
+    }
+
+    async fn attempt(&self, mut held: Held<'a>, seen: &Seen, mut paced: Option<PacedCall>) -> ToSettle<'a> {
         let mut turn = self.turn().await;
         if *self.shared.cut_off.borrow() {
             // Had no turn before the end.
             return Some((held, Event::Released));
         }
         let decided = self.shared.deps.clock.boot();
-        if let Some(event) = self.waits(&held.delivery, &seen).await {
+        if let Some(event) = self.waits(&held.delivery, seen).await {
             return Some((held, event));
         }
         if self.looks_up(&held.delivery) {
@@ -140,7 +152,7 @@ impl<'a> Work<'a> {
         if let Some(aimed) = &aimed {
             held = self.readdress(held, aimed).await?;
         }
-        let mut out = match self.make(&mut held).await.and_then(|out| self.unless_stopped(out, &seen)) {
+        let mut out = match self.make(&mut held).await.and_then(|out| self.unless_stopped(out, seen)) {
             Ok(out) => out,
             Err(event) => return Some((held, event)),
         };
@@ -164,7 +176,7 @@ impl<'a> Work<'a> {
         if self.records_first() {
             turn = self.shared.calls.enter(&held.delivery.lane, self.provider.concurrency).await;
         }
-        if let Err(event) = self.begins(&held.delivery, (&seen, decided), &places, paced.as_mut()).await {
+        if let Err(event) = self.begins(&held.delivery, (seen, decided), &places, paced.as_mut()).await {
             return Some((held, event));
         }
         let service = place.as_ref().map(|place| &place.service);
@@ -224,54 +236,13 @@ impl<'a> Work<'a> {
     /// for another reason must neither count as traffic nor use the budget up.
     fn beyond_budget(&self, delivery: &Delivery) -> Option<Event> {
         let (health, boot) = (&self.shared.health, self.shared.deps.clock.boot());
-        if delivery.attempts == 0 {
+        if delivery.is_new_to_provider() {
             health.first_attempt(&delivery.lane, boot);
         } else if !self.class.budget_exempt && !health.take_retry(&delivery.lane, boot) {
             let wait = belfry_domain::retry::wait(&self.class.retry, 1, None, self.shared.deps.dice.roll());
             return Some(self.shared.hold_for(wait.max(std::time::Duration::from_millis(100)), DeferWhy::Budget));
         }
         None
-    }
-
-    /// The message, the same as before where an earlier one may have arrived.
-    pub(super) async fn make(&self, held: &mut Held<'a>) -> Result<Outgoing, Event> {
-        let delivery = &held.delivery;
-        let Some(inputs) = &self.claim.inputs else {
-            return Err(Event::Uncallable(Why::said(WhyCode::RenderFailed, "its content is no longer kept")));
-        };
-        let render = &self.shared.deps.render;
-        let made = match render.render(delivery.notification, inputs, delivery.channel, &delivery.slot).await {
-            Ok(made) => made,
-            Err(RenderFault::Broken(place)) => return Err(Event::Uncallable(Why::said(WhyCode::RenderFailed, place))),
-            Err(RenderFault::Store(_)) => return Err(self.shared.hold_for(TEMPLATE_AWAY, DeferWhy::Retry)),
-        };
-        let hash = stamped(&made.hash, self.provider.channel.stamp());
-        if hash != delivery.content_hash {
-            // What was accepted before there were stamps has none.
-            if delivery.this_send_may_have_arrived() && made.hash != delivery.content_hash {
-                return Err(Event::Drifted);
-            }
-            held.delivery.content_hash = hash;
-        }
-        let (delivery, notification) = (&held.delivery, &self.claim.notification);
-        Ok(Outgoing {
-            channel: delivery.channel,
-            class: delivery.class.clone(),
-            tenant: notification.tenant.clone(),
-            environment: notification.environment.clone(),
-            notification: notification.id,
-            delivery: delivery.id,
-            send: delivery.send,
-            send_key: delivery.id.send_key(delivery.send),
-            message_key: notification.id.message_key(delivery.send),
-            created_at: notification.created_at,
-            expires_at: delivery.expires_at,
-            address: made.address,
-            seen_token: matches!(made.message, Rendered::Push { .. })
-                .then(|| (self.shared.deps.seen_token)(delivery.id)),
-            message: made.message,
-            collapse: notification.collapse.as_ref().map(|collapse| collapse.key.clone()),
-        })
     }
 
     /// At most once: the call is on record before it is made, as late as possible.

@@ -16,7 +16,7 @@ use crate::facts::Fact;
 use crate::ports::clock::Boot;
 use crate::ports::deliveries::{ClaimAsk, Claims, MOST_ITEMS, Urgency};
 
-/// So many deliveries of a provider that is gone are looked at at once; none of them is a call.
+/// So many deliveries of a provider that is gone, or out of order, are looked at at once; none of them is a call.
 const ORPHANS: u16 = 64;
 const STORE_AWAY: Duration = Duration::from_millis(250);
 
@@ -96,6 +96,9 @@ fn wanted(shared: &SharedRef) -> (Vec<(Lane, u16)>, Boot) {
         let concurrency = match shared.health.gate(name, now) {
             Gate::Open => shared.calls.in_hand(name, provider.concurrency),
             Gate::AtMost(most) => shared.calls.in_hand(name, provider.concurrency).min(most),
+            Gate::Trial | Gate::Shut { .. } if shared.has_working_peer(&policy, name) => {
+                provider.concurrency.saturating_add(ORPHANS)
+            }
             Gate::Trial => {
                 let busy = lanes_of(name).any(|lane| shared.permits.taken(&lane) > 0);
                 // One call, in whichever lane has something, urgent first.

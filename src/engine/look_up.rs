@@ -15,6 +15,7 @@ impl<'a> Work<'a> {
     /// Not for what is urgent: a second copy of a code is better than one that comes after a minute of looking.
     pub(super) fn looks_up(&self, delivery: &Delivery) -> bool {
         delivery.maybe_sent
+            && !delivery.is_unknown_elsewhere()
             && self.provider.channel.repeat_guard() == RepeatGuard::Lookup
             && delivery.lane.priority != Priority::High
     }

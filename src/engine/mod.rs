@@ -10,12 +10,15 @@ mod caps;
 mod claimer;
 mod confirm;
 mod devices;
+mod escalation;
+mod failover;
 mod gathering;
 mod health;
 mod last_look;
 mod ledger;
 mod look;
 mod look_up;
+mod making;
 mod pacer;
 mod pauses;
 mod permits;
@@ -155,6 +158,7 @@ pub(crate) struct Shared {
     /// At most once: who may record now that a call is about to be made.
     spending: calls::Calls,
     health: health::Health,
+    standings: failover::Standings,
     services: services::Services,
     tokens: tokens::Tokens,
     bounces: suppressions::Bounces,
@@ -199,6 +203,7 @@ impl Engine {
             calls: calls::Calls::default(),
             spending: calls::Calls::default(),
             health: health::Health::default(),
+            standings: failover::Standings::default(),
             services: services::Services::default(),
             tokens: tokens::Tokens::default(),
             bounces: suppressions::Bounces::default(),

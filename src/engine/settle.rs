@@ -99,6 +99,7 @@ impl Shared {
                     held.delivery = Delivery { content_hash, ..*current };
                 }
                 Some(Written::Stale) => {
+                    let event = if let Event::FailedOver { first, .. } = event { *first } else { event };
                     if let Event::Called { claim, outcome, .. } = event {
                         self.keep_evidence(&held, claim, outcome).await;
                     }
@@ -110,13 +111,17 @@ impl Shared {
     }
 
     pub(super) fn tell(&self, delivery: &Delivery, facts: Vec<StepFact>) {
+        // What a call came to is told of the provider that was called.
+        let left = facts
+            .iter()
+            .find_map(|fact| if let StepFact::FailedOver { from, .. } = fact { Some(from.clone()) } else { None });
         for fact in facts {
             self.deps.facts.record(&Fact::Stepped {
                 notification: delivery.notification,
                 delivery: delivery.id,
                 class: delivery.class.clone(),
                 channel: delivery.channel,
-                provider: delivery.lane.provider.clone(),
+                provider: left.as_ref().unwrap_or(&delivery.lane.provider).clone(),
                 fact,
             });
         }

@@ -17,7 +17,7 @@ pub struct EntryView {
     #[schema(format = DateTime)]
     pub at: String,
     /// `received` (the request), `attempt`, `lapsed`, `stale_report`, `deferred`, `cap_full` (of a cap that suppresses; `until` then there is no room in it), `folded`,
-    /// `looked_up`,
+    /// `looked_up`, `escalated`, `failed_over` (`text` says from which provider to which, and why),
     /// `readdressed` (from here on to a newer token of the same device), `stop_asked`, `receipt`, `redriven`, `sent_again`, `resolved`, `ended`.
     pub what: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -108,6 +108,7 @@ impl EntryView {
     }
 
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table: one arm for each kind of entry")]
     pub fn new(entry: &Entry) -> Self {
         let base = Self { at: rfc3339(entry.at), ..Self::default() };
         let said = |why: &String| (!why.is_empty()).then(|| why.clone());
@@ -152,6 +153,10 @@ impl EntryView {
             Happened::CapFull { cap, opens } => Self::cap_full(cap, &rfc3339(*opens), base),
             Happened::Folded { into } => Self::folded(into.to_string(), base),
             Happened::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..base },
+            Happened::Escalated => Self { what: "escalated", ..base },
+            Happened::FailedOver { from, to, cause } => {
+                Self { what: "failed_over", text: Some(format!("from {from} to {to}: {cause}")), ..base }
+            }
             Happened::Readdressed => Self { what: "readdressed", ..base },
             Happened::StopAsked { by, why } => Self::stop_asked(by.clone(), said(why), base),
             Happened::Receipt { kind } => Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..base },

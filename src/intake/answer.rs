@@ -36,7 +36,7 @@ pub struct Receipt {
     #[schema(pattern = "^ntf_[0-9a-f]{24}$", examples("ntf_a442d9c1608d0723a015e185"))]
     pub id: String,
     pub class: String,
-    /// `scheduled`, `queued`, `deferred` while it gathers with others, or `suppressed` where nothing of it may be sent.
+    /// `scheduled`, `queued`, `deferred` while it gathers with others or a later channel waits, or `suppressed` where nothing of it may be sent.
     pub state: String,
     #[schema(format = DateTime)]
     pub created_at: String,
@@ -114,7 +114,8 @@ fn as_accepted(notification: &Notification, delivery: &Delivery) -> Delivery {
         address_mask: delivery.address_mask.clone(),
         address_hash: delivery.address_hash.clone(),
         device: delivery.device.clone(),
-    });
+    })
+    .staged(delivery.stage);
     match (delivery.suppressed_at_accept, delivery.gathering) {
         (Some(code), _) => Delivery { state: State::Suppressed, last: Some(Why::new(code)), ..planned },
         (None, Some(gathering)) => {

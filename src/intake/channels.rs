@@ -1,6 +1,7 @@
 //! Which channels a notification goes to: those that the request names, or the first of its class's list that
 //! there is an address for.
 
+use belfry_domain::escalation::Escalation;
 use belfry_domain::{ChannelKind, Class};
 
 use super::fields::{FieldProblem, Object, Problems};
@@ -17,22 +18,39 @@ pub struct Chosen {
     pub looked_at: Vec<ChannelKind>,
 }
 
-pub fn choose(request: &Object<'_, '_>, class: Option<&Class>, to: &To, problems: &mut Problems) -> Chosen {
-    if request.has("channels") { named(request, to, problems) } else { first(class, to, problems) }
+pub fn choose(
+    request: &Object<'_, '_>,
+    class: Option<&Class>,
+    escalation: Option<&Escalation>,
+    to: &To,
+    problems: &mut Problems,
+) -> Chosen {
+    match (escalation, class) {
+        _ if request.has("channels") => named(request, to, problems),
+        (Some(escalation), _) => {
+            let looked_at: Vec<_> = escalation.channels().collect();
+            Chosen { channels: with_address(&looked_at, to, problems), looked_at }
+        }
+        (None, Some(class)) => first(class, to, problems),
+        (None, None) => Chosen::default(),
+    }
 }
 
-fn first(class: Option<&Class>, to: &To, problems: &mut Problems) -> Chosen {
-    let Some(class) = class else { return Chosen::default() };
-    let Some(at) = class.channels.iter().position(|channel| !to.slots(*channel).is_empty()) else {
-        // Only a request whose addresses could be read can be told that it has none.
-        if problems.lasting.is_empty() {
-            let list: Vec<_> = class.channels.iter().map(|channel| channel.name()).collect();
-            let detail = format!("has no address for any channel of its class ({})", list.join(", "));
-            problems.add_passing(FieldProblem::new("/to", detail));
-        }
-        return Chosen::default();
-    };
-    Chosen { channels: vec![class.channels[at]], looked_at: class.channels[..=at].to_vec() }
+fn first(class: &Class, to: &To, problems: &mut Problems) -> Chosen {
+    let Some(&first) = with_address(&class.channels, to, problems).first() else { return Chosen::default() };
+    let passed = class.channels.iter().copied().take_while(|channel| *channel != first);
+    Chosen { channels: vec![first], looked_at: passed.chain([first]).collect() }
+}
+
+fn with_address(of_class: &[ChannelKind], to: &To, problems: &mut Problems) -> Vec<ChannelKind> {
+    let found: Vec<_> = of_class.iter().copied().filter(|channel| !to.slots(*channel).is_empty()).collect();
+    // Only a request whose addresses could be read can be told that it has none.
+    if found.is_empty() && problems.lasting.is_empty() {
+        let list: Vec<_> = of_class.iter().map(|channel| channel.name()).collect();
+        let detail = format!("has no address for any channel of its class ({})", list.join(", "));
+        problems.add_passing(FieldProblem::new("/to", detail));
+    }
+    found
 }
 
 fn named(request: &Object<'_, '_>, to: &To, problems: &mut Problems) -> Chosen {

@@ -297,6 +297,7 @@ impl Intake {
             items.iter().all(|item| of(&item.record) == one).then(|| one.clone()).flatten()
         };
         let submission = Submission {
+            escalation: None,
             class: class.clone(),
             inputs,
             slots,

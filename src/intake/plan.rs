@@ -2,9 +2,10 @@
 
 use belfry_domain::delivery::NewDelivery;
 use belfry_domain::device::DeviceApp;
+use belfry_domain::escalation::Stage;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::Hop;
-use belfry_domain::{Delivery, Lane, Notification, NotificationId, UnixMs, hex};
+use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, UnixMs, hex};
 
 use super::address;
 use super::caller::Caller;
@@ -58,33 +59,11 @@ pub fn plan(
     fingerprint: Fingerprint,
     setting: Setting<'_>,
 ) -> NewNotification {
-    let Setting { policy, secret, caller, now } = setting;
+    let Setting { secret, caller, now, .. } = setting;
     let class = &submission.class;
     let expires_at = submission.expires_at_latest(now);
     let hashes = submission.slots.iter().map(|slot| slot.hash(secret)).collect::<Vec<_>>();
-    let deliveries = submission.slots.iter().zip(&hashes).zip(&submission.content_hashes);
-    let deliveries = deliveries.map(|((slot, address_hash), content_hash)| {
-        let device = submission.inputs.to.device(&slot.name).map(of).unwrap_or_default();
-        let provider = policy.route(slot.channel, &caller.environment, &slot.address.0, device).unwrap_or(UNSERVED);
-        Delivery::new(NewDelivery {
-            notification: id,
-            channel: slot.channel,
-            slot: slot.name.clone(),
-            class: class.name.clone(),
-            lane: Lane::new(provider, class.priority),
-            tenant: caller.tenant.clone(),
-            via: arrival.via,
-            created_at: now,
-            send_at: submission.send_at,
-            expires_at,
-            lease: class.lease,
-            content_hash: stamped(content_hash, policy.providers.get(provider).and_then(|it| it.channel.stamp())),
-            address_mask: address::mask(slot.channel, &slot.address),
-            address_hash: address_hash.clone(),
-            device: DeviceApp::said(device.app, device.environment),
-        })
-    });
-    let deliveries = deliveries.collect();
+    let deliveries = deliveries(&submission, id, &hashes, arrival.via, setting);
     let recipient = submission.inputs.to.recipient.clone();
     let attached = submission.inputs.take_contents(&caller.owner());
     NewNotification {
@@ -120,7 +99,47 @@ pub fn plan(
     }
 }
 
+fn deliveries(
+    submission: &Submission,
+    id: NotificationId,
+    hashes: &[String],
+    via: Hop,
+    setting: Setting<'_>,
+) -> Vec<Delivery> {
+    let Setting { policy, caller, now, .. } = setting;
+    let (class, expires_at) = (&submission.class, submission.expires_at_latest(now));
+    let deliveries = submission.slots.iter().zip(hashes).zip(&submission.content_hashes);
+    let deliveries = deliveries.map(|((slot, address_hash), content_hash)| {
+        let device = submission.inputs.to.device(&slot.name).map(of).unwrap_or_default();
+        let provider = policy.route(slot.channel, &caller.environment, &slot.address.0, device).unwrap_or(UNSERVED);
+        let provider = policy.weighted(slot.channel, provider, id);
+        Delivery::new(NewDelivery {
+            notification: id,
+            channel: slot.channel,
+            slot: slot.name.clone(),
+            class: class.name.clone(),
+            lane: Lane::new(provider, class.priority),
+            tenant: caller.tenant.clone(),
+            via,
+            created_at: now,
+            send_at: submission.send_at,
+            expires_at,
+            lease: class.lease,
+            content_hash: stamped(content_hash, policy.providers.get(provider).and_then(|it| it.channel.stamp())),
+            address_mask: address::mask(slot.channel, &slot.address),
+            address_hash: address_hash.clone(),
+            device: DeviceApp::said(device.app, device.environment),
+        })
+        .staged(submission.stage(slot.channel))
+    });
+    deliveries.collect()
+}
+
 impl Submission {
+    fn stage(&self, channel: ChannelKind) -> Option<Stage> {
+        self.escalation.as_ref()?.stage(channel, self.slots.first()?.channel)
+    }
+
     /// The class's own expiry, or what was asked for where that comes first.
     fn expires_at_latest(&self, now: UnixMs) -> UnixMs {
         let latest = self.send_at.map_or(now, |at| at.max(now)).plus(self.class.expiry);

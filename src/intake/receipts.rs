@@ -32,7 +32,9 @@ impl Intake {
     /// [`StoreError`]: the same again finishes it. So for every verb here.
     pub async fn reported(&self, provider: &str, told: Reported) -> Result<(), StoreError> {
         let Reported { delivery, send, environment, senders, report } = told;
-        let Some(delivery) = self.load(delivery).await?.filter(|one| one.lane.provider == provider) else {
+        let Some(delivery) =
+            self.load(delivery).await?.filter(|one| one.lane.provider == provider || one.has_left(provider))
+        else {
             return Ok(());
         };
         let (now, stopped) = (self.ports.clock.now(), report.why.code == WhyCode::SenderStopped);

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use belfry_domain::device::LeftOut;
+use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
 use belfry_domain::{ChannelKind, Class, UnixMs};
 use serde_json::value::RawValue;
@@ -78,6 +79,8 @@ pub struct Submission {
     pub class: Class,
     pub inputs: Inputs,
     pub slots: Vec<Slot>,
+    /// In which order they are tried, where not all at once.
+    pub escalation: Option<Escalation>,
     /// Stored devices that it would go to as well, were anything allowed to go there.
     pub left_out: Vec<LeftOut>,
     /// Per slot: hex SHA-256 of the message.
@@ -136,7 +139,8 @@ pub fn read(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<
     let names_recipient = to.recipient.is_some();
     let (source, copies) = draft.source(locale.as_deref(), gathers);
     let to = crate::content::inputs::To { cc: copies.0, bcc: copies.1, ..to };
-    let chosen = channels::choose(&draft.request, class.as_ref(), &to, &mut draft.problems);
+    let escalation = draft.escalation(class.as_ref());
+    let chosen = channels::choose(&draft.request, class.as_ref(), escalation.as_ref(), &to, &mut draft.problems);
     left_out.retain(|device| chosen.looked_at.contains(&device.kind));
     let slots = draft.slots(&chosen.channels, &to, source.as_ref());
     let names = ["scope", "reference", "group", "unique"];
@@ -158,6 +162,7 @@ pub fn read(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<
                     class,
                     inputs,
                     slots,
+                    escalation,
                     left_out,
                     content_hashes,
                     scope,
@@ -203,6 +208,11 @@ impl Draft<'_, '_> {
             self.problems.add_passing(FieldProblem::new("/class", detail));
         }
         class
+    }
+
+    /// Whoever names channels gets those, all at once.
+    fn escalation(&self, class: Option<&Class>) -> Option<Escalation> {
+        self.against.policy.rules_of(&class?.name).escalation.clone().filter(|_| !self.request.has("channels"))
     }
 
     /// What the message is made from, with its Cc and Bcc.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use belfry_domain::admission::Rules;
 use belfry_domain::caps::Cap;
-use belfry_domain::{ChannelKind, Class, PacePlan};
+use belfry_domain::{ChannelKind, Class, NotificationId, PacePlan, failover};
 use http::Uri;
 
 use super::channel::Channel;
@@ -50,7 +50,14 @@ pub struct Route {
     pub app: Option<String>,
     /// `production` or `sandbox`, where the provider serves one of them; absent: any.
     pub environment: Option<String>,
+    /// Its share of new messages. Where none of a channel has any, the first takes all.
+    pub weight: u16,
+    /// A call that takes longer is slow. Absent: none is.
+    pub slow_after: Option<Duration>,
 }
+
+/// The channels on which one provider can stand in for another; on the others an address belongs to one service.
+pub const FAILS_OVER: [ChannelKind; 2] = [ChannelKind::Email, ChannelKind::Sms];
 
 impl Route {
     /// A channel's only provider.
@@ -134,6 +141,21 @@ impl Policy {
         }
     }
 
+    /// The providers that stand in for each other, `provider` among them; none where it is alone.
+    #[must_use]
+    pub fn peers(&self, channel: ChannelKind, provider: &str) -> &[Route] {
+        let routes = self.routes.get(&channel).map_or(&[][..], Vec::as_slice);
+        let several = routes.len() > 1 && FAILS_OVER.contains(&channel);
+        if several && routes.iter().any(|route| route.provider == provider) { routes } else { &[] }
+    }
+
+    /// Which of `first` and its peers takes a new notification.
+    #[must_use]
+    pub fn weighted<'a>(&'a self, channel: ChannelKind, first: &'a str, of: NotificationId) -> &'a str {
+        let peers = self.peers(channel, first).iter().map(|route| (route.provider.as_str(), route.weight));
+        failover::choose(peers, of).unwrap_or(first)
+    }
+
     /// Where a message goes whose provider is gone from the configuration; never to the outbox.
     #[must_use]
     pub fn reroute(&self, channel: ChannelKind, device: DeviceOf<'_>) -> Option<&str> {
@@ -189,6 +211,8 @@ mod tests {
     #[test]
     fn a_device_goes_to_the_provider_of_its_app_and_environment() {
         let route = |provider: &str, app: &str, environment: &str| Route {
+            weight: 0,
+            slow_after: None,
             provider: provider.into(),
             app: Some(app.into()),
             environment: Some(environment.into()),

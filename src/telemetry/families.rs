@@ -51,6 +51,9 @@ families! {
     plain reasons: Count<2> = Family::default(), "attempt_reasons", "Calls to providers by reason";
     timed call: Spread<2> = Family::new_with_constructor(calls), "attempt_duration", "How long calls to providers took", Unit::Seconds;
     plain resends: Count<2> = Family::default(), "resends", "Calls that followed an unknown outcome";
+    plain failovers: Count<2> = Family::default(), "failovers", "Deliveries that left a provider for another";
+    plain lowered: Family<Set<1>, Gauge> = Family::default(), "provider_lowered", "1 while a provider is passed over because it is slow";
+    plain escalations: Count<2> = Family::default(), "escalations", "Deliveries whose turn came because the channels before them were not enough";
     plain unknowns: Count<3> = Family::default(), "unknown_outcomes", "Outcomes that are not known";
     plain ended: Count<3> = Family::default(), "deliveries_ended", "Deliveries by the state they ended in";
     timed life: Spread<2> = Family::new_with_constructor(ages), "delivery_age_at_end", "From accept to the end", Unit::Seconds;

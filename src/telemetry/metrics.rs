@@ -189,6 +189,9 @@ impl Metrics {
             ProviderNews::WaitCut { asked: _ } => {
                 all.waits_cut.get_or_create(&[provider]).inc();
             }
+            ProviderNews::Standing { lowered } => {
+                all.lowered.get_or_create(&[provider]).set(lowered.into());
+            }
             ProviderNews::Certificate(end) => {
                 all.certificates.get_or_create(&[provider]).set(end.at.0.div_euclid(1000));
             }
@@ -263,6 +266,12 @@ impl Metrics {
                 all.reasons.get_or_create(&[provider.clone(), ("why", why.name().into())]).inc();
                 all.call.get_or_create(&[provider.clone(), outcome.clone()]).observe(took.as_secs_f64());
                 all.attempts.get_or_create(&[provider, channel, class, outcome]).inc();
+            }
+            StepFact::FailedOver { cause, from: _ } => {
+                all.failovers.get_or_create(&[provider, ("cause", cause.name().into())]).inc();
+            }
+            StepFact::Escalated => {
+                all.escalations.get_or_create(&[channel, class]).inc();
             }
             StepFact::Resent => {
                 all.resends.get_or_create(&[provider, class]).inc();

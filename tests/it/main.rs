@@ -12,6 +12,7 @@ mod cli;
 mod contract;
 mod drill;
 mod due;
+mod escalation;
 mod http;
 mod kill;
 mod nodes;

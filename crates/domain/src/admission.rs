@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::caps::{Cap, Full, Then};
 use crate::delivery::{DeferWhy, Delivery, Stop};
+use crate::escalation::Escalation;
 use crate::gather::Gather;
 use crate::outcome::{Why, WhyCode};
 use crate::pause::{self, Pause};
@@ -52,6 +53,10 @@ pub struct Rules {
     pub pause_exempt: bool,
     /// Its messages gather, and go out as digests.
     pub gather: Option<Gather>,
+    /// For requests that name no channels.
+    pub escalation: Option<Escalation>,
+    /// At least once: what may have arrived goes to another provider all the same.
+    pub failover_after_unknown: bool,
 }
 
 /// What was read for a call. Of a class that is no longer configured nothing of this is decided: its rules

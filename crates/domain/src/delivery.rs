@@ -7,135 +7,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
 use crate::device::{DeviceApp, STORED};
+use crate::escalation::Stage;
 use crate::gather::Gathering;
 use crate::key::{DeliveryId, NotificationId};
-use crate::lane::{ChannelKind, Lane, named_enum};
+use crate::lane::{ChannelKind, Lane};
 use crate::notification::Notification;
 use crate::outcome::{Why, WhyCode};
 use crate::time::{UnixMs, duration_ms};
 use crate::timeline::{Happened, Hop, Timeline};
 
+mod state;
+
+pub use state::{DeferWhy, ParkWhy, State, StateName};
+
 /// The address slot of a mail's own recipient; those of its copies are `cc/0`, `bcc/0` and so on.
 pub const TO: &str = "to";
-
-named_enum!(
-    /// What a deferred delivery waits for.
-    DeferWhy {
-        /// The wait after a failed attempt.
-        Retry = "retry",
-        /// The lane's retry budget is used up.
-        Budget = "budget",
-        /// The provider asked everybody, or this recipient, to wait.
-        Pace = "pace",
-        /// The provider's circuit is open.
-        Breaker = "breaker",
-        /// Its class or provider is no longer in the configuration.
-        Unconfigured = "unconfigured",
-        /// A cap is full.
-        Cap = "cap",
-        /// The recipient's quiet hours.
-        QuietHours = "quiet_hours",
-        /// An operator paused it.
-        Paused = "paused",
-        /// Others of its kind, to go out together with them.
-        Gathering = "gathering",
-    }
-);
-
-named_enum!(
-    /// Why a person has to decide.
-    ParkWhy {
-        /// Sent as often as allowed without a clear answer: it may have arrived.
-        MayHaveArrived = "may_have_arrived",
-        /// Every allowed attempt was definitely not accepted.
-        AttemptsExhausted = "attempts_exhausted",
-        /// Workers died while it was the only thing they held.
-        Poison = "poison",
-        /// A repeat would have carried another message than the first.
-        Drift = "drift",
-        /// The provider's answer is one that nobody has described.
-        UnrecognisedAnswer = "unrecognised_answer",
-    }
-);
-
-/// The states, and no others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "state", rename_all = "snake_case")]
-pub enum State {
-    Scheduled {
-        until: UnixMs,
-    },
-    Queued,
-    Deferred {
-        until: UnixMs,
-        why: DeferWhy,
-    },
-    Sending {
-        fence: u64,
-    },
-    /// The provider has it. Final once `ended_at` is set.
-    Accepted,
-    Delivered,
-    Bounced,
-    Failed,
-    Expired,
-    Suppressed,
-    Cancelled,
-    Superseded,
-    /// At most once: it may have arrived, and is never sent again by itself.
-    Unknown,
-    Parked {
-        why: ParkWhy,
-    },
-}
-
-named_enum!(
-    /// A state's name, for the API, labels and indexes.
-    StateName {
-        Scheduled = "scheduled",
-        Queued = "queued",
-        Deferred = "deferred",
-        Sending = "sending",
-        Accepted = "accepted",
-        Delivered = "delivered",
-        Bounced = "bounced",
-        Failed = "failed",
-        Expired = "expired",
-        Suppressed = "suppressed",
-        Cancelled = "cancelled",
-        Superseded = "superseded",
-        Unknown = "unknown",
-        Parked = "parked",
-    }
-);
-
-impl State {
-    #[must_use]
-    pub const fn name(&self) -> StateName {
-        match self {
-            Self::Scheduled { .. } => StateName::Scheduled,
-            Self::Queued => StateName::Queued,
-            Self::Deferred { .. } => StateName::Deferred,
-            Self::Sending { .. } => StateName::Sending,
-            Self::Accepted => StateName::Accepted,
-            Self::Delivered => StateName::Delivered,
-            Self::Bounced => StateName::Bounced,
-            Self::Failed => StateName::Failed,
-            Self::Expired => StateName::Expired,
-            Self::Suppressed => StateName::Suppressed,
-            Self::Cancelled => StateName::Cancelled,
-            Self::Superseded => StateName::Superseded,
-            Self::Unknown => StateName::Unknown,
-            Self::Parked { .. } => StateName::Parked,
-        }
-    }
-
-    /// Waits in the due index for a claim.
-    #[must_use]
-    pub const fn waiting(&self) -> bool {
-        matches!(self, Self::Scheduled { .. } | Self::Queued | Self::Deferred { .. })
-    }
-}
 
 /// Somebody's wish that no further attempt be made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -152,6 +38,8 @@ pub enum Stop {
     Fold {
         into: NotificationId,
     },
+    /// A channel before it was enough.
+    Unneeded,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
@@ -212,6 +100,9 @@ pub struct Delivery {
     /// Its first send is to be part of a digest: it gathers, or has gathered, with others of this slot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gathering: Option<Gathering>,
+    /// It goes out only where the channels before it are not enough.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<Stage>,
     pub created_at: UnixMs,
     /// When it may next be claimed (waiting states).
     pub due_at: UnixMs,
@@ -307,6 +198,7 @@ impl Delivery {
             spent: false,
             stop: None,
             gathering: None,
+            stage: None,
             created_at: plan.created_at,
             due_at,
             expires_at: plan.expires_at,

@@ -129,10 +129,10 @@ pub struct Record {
 }
 
 impl Record {
-    /// The least finished delivery's state.
+    /// The least finished delivery's state. What an escalation did not need does not make it a cancelled one.
     #[must_use]
     pub fn state(&self) -> StateName {
-        least_finished(self.deliveries.iter().map(|one| one.state.name()))
+        least_finished(self.deliveries.iter().filter(|one| !one.is_unneeded()).map(|one| one.state.name()))
     }
 
     #[must_use]

@@ -9,6 +9,8 @@ use crate::admission::{LONGEST_UNSEEN, Verdict};
 use crate::class::Class;
 use crate::delivery::{ByHand, DeferWhy, Delivery, ParkWhy, State, StateName, Stop};
 use crate::device::Undeliverable;
+use crate::escalation::Turn;
+use crate::failover::{Cause, Elsewhere};
 use crate::gather::{Gathering, LATE, Slot};
 use crate::key::NotificationId;
 use crate::lane::{ChannelKind, Lane};
@@ -43,6 +45,13 @@ pub enum Event {
     Released,
     /// Its provider is gone from the configuration; another serves its channel now.
     Rerouted(Lane),
+    /// `first` happened, and another provider could take what waits after that.
+    FailedOver {
+        first: Box<Event>,
+        to: Elsewhere,
+    },
+    /// The stages before it were looked at.
+    Escalation(Turn),
     /// The message cannot be made.
     Uncallable(Why),
     /// Nothing may go to its device (any more).
@@ -133,6 +142,12 @@ pub enum StepFact {
     },
     /// The call followed an outcome that was unknown.
     Resent,
+    /// It came to its provider from another.
+    FailedOver {
+        from: String,
+        cause: Cause,
+    },
+    Escalated,
     UnknownOutcome {
         why: WhyCode,
     },
@@ -177,30 +192,7 @@ pub enum Rejected {
 /// [`Rejected`] where the delivery stays as it is.
 pub fn step(delivery: &Delivery, class: &Class, event: Event, env: Env) -> Result<Transition, Rejected> {
     let mut draft = Draft { next: delivery.clone(), facts: Vec::new(), class, env };
-    match event {
-        Event::Admitted(verdict) => draft.admitted(verdict)?,
-        Event::Held { until, why } => draft.sending().map(|_| draft.put_off(until, why))?,
-        Event::Released => draft.released()?,
-        Event::Rerouted(lane) => draft.rerouted(lane)?,
-        Event::Uncallable(why) => draft.uncallable(why)?,
-        Event::Undeliverable(why) => draft.undeliverable(why)?,
-        Event::Spared => draft.spared()?,
-        Event::Readdressed { hash, mask } => draft.readdressed(hash, mask)?,
-        Event::Gathered(slot) => draft.gathered(slot)?,
-        Event::Folding { into } => draft.folding(into)?,
-        Event::Unfolded { from } => draft.unfolded(from)?,
-        Event::Folded { into } => draft.folded(into)?,
-        Event::Drifted => draft.sending().map(|_| draft.end(State::Parked { why: ParkWhy::Drift }))?,
-        Event::Called { claim, outcome, took } => draft.called(claim, outcome, took)?,
-        Event::LookedUp(looked) => draft.looked_up(looked)?,
-        Event::Lapsed { claim, alone } => draft.lapsed(claim, alone)?,
-        Event::Stale { send, claim, outcome } => draft.stale(send, claim, &outcome),
-        Event::StopAsked(stop) => draft.stop_asked(stop)?,
-        Event::Receipt(kind) => draft.receipt(kind)?,
-        Event::Reported { send, report } => draft.reported(send, report)?,
-        Event::ReceiptWindowClosed => draft.receipt_window_closed()?,
-        Event::Act { by, action } => draft.act(by, action)?,
-    }
+    draft.follow(event)?;
     if matches!(delivery.state, State::Sending { .. }) {
         // What was reported while the claim was out has been held until now.
         draft.follow_reports();
@@ -217,6 +209,36 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
+    fn follow(&mut self, event: Event) -> Result<(), Rejected> {
+        match event {
+            Event::Admitted(verdict) => self.admitted(verdict)?,
+            Event::Held { until, why } => self.sending().map(|_| self.put_off(until, why))?,
+            Event::Released => self.released()?,
+            Event::Rerouted(lane) => self.rerouted(lane)?,
+            Event::FailedOver { first, to } => self.follow(*first).map(|()| self.fail_over(to))?,
+            Event::Escalation(turn) => self.escalation(turn)?,
+            Event::Uncallable(why) => self.uncallable(why)?,
+            Event::Undeliverable(why) => self.undeliverable(why)?,
+            Event::Spared => self.spared()?,
+            Event::Readdressed { hash, mask } => self.readdressed(hash, mask)?,
+            Event::Gathered(slot) => self.gathered(slot)?,
+            Event::Folding { into } => self.folding(into)?,
+            Event::Unfolded { from } => self.unfolded(from)?,
+            Event::Folded { into } => self.folded(into)?,
+            Event::Drifted => self.sending().map(|_| self.end(State::Parked { why: ParkWhy::Drift }))?,
+            Event::Called { claim, outcome, took } => self.called(claim, outcome, took)?,
+            Event::LookedUp(looked) => self.looked_up(looked)?,
+            Event::Lapsed { claim, alone } => self.lapsed(claim, alone)?,
+            Event::Stale { send, claim, outcome } => self.stale(send, claim, &outcome),
+            Event::StopAsked(stop) => self.stop_asked(stop)?,
+            Event::Receipt(kind) => self.receipt(kind)?,
+            Event::Reported { send, report } => self.reported(send, report)?,
+            Event::ReceiptWindowClosed => self.receipt_window_closed()?,
+            Event::Act { by, action } => self.act(by, action)?,
+        }
+        Ok(())
+    }
+
     fn rejected(&self) -> Rejected {
         Rejected::NotNow(self.next.state.name())
     }
@@ -252,6 +274,7 @@ impl Draft<'_> {
             | DeferWhy::Pace
             | DeferWhy::Breaker
             | DeferWhy::Unconfigured
+            | DeferWhy::Escalation
             | DeferWhy::Paused => until,
             // Whoever makes the digest comes first; at its expiry it comes up in any case.
             DeferWhy::Gathering => wanted.plus(LATE).min(self.next.expires_at).max(self.env.now),
@@ -286,7 +309,7 @@ impl Draft<'_> {
 
     fn stop(&mut self, stop: &Stop) {
         self.end(match stop {
-            Stop::Cancel { .. } | Stop::Fold { .. } => State::Cancelled,
+            Stop::Cancel { .. } | Stop::Fold { .. } | Stop::Unneeded => State::Cancelled,
             Stop::Supersede { .. } => State::Superseded,
         });
     }
@@ -354,6 +377,39 @@ impl Draft<'_> {
             self.next.lane = lane;
         } else if self.next.state == State::Queued {
             self.end(State::Parked { why: ParkWhy::MayHaveArrived });
+        }
+        Ok(())
+    }
+
+    /// At once to a provider that has not had it. To one that has, after its wait: two that are down would pass it to and fro.
+    fn fail_over(&mut self, to: Elsewhere) {
+        let it = &self.next;
+        let unclear = it.maybe_sent && (self.class.at_most_once() || !to.after_unknown);
+        if !it.state.waiting() || unclear || it.is_reported_taken() {
+            return;
+        }
+        let cause = if it.maybe_sent { Cause::AfterUnknown } else { to.cause };
+        if !it.has_left(&to.provider) {
+            self.queue();
+        }
+        let from = std::mem::replace(&mut self.next.lane.provider, to.provider.clone());
+        self.facts.push(StepFact::FailedOver { from: from.clone(), cause });
+        self.next.timeline.push(self.env.now, Happened::FailedOver { from, to: to.provider, cause });
+    }
+
+    fn escalation(&mut self, turn: Turn) -> Result<(), Rejected> {
+        self.sending()?;
+        match turn {
+            _ if self.stopped_meanwhile() => {}
+            Turn::NotYet { look_again } => self.defer(look_again, DeferWhy::Escalation),
+            Turn::Unneeded => self.admitted(Verdict::Stop(Stop::Unneeded))?,
+            // On record before any call: a claim that lapses before has sent nothing.
+            Turn::Now => {
+                self.next.stage.iter_mut().for_each(|stage| stage.begun_at = Some(self.env.now));
+                self.next.timeline.push(self.env.now, Happened::Escalated);
+                self.facts.push(StepFact::Escalated);
+                self.queue_again();
+            }
         }
         Ok(())
     }
@@ -537,7 +593,8 @@ impl Draft<'_> {
     fn provider_remembers(&self) -> bool {
         match self.env.guard {
             RepeatGuard::Key(window) => {
-                self.next.first_unknown_at.is_some_and(|first| self.env.now.since(first) < window)
+                !self.next.is_unknown_elsewhere()
+                    && self.next.first_unknown_at.is_some_and(|first| self.env.now.since(first) < window)
             }
             RepeatGuard::Lookup | RepeatGuard::Collapse | RepeatGuard::None => false,
         }
@@ -568,8 +625,9 @@ impl Draft<'_> {
     fn lapsed(&mut self, claim: ClaimMark, alone: bool) -> Result<(), Rejected> {
         self.sending()?;
         let spent = std::mem::take(&mut self.next.spent);
-        // While it gathers no call is made for it.
-        let may_have_sent = spent || !self.class.at_most_once() && self.next.gathers().is_none();
+        // While it gathers, or waits for its turn, no call is made for it.
+        let may_have_sent =
+            spent || !self.class.at_most_once() && self.next.gathers().is_none() && !self.next.awaits_turn();
         self.next.lapses += 1;
         self.next.lapses_alone += u32::from(alone);
         self.next.timeline.push(self.env.now, Happened::Lapsed { claim, may_have_sent });

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::delivery::{DeferWhy, StateName};
+use crate::failover::Cause;
 use crate::key::NotificationId;
 use crate::lane::named_enum;
 use crate::outcome::{OutcomeKind, Why};
@@ -115,6 +116,14 @@ pub enum Happened {
     },
     /// The device has another token since: the calls that follow go to that.
     Readdressed,
+    /// The channels before it were not enough.
+    Escalated,
+    /// From one provider to another, by their names.
+    FailedOver {
+        from: String,
+        to: String,
+        cause: Cause,
+    },
     StopAsked {
         by: String,
         why: String,
@@ -178,6 +187,7 @@ impl Happened {
             }
             Self::Lapsed { may_have_sent, .. } => *may_have_sent,
             Self::LookedUp { found } => *found,
+            Self::FailedOver { cause, .. } => matches!(cause, Cause::AfterUnknown),
             Self::Receipt { .. }
             | Self::Reported(_)
             | Self::SentAgain { .. }
@@ -188,6 +198,7 @@ impl Happened {
             | Self::CapFull { .. }
             | Self::Folded { .. }
             | Self::Readdressed
+            | Self::Escalated
             | Self::StopAsked { .. }
             | Self::Ended { .. } => false,
         }

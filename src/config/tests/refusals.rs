@@ -113,7 +113,25 @@ const BAD: &[(&str, &[&str])] = &[
         "[classes.digest.quiet_hours]\nfrom = \"22:00\"\nto = \"07:00\"\n",
         &["classes.digest.quiet_hours: lacks the key \"zone\""],
     ),
-    ("[escalation]\n", &["escalation: escalation is not built yet"]),
+    (
+        "[classes.code.escalation]\nfirst = 'push'\nthen = [{ after = '1m', unless = 'delivered', channel = 'sms' }]",
+        &["classes.code.escalation: no channel before sms can prove"],
+    ),
+    (
+        "[classes.code.escalation]\nfirst = 'push'\nthen = [{ after = '1m', unless = 'seen', channel = 'fcm' }]",
+        &["classes.code.escalation: names fcm twice"],
+    ),
+    (
+        "[classes.code.escalation]\nfirst = 'push'\nthen = [{ after = '10m', unless = 'seen', channel = 'sms' }]",
+        &["classes.code.escalation: needs a `then`"],
+    ),
+    (
+        "[classes.code.escalation]\nfirst = 'fax'\nthen = [{ after = '1m', unless = 'seen', channel = 'sms' }]",
+        &["classes.code.escalation: there is no channel"],
+    ),
+    ("[classes.digest]\nfailover_after_unknown = true", &["classes.digest.failover_after_unknown: must be false"]),
+    ("[channels.sms]\nproviders = ['outbox']\nweights.b = 1", &["channels.sms.weights: names \"b\""]),
+    ("[channels.sms]\nproviders = ['a', 'outbox']\n[providers.a]\nkind = 'outbox'", &["the outbox sends nothing"]),
     ("[providers.p]\nkind = \"webhook\"\n", &["providers.p.kind: providers of kind \"webhook\" are not built yet"]),
     (
         "[providers.p]\nkind = \"smpt\"\n",
@@ -134,7 +152,7 @@ const BAD: &[(&str, &[&str])] = &[
         &["channels.email.providers: there is no provider \"main\"; define [providers.main]"],
     ),
     ("[channels.email]\nproviders = [\"outbx\"]\n", &["did you mean \"outbox\"?"]),
-    ("[channels.email]\nproviders = [\"outbox\", \"outbox\"]\n", &["channels.email.providers: names several"]),
+    ("[channels.email]\nproviders = [\"outbox\", \"outbox\"]\n", &["are the same; name each once"]),
     ("[channels.email]\nproviders = [5]\n", &["channels.email.providers: in its list, expected text, found a number"]),
     (
         "[channels.sms]\nproviders = [\"m\"]\n[providers.m]\nkind = \"smtp\"\nurl = \"smtp://localhost\"\nfrom = \"a@b.c\"\n",

@@ -17,10 +17,12 @@ pub enum Guard {
     TimeOutIsUnknown,
     StableKey,
     CollapseId,
+    ReceiptsKept,
+    EarlyReceiptHeld,
 }
 
 impl Guard {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::IdempotencyKey,
         Self::Unique,
         Self::SharedRecord,
@@ -33,6 +35,8 @@ impl Guard {
         Self::TimeOutIsUnknown,
         Self::StableKey,
         Self::CollapseId,
+        Self::ReceiptsKept,
+        Self::EarlyReceiptHeld,
     ];
 
     #[must_use]
@@ -50,6 +54,8 @@ impl Guard {
             Self::TimeOutIsUnknown => "a time-out is unknown",
             Self::StableKey => "one key for all attempts",
             Self::CollapseId => "one collapse id",
+            Self::ReceiptsKept => "receipts are remembered",
+            Self::EarlyReceiptHeld => "an early receipt is held",
         }
     }
 
@@ -69,6 +75,8 @@ impl Guard {
             Self::TimeOutIsUnknown => "silence is taken for \"not sent\"",
             Self::StableKey => "each attempt makes a key of its own",
             Self::CollapseId => "each attempt makes a collapse id of its own",
+            Self::ReceiptsKept => "each callback is taken for news of the latest call",
+            Self::EarlyReceiptHeld => "a callback whose call is not on record is dropped",
         }
     }
 }

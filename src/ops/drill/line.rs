@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_domain::delivery::State;
 use belfry_domain::notification::{Record, Tombstone};
+use belfry_domain::timeline::Happened;
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
 
 use super::Guard;
@@ -155,6 +156,11 @@ impl Deliveries for Line {
     }
 
     async fn apply(&self, batch: Vec<Delivery>) -> Result<Vec<Written>> {
+        if self.off == Some(Guard::EarlyReceiptHeld)
+            && batch.iter().all(|one| matches!(one.state, State::Sending { .. }))
+        {
+            return Ok(vec![Written::Gone; batch.len()]);
+        }
         self.pass(self.inner.apply(batch)).await
     }
 
@@ -174,7 +180,12 @@ impl Deliveries for Line {
     }
 
     async fn load(&self, ids: Vec<DeliveryId>) -> Result<Vec<Delivery>> {
-        self.pass(self.inner.load(ids)).await
+        let mut found = self.pass(self.inner.load(ids)).await?;
+        for one in found.iter_mut().filter(|_| self.off == Some(Guard::ReceiptsKept)) {
+            one.timeline.entries.retain(|entry| !matches!(entry.happened, Happened::Reported(_)));
+            one.provider_ref = None;
+        }
+        Ok(found)
     }
 
     async fn receipts_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {

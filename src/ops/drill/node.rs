@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_domain::class::RetryPolicy;
+use belfry_domain::report::{Report, Status};
 use belfry_domain::timeline::Hop;
-use belfry_domain::{ChannelKind, NotificationId, Order, Priority};
+use belfry_domain::{ChannelKind, DeliveryId, NotificationId, Order, Priority, Why, WhyCode};
 use tokio::sync::{mpsc, watch};
 
 use super::life::Life;
@@ -25,6 +26,8 @@ use crate::intake::json;
 use crate::intake::plan::Arrival;
 use crate::intake::stored::{Asker, Stored};
 use crate::machine::{MachineClock, MachineTasks};
+use crate::ports::StoreError;
+use crate::ports::callback::Reported;
 use crate::ports::clock::Dice;
 use crate::ports::links::LinkPolicy;
 use crate::ports::pauses::Board;
@@ -115,7 +118,7 @@ impl Node {
     pub fn work(&self, all: bool) {
         let duties = Duties { work: true, sweep: all };
         let settings = Settings { worker: format!("drill-{}", self.name), poll: LEASE / 4, purge_every: DAY };
-        // No provider here sends receipts.
+        // Receipts come in by the door.
         let (_, inbox) = mpsc::channel(1);
         let engine = Engine::start_with(duties, self.deps.clone(), settings, inbox);
         *self.engine.lock().unwrap_or_else(PoisonError::into_inner) = Some(engine);
@@ -133,6 +136,14 @@ impl Node {
     pub async fn kill(&self) {
         self.life.kill();
         self.tasks.end().await;
+    }
+
+    /// The provider says what became of the message of its call of that number.
+    pub async fn called_back(&self, delivery: DeliveryId, call: &str, status: Status) -> Result<(), StoreError> {
+        let why = Why::new(if status == Status::Delivered { WhyCode::Ok } else { WhyCode::PhoneUnreachable });
+        let report = Report { provider_ref: call.to_owned(), status, why };
+        let told = Reported { delivery, send: 1, environment: ENVIRONMENT.into(), senders: Vec::new(), report };
+        self.intake.reported("drill", told).await
     }
 
     /// The id, or `None` where there was no answer that says it is kept.
@@ -176,7 +187,7 @@ impl Way {
     /// To whom, and what: the end of a request.
     const fn message(self) -> &'static str {
         match self {
-            Self::Mail | Self::Keyed => {
+            Self::Mail | Self::Keyed | Self::Carrier => {
                 r#""to":{"email":"ada@example.com"},"channels":["email"],"content":{"subject":"Order 42 has shipped","text":"It is on its way."}"#
             }
             Self::Phone => {

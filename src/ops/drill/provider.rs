@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::Guard;
 use super::life::{Life, Point};
-use super::scene::Way;
+use super::scene::{Fault, Scene, Way};
 use crate::ports::StoreError;
 use crate::ports::channel::{Call, Channel};
 use crate::ports::deliveries::Deliveries;
@@ -42,6 +42,8 @@ pub struct Mailbox {
     pub way: Way,
     /// Answers the first call with silence, after it has taken the message.
     times_out: AtomicBool,
+    /// Takes the first call, and its message never arrives.
+    loses: AtomicBool,
     calls: AtomicUsize,
     recognised: AtomicUsize,
     known: Mutex<BTreeSet<String>>,
@@ -49,11 +51,12 @@ pub struct Mailbox {
 }
 
 impl Mailbox {
-    pub fn new(truth: Arc<dyn Deliveries>, way: Way, times_out: bool) -> Self {
+    pub fn new(truth: Arc<dyn Deliveries>, scene: &Scene) -> Self {
         Self {
             truth,
-            way,
-            times_out: AtomicBool::new(times_out),
+            way: scene.way,
+            times_out: AtomicBool::new(scene.fault == Fault::TimedOut),
+            loses: AtomicBool::new(scene.fault == Fault::CallbackRepeats),
             calls: AtomicUsize::new(0),
             recognised: AtomicUsize::new(0),
             known: Mutex::default(),
@@ -74,7 +77,12 @@ impl Mailbox {
     }
 
     async fn take(&self, out: &Outgoing, key: String) -> Result<(), StoreError> {
-        if self.way != Way::Mail && !self.known.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone()) {
+        if self.loses.swap(false, Ordering::SeqCst) {
+            return Ok(());
+        }
+        if matches!(self.way, Way::Keyed | Way::Phone)
+            && !self.known.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone())
+        {
             self.recognised.fetch_add(1, Ordering::SeqCst);
             return Ok(());
         }
@@ -99,14 +107,14 @@ pub struct DrillChannel {
 impl Channel for DrillChannel {
     fn repeat_guard(&self) -> RepeatGuard {
         match self.mailbox.way {
-            Way::Mail => RepeatGuard::None,
+            Way::Mail | Way::Carrier => RepeatGuard::None,
             Way::Keyed => RepeatGuard::Key(REMEMBERS),
             Way::Phone => RepeatGuard::Collapse,
         }
     }
 
     fn receipts(&self) -> bool {
-        false
+        self.mailbox.way == Way::Carrier
     }
 
     async fn send(&self, out: &Outgoing, call: &Call) -> Outcome {
@@ -131,7 +139,7 @@ impl Channel for DrillChannel {
                 Outcome::NotAccepted { retry_after: None, why: why(WhyCode::TimedOutBefore) }
             }
             (true, _) => Outcome::Unknown { retry_after: None, why: why(WhyCode::TimedOutAfter) },
-            (false, _) => Outcome::Accepted { provider_ref: None, why: why(WhyCode::Ok) },
+            (false, _) => Outcome::Accepted { provider_ref: Some(number.to_string()), why: why(WhyCode::Ok) },
         }
     }
 }

@@ -45,6 +45,7 @@ named!(
         Worker = "worker",
         Provider = "provider",
         Device = "device",
+        Callback = "callback",
     }
 );
 
@@ -71,6 +72,8 @@ named!(
         SleptBeforeCall = "stopped at the call for longer than its lease",
         SleptAndReports = "stopped, and reports when another has sent",
         TimedOut = "a time-out after the provider took it",
+        CallbackRepeats = "\"did not arrive\" is told again and again",
+        CallbackFirst = "it comes while a dead worker has the claim",
     }
 );
 
@@ -94,11 +97,14 @@ pub enum Way {
     Keyed,
     /// To a phone, on whose screen a second copy with the same collapse id replaces the first.
     Phone,
+    /// Through a carrier that calls back: nobody.
+    Carrier,
 }
 
 const fn scene(hop: Hop, fault: Fault, class: Class, guard: Guard) -> Scene {
     let way = match (hop, guard) {
         (Hop::Device, _) => Way::Phone,
+        (Hop::Callback, _) => Way::Carrier,
         (_, Guard::StableKey) => Way::Keyed,
         _ => Way::Mail,
     };
@@ -108,7 +114,7 @@ const fn scene(hop: Hop, fault: Fault, class: Class, guard: Guard) -> Scene {
 use Class::{RecordThenSend, SendThenRecord};
 
 /// All of them, along the path.
-pub const SCENES: [Scene; 25] = [
+pub const SCENES: [Scene; 27] = [
     scene(Hop::App, Fault::DoubleTap, SendThenRecord, Guard::IdempotencyKey),
     scene(Hop::App, Fault::DoubleTap, RecordThenSend, Guard::IdempotencyKey),
     scene(Hop::App, Fault::LostReply, SendThenRecord, Guard::IdempotencyKey),
@@ -136,7 +142,9 @@ pub const SCENES: [Scene; 25] = [
     // At most once has its guards above; here a second copy would not show.
     scene(Hop::Device, Fault::KilledInCall, SendThenRecord, Guard::CollapseId),
     scene(Hop::Device, Fault::TimedOut, SendThenRecord, Guard::CollapseId),
+    scene(Hop::Callback, Fault::CallbackRepeats, SendThenRecord, Guard::ReceiptsKept),
+    scene(Hop::Callback, Fault::CallbackFirst, SendThenRecord, Guard::EarlyReceiptHeld),
 ];
 
 /// Hops that are not walked yet, and with what they join.
-pub const LATER: [(&str, &str); 2] = [("queue", "queues"), ("callback", "receipts")];
+pub const LATER: [(&str, &str); 1] = [("queue", "queues")];

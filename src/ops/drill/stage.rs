@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_domain::NotificationId;
 use belfry_domain::notification::Record;
+use belfry_domain::report::Status;
+use belfry_domain::{Delivery, NotificationId, State};
 use tokio::time::timeout;
 
 use super::life::{Life, Point, Stop};
@@ -36,8 +37,8 @@ struct Stage<'a> {
 
 pub async fn play(place: Place, scene: &Scene, off: Option<Guard>, seed: u64) -> Result<Played, DrillError> {
     let truth = place.nodes[1].clone();
-    let times_out = scene.fault == Fault::TimedOut;
-    let mailbox = Arc::new(Mailbox::new(truth.clone(), scene.way, times_out));
+
+    let mailbox = Arc::new(Mailbox::new(truth.clone(), scene));
     let dice = Arc::new(SeededDice::new(seed ^ ((scene.fault as u64) << 32) ^ ((scene.class as u64) << 48)));
     let recognised = Arc::new(Recognised::default());
     let scenery = Scenery { place, mailbox: mailbox.clone(), off, dice: dice.clone(), recognised: recognised.clone() };
@@ -66,13 +67,21 @@ fn strikes(scene: &Scene) -> Option<(Point, Stop)> {
         (Fault::ProxyRepeats, _) => (Point::Committed, Stop::Asleep),
         (Fault::KilledBeforeReply, _) => (Point::Committed, Stop::Killed),
         (Fault::KilledBeforeCall, _) => (Point::Claimed, Stop::Killed),
-        (Fault::KilledInCall, _) => (Point::Taken, Stop::Killed),
+        (Fault::KilledInCall | Fault::CallbackFirst, _) => (Point::Taken, Stop::Killed),
         (Fault::KilledBeforeSettle, _) => (Point::BeforeSettle, Stop::Killed),
         (Fault::SleptBeforeCall, _) | (Fault::SleptAndReports, Class::SendThenRecord) => {
             (Point::BeforeCall, Stop::Asleep)
         }
         (Fault::SleptAndReports, Class::RecordThenSend) => (Point::BeforeSpend, Stop::Asleep),
-        (Fault::DoubleTap | Fault::LostReply | Fault::FreshKeys | Fault::KilledAfterReply | Fault::TimedOut, _) => {
+        (
+            Fault::DoubleTap
+            | Fault::LostReply
+            | Fault::FreshKeys
+            | Fault::KilledAfterReply
+            | Fault::TimedOut
+            | Fault::CallbackRepeats,
+            _,
+        ) => {
             return None;
         }
     })
@@ -102,6 +111,8 @@ impl Stage<'_> {
                 return self.rest().await;
             }
             Fault::TimedOut => self.ask(false, 0).await,
+            Fault::CallbackRepeats => return self.callback_repeats().await,
+            Fault::CallbackFirst => return self.callback_first().await,
         }
         self.b.work(true);
         self.rest().await
@@ -177,6 +188,36 @@ impl Stage<'_> {
         Ok(())
     }
 
+    async fn callback_repeats(&mut self) -> Result<(), DrillError> {
+        self.ask(false, 0).await;
+        self.b.work(true);
+        for _ in 0..=self.count() {
+            self.rest().await?;
+            self.a.called_back(self.delivery().await?.id, "0", Status::Undelivered).await?;
+        }
+        self.arrives().await
+    }
+
+    async fn callback_first(&mut self) -> Result<(), DrillError> {
+        self.stopped_at_work().await?;
+        self.a.kill().await;
+        self.b.called_back(self.delivery().await?.id, "0", Status::Delivered).await?;
+        self.b.work(true);
+        self.arrives().await
+    }
+
+    /// The last message that the provider took is reported as delivered.
+    async fn arrives(&self) -> Result<(), DrillError> {
+        self.rest().await?;
+        let Delivery { id, provider_ref, .. } = self.delivery().await?;
+        Ok(self.b.called_back(id, &provider_ref.unwrap_or_default(), Status::Delivered).await?)
+    }
+
+    async fn delivery(&self) -> Result<Delivery, DrillError> {
+        let mut all = self.records().await?.into_iter().flatten().flat_map(|record| record.deliveries);
+        all.next().ok_or(DrillError::Never("nothing was accepted"))
+    }
+
     /// Accepted at the second node, claimed by the first, which then stops.
     async fn stopped_at_work(&mut self) -> Result<(), DrillError> {
         self.ask(false, 0).await;
@@ -197,14 +238,14 @@ impl Stage<'_> {
         Ok(records)
     }
 
-    /// Until everything has ended, or, a guard being off, stands still for good.
+    /// Until everything has ended or waits for a receipt, or, a guard being off, stands still for good.
     async fn rest(&self) -> Result<(), DrillError> {
         let (began, mut still_since) = (MachineClock.boot(), MachineClock.boot());
         let mut before = Vec::new();
         loop {
             let records = self.records().await?;
             let deliveries: Vec<_> = records.iter().flatten().flat_map(|record| &record.deliveries).collect();
-            if deliveries.iter().all(|one| one.ended()) {
+            if deliveries.iter().all(|one| one.ended() || one.state == State::Accepted) {
                 return Ok(());
             }
             let revs: Vec<u64> = deliveries.iter().map(|one| one.rev).collect();

@@ -31,6 +31,7 @@ const ALONE: u8 = 1;
 const SPENT: u8 = 2;
 const HELD_ALONE: u8 = 4;
 const RECEIPT: u8 = 8;
+const UNNEEDED: u8 = 16;
 
 /// Bytes of a worker's name in a claim.
 pub const WORKER: usize = 24;
@@ -125,13 +126,11 @@ fn receipt(delivery: &Delivery) -> Option<UnixMs> {
 }
 
 fn flags(delivery: &Delivery) -> u8 {
-    let mut flags = 0;
-    for (set, flag) in
-        [(delivery.claim_alone(), ALONE), (delivery.spent, SPENT), (receipt(delivery).is_some(), RECEIPT)]
-    {
-        flags |= if set { flag } else { 0 };
-    }
-    flags
+    let flag = |set, flag| if set { flag } else { 0 };
+    flag(delivery.claim_alone(), ALONE)
+        | flag(delivery.spent, SPENT)
+        | flag(receipt(delivery).is_some(), RECEIPT)
+        | flag(delivery.is_unneeded(), UNNEEDED)
 }
 
 /// A claim's token as scripts compare it.

@@ -84,7 +84,9 @@ statements! {
     PUT_DELIVERY = "UPDATE deliveries SET lane = ?2, state = ?3, alone = ?4, due_at = ?5, rev = ?6, spent = ?7,
         done_fence = ?8, done_nonce = ?9, done_rev = ?10, ended_at = ?11, receipt_until = ?12, body = ?13
         WHERE seq = ?1";
-    STATES_OF = "SELECT state, ended_at FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
+    // What an escalation did not need counts as the most finished, and so for nothing.
+    STATES_OF = "SELECT CASE WHEN state = 'cancelled' AND json_extract(body, '$.stop.stop') = 'unneeded'
+        THEN 'delivered' ELSE state END, ended_at FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
     PUT_ROLLUP = "UPDATE notifications SET state = ?2, ended_at = ?3,
         hold_until = CASE WHEN ?3 IS NOT NULL AND ?4 THEN remembered_until END,
         content_due = CASE WHEN NOT ?4 THEN ?3 + keep_content_ms END WHERE seq = ?1";

@@ -49,7 +49,7 @@ fn with_all_guards_on_everybody_gets_one_copy_whatever_goes_wrong() {
         assert_eq!((&row["with"]["received"], &row["with"]["broken"]), (&1.into(), &Value::Array(Vec::new())), "{row}");
     }
     let hops: BTreeSet<&str> = rows(whole()).iter().map(|row| row["hop"].as_str().unwrap()).collect();
-    assert_eq!(hops, BTreeSet::from(["api", "app", "balancer", "device", "provider", "worker"]));
+    assert_eq!(hops, BTreeSet::from(["api", "app", "balancer", "callback", "device", "provider", "worker"]));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn the_report_has_the_members_that_programs_go_by() {
         assert_eq!(keys(guard), ["guard", "off", "shows_damage"]);
     }
     let later: Vec<&Value> = report["later"].as_array().unwrap().iter().map(|one| &one["hop"]).collect();
-    assert_eq!(later, ["queue", "callback"]);
+    assert_eq!(later, ["queue"]);
 }
 
 #[test]

@@ -179,3 +179,11 @@ impl Drop for Live {
         }
     }
 }
+
+/// Runs `test` on a server with SQLite, and on one with a Redis of its own.
+pub fn on_both_stores(config: &str, test: impl Fn(&Live)) {
+    let server = crate::redis::Server::plain();
+    for store in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", server.url()))] {
+        test(&Live::start_with(Runtime::new().unwrap(), store.as_deref(), config, |_| ()));
+    }
+}

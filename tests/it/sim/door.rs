@@ -138,6 +138,12 @@ impl Door {
         let body = format!(
             r#"{{"class":"{class}",{send_at}"to":{{{address}}},"channels":["{channel}"],"reference":"{key}",{message}}}"#
         );
+        let body = match self.policy.rules_of(class).escalation {
+            Some(_) => serde_json::json!({"class": class, "to": {"email": "ann@example.com", "phone": "+46701234567"},
+                "content": {"subject": "Hello", "text": key, "sms": key}})
+            .to_string(),
+            None => body,
+        };
         let intake = self.intake();
         let arrival = Arrival { key: intent.key.clone(), via: Hop::Http, traceparent: None };
         let node = json::parse(body.as_bytes()).expect("the simulation writes JSON");

@@ -10,6 +10,7 @@ mod cases;
 mod check;
 mod classes;
 mod door;
+mod elsewhere;
 mod executor;
 mod faulty_store;
 mod gathered;

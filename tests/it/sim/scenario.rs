@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry::engine::{Deps, Engine, Settings};
-use belfry::ports::channel::Receipt;
 use belfry::ports::deliveries::{Deliveries, Owner};
-use belfry::ports::links::LinkPolicy;
 use belfry::ports::pauses::Board;
-use belfry::ports::policy::{OUTBOX, Policy, Provider, Route};
+use belfry::ports::policy::Policy;
 use belfry::ports::schedules::Schedule;
 use belfry::schedules;
 use belfry::store::sqlite::InlineStore;
@@ -19,17 +17,18 @@ use belfry_domain::caps::Cap;
 use belfry_domain::delivery::Stop;
 use belfry_domain::notification::Record;
 use belfry_domain::outcome::RepeatGuard;
-use belfry_domain::{ChannelKind, Event, NotificationId, PacePlan};
+use belfry_domain::{Event, NotificationId, PacePlan};
 use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::bugs::Bug;
 pub use super::classes::classes;
+
+mod policy;
 use super::door::{Door, Intent};
 use super::executor::{NodeId, Sim, WORLD};
 use super::faulty_store::FaultyStore;
 use super::gathered;
-use super::provider::ScriptedProvider;
 use super::render::SimRender;
 use super::walking;
 use super::world::{LEASE, Phase, World};
@@ -66,6 +65,8 @@ pub struct Run {
     pub scheduled: Vec<Schedule>,
     /// There is a broadcast to walk.
     walks: bool,
+    /// There is a second mail provider, which takes so long.
+    pub standby: Option<Duration>,
 }
 
 impl Run {
@@ -73,7 +74,7 @@ impl Run {
         let world = World::new(Sim::new(plan.seed));
         world.told().faults = plan.faults;
         let store = InlineStore::open(world.node(WORLD));
-        Self { world, store, plan, rules: BTreeMap::new(), scheduled: Vec::new(), walks: false }
+        Self { world, store, plan, rules: BTreeMap::new(), scheduled: Vec::new(), walks: false, standby: None }
     }
 
     /// The same with walkers, for a broadcast that is there by then.
@@ -167,6 +168,7 @@ impl Run {
             rules: self.rules.clone(),
             scheduled: self.scheduled.clone(),
             walks: self.walks,
+            standby: self.standby,
         }
     }
 
@@ -234,39 +236,6 @@ impl Run {
 
     fn door(&self, node: NodeId, policy: Arc<Policy>) -> Door {
         door(node, &self.world, &self.store, (policy, self.plan.bug))
-    }
-
-    fn policy(&self, node: NodeId, receipts: &mpsc::Sender<Receipt>) -> Arc<Policy> {
-        let provider = |guard, receipts, pace| Provider {
-            channel: Arc::new(ScriptedProvider {
-                world: self.world.clone(),
-                node,
-                store: self.store.clone(),
-                guard,
-                receipts,
-                bug: self.plan.bug,
-                slow: self.plan.slow,
-            }),
-            concurrency: 4,
-            pace,
-        };
-        Arc::new(Policy {
-            rules: self.rules.clone(),
-            classes: classes(),
-            caps: self.plan.caps.clone(),
-            providers: [
-                (OUTBOX.into(), provider(RepeatGuard::None, None, None)),
-                ("mail".into(), provider(RepeatGuard::None, None, self.plan.pace.clone())),
-                ("texts".into(), provider(RepeatGuard::Lookup, Some(receipts.clone()), None)),
-            ]
-            .into(),
-            routes: [(ChannelKind::Email, "mail"), (ChannelKind::Sms, "texts")]
-                .map(|(kind, name)| (kind, vec![Route::any(name)]))
-                .into(),
-            environments: BTreeMap::new(),
-            links: LinkPolicy::default(),
-            keep_record: Duration::from_secs(15 * 24 * 3600),
-        })
     }
 }
 

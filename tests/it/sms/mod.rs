@@ -1,6 +1,7 @@
 //! SMS, over the API of a whole server.
 
 mod described;
+mod failover;
 mod shop;
 mod twilio;
 

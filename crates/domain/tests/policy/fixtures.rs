@@ -7,6 +7,8 @@ use belfry_domain::admission::Verdict;
 use belfry_domain::class::RetryPolicy;
 use belfry_domain::delivery::{DeferWhy, NewDelivery, ParkWhy, State, Stop};
 use belfry_domain::device::Undeliverable;
+use belfry_domain::escalation::Turn;
+use belfry_domain::failover::{Cause, Elsewhere};
 use belfry_domain::gather::{self, Gathering, Slot};
 use belfry_domain::key::KeyKind;
 use belfry_domain::notification::Fingerprint;
@@ -285,7 +287,23 @@ pub(crate) fn events() -> Vec<(String, Event)> {
         let asked = Asked::Resolve { to: *to, why: "asked the recipient".into() };
         all.push((format!("resolved: {to}"), act(asked)));
     }
+    all.extend(other_ways());
     all
+}
+
+fn other_ways() -> [(String, Event); 5] {
+    let moved = |after_unknown| Event::FailedOver {
+        first: Box::new(held(DeferWhy::Breaker)),
+        to: Elsewhere { provider: "standby".into(), cause: Cause::CircuitOpen, after_unknown },
+    };
+    [
+        ("failover", moved(false)),
+        ("failover: also after unknown", moved(true)),
+        ("escalation: not yet", Event::Escalation(Turn::NotYet { look_again: soon() })),
+        ("escalation: now", Event::Escalation(Turn::Now)),
+        ("escalation: unneeded", Event::Escalation(Turn::Unneeded)),
+    ]
+    .map(|(name, event)| (name.to_owned(), event))
 }
 
 fn held(why: DeferWhy) -> Event {

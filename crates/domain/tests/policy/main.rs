@@ -13,6 +13,7 @@ mod broadcast;
 mod caps;
 mod circuit;
 mod diagram;
+mod escalation;
 mod fixtures;
 mod golden;
 mod held_back;

@@ -135,6 +135,8 @@ fn what(happened: &Happened) -> String {
         | Happened::Folded { .. }
         | Happened::LookedUp { .. }
         | Happened::Readdressed
+        | Happened::Escalated
+        | Happened::FailedOver { .. }
         | Happened::StopAsked { .. }
         | Happened::Redriven { .. }
         | Happened::SentAgain { .. }
@@ -153,6 +155,8 @@ const fn serde_name(happened: &Happened) -> &'static str {
         Happened::Folded { .. } => "folded",
         Happened::LookedUp { .. } => "looked up",
         Happened::Readdressed => "readdressed",
+        Happened::Escalated => "escalated",
+        Happened::FailedOver { .. } => "failed over",
         Happened::StopAsked { .. } => "stop asked",
         Happened::Receipt { .. } | Happened::Reported(_) => "receipt",
         Happened::Redriven { .. } => "redriven",
@@ -165,6 +169,8 @@ const fn serde_name(happened: &Happened) -> &'static str {
 fn fact(fact: &StepFact) -> String {
     match fact {
         StepFact::Attempted { outcome, why, .. } => format!("attempted {outcome} {why}"),
+        StepFact::Escalated => "escalated".into(),
+        StepFact::FailedOver { cause, .. } => format!("failed over {cause}"),
         StepFact::Resent => "resent".into(),
         StepFact::UnknownOutcome { why } => format!("unknown outcome {why}"),
         StepFact::Ended { state, for_ } => {

@@ -66,6 +66,8 @@ const READDRESSED: u8 = 12;
 const CAP_FULL: u8 = 13;
 const FOLDED: u8 = 14;
 const REPORTED: u8 = 15;
+const ESCALATED: u8 = 16;
+const FAILED_OVER: u8 = 17;
 
 impl<'a> Event<'a> {
     pub fn of(entry: &'a Entry) -> Self {
@@ -105,6 +107,10 @@ impl<'a> Event<'a> {
             Happened::CapFull { cap, opens } => Self { what: CAP_FULL, until: Some(opens.0), text: Some(cap), ..it },
             Happened::Folded { into } => Self { what: FOLDED, into: Some(id(*into)), ..it },
             Happened::LookedUp { found } => Self { what: LOOKED_UP, yes: Some(*found), ..it },
+            Happened::Escalated => Self { what: ESCALATED, ..it },
+            Happened::FailedOver { from, to, cause } => {
+                Self { what: FAILED_OVER, by: Some(from), text: Some(to), name: Some(cause.name()), ..it }
+            }
             Happened::Readdressed => Self { what: READDRESSED, ..it },
             Happened::StopAsked { by, why } => Self { what: STOP_ASKED, by: Some(by), text: Some(why), ..it },
             Happened::Receipt { kind } => Self { what: RECEIPT, name: Some(kind.name()), ..it },
@@ -153,6 +159,8 @@ impl<'a> Event<'a> {
             CAP_FULL => Happened::CapFull { cap: text, opens: UnixMs(self.until.unwrap_or_default()) },
             FOLDED => Happened::Folded { into: read_id(self.into?) },
             LOOKED_UP => Happened::LookedUp { found: yes },
+            ESCALATED => Happened::Escalated,
+            FAILED_OVER => Happened::FailedOver { from: by, to: text, cause: name.parse().ok()? },
             READDRESSED => Happened::Readdressed,
             STOP_ASKED => Happened::StopAsked { by, why: text },
             RECEIPT => Happened::Receipt { kind: name.parse().ok()? },

@@ -11,6 +11,7 @@ use std::time::Duration;
 use belfry_domain::action::{Action, Asked};
 use belfry_domain::delivery::{ByHand, Stop};
 use belfry_domain::device::DeviceApp;
+use belfry_domain::escalation::Stage;
 use belfry_domain::gather::{Gathering, Slot};
 use belfry_domain::outcome::{Why, WhyCode};
 use belfry_domain::timeline::Timeline;
@@ -92,6 +93,32 @@ struct StoredDelivery<'a> {
     suppressed_at_accept: Option<&'a str>,
     #[n(32)]
     gathering: Option<StoredGathering>,
+    #[b(33)]
+    stage: Option<StoredStage<'a>>,
+}
+
+#[derive(Encode, Decode)]
+#[cbor(map)]
+struct StoredStage<'a> {
+    #[n(0)]
+    number: u8,
+    #[n(1)]
+    after: Duration,
+    #[b(2)]
+    unless: &'a str,
+    #[n(3)]
+    begun_at: Option<i64>,
+}
+
+impl StoredStage<'_> {
+    fn of(it: Stage) -> Self {
+        Self { number: it.number, after: it.after, unless: it.unless.name(), begun_at: ms(it.begun_at) }
+    }
+
+    fn read(self) -> Result<Stage> {
+        let begun_at = self.begun_at.map(UnixMs);
+        Ok(Stage { number: self.number, after: self.after, unless: named(self.unless)?, begun_at })
+    }
 }
 
 /// Of an item: its slot, and the digest that it is about to be part of.
@@ -124,7 +151,7 @@ struct StoredByHand<'a> {
     why: &'a str,
 }
 
-/// By a version, for a digest, or by somebody.
+/// By a version, for a digest, by somebody; with none of these it was not needed.
 #[derive(Encode, Decode)]
 #[cbor(map)]
 struct StoredStop<'a> {
@@ -230,6 +257,7 @@ pub fn write_delivery(it: &Delivery) -> Vec<u8> {
         device_environment: it.device.as_ref().and_then(|device| device.environment.as_deref()),
         suppressed_at_accept: it.suppressed_at_accept.map(WhyCode::name),
         gathering: it.gathering.as_ref().map(StoredGathering::of),
+        stage: it.stage.map(StoredStage::of),
     })
 }
 
@@ -257,6 +285,7 @@ pub fn read_delivery(body: &[u8], head: InHead) -> Result<Delivery> {
         spent: head.spent,
         stop: it.stop.map(StoredStop::read),
         gathering: it.gathering.map(StoredGathering::read),
+        stage: it.stage.map(StoredStage::read).transpose()?,
         created_at: UnixMs(it.created_at),
         due_at: head.due_at,
         expires_at: UnixMs(it.expires_at),
@@ -322,6 +351,7 @@ impl<'a> StoredStop<'a> {
         match stop {
             Stop::Cancel { by, why } => Self { version: None, by: Some(by), why: Some(why), into: None },
             Stop::Supersede { by_version } => Self { version: Some(*by_version), by: None, why: None, into: None },
+            Stop::Unneeded => Self { version: None, by: None, why: None, into: None },
             Stop::Fold { into } => Self { version: None, by: None, why: None, into: Some(id(*into)) },
         }
     }
@@ -331,6 +361,7 @@ impl<'a> StoredStop<'a> {
         match (self.version, self.into) {
             (Some(by_version), _) => Stop::Supersede { by_version },
             (None, Some(into)) => Stop::Fold { into: read_id(into) },
+            (None, None) if self.by.is_none() => Stop::Unneeded,
             (None, None) => Stop::Cancel { by: owned(self.by), why: owned(self.why) },
         }
     }

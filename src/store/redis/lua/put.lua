@@ -41,8 +41,8 @@ local function roll_up(nid, fixed)
     state, ended, held = 255, 0, 0
     local open = false
     for nth = 1, count_ do
-      local one, _, at = take('>BBI6', call('GETRANGE', root .. 'd' .. delivery_id(ids, nth), 23, 30))
-      state = math.min(state, one)
+      local one, flags, at = take('>BBI6', call('GETRANGE', root .. 'd' .. delivery_id(ids, nth), 23, 30))
+      if not has(flags, UNNEEDED) then state = math.min(state, one) end
       if at == 0 then open = true end
       ended = math.max(ended, at)
       if one == FAILED or one == PARKED then held = 1 end

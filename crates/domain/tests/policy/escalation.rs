@@ -1,0 +1,52 @@
+//! When a later stage has its turn.
+
+use std::time::Duration;
+
+use belfry_domain::delivery::DeferWhy;
+use belfry_domain::escalation::{Stage, Turn, Unless, turn};
+use belfry_domain::{Delivery, Order, State, UnixMs};
+
+use crate::fixtures::{ACCEPTED_AT, class, fresh};
+
+fn at(seconds: u64) -> UnixMs {
+    ACCEPTED_AT.plus(Duration::from_secs(seconds))
+}
+
+fn first(state: State, ended: bool, reached: bool) -> Delivery {
+    Delivery { state, ended_at: ended.then_some(ACCEPTED_AT), reached, ..fresh(&class(Order::SendThenRecord)) }
+}
+
+/// Of a stage that follows after 100 seconds.
+fn after(first: Delivery, unless: Unless, seconds: u64) -> Turn {
+    let stage = Stage { number: 1, after: Duration::from_secs(100), unless, begun_at: None };
+    let it = fresh(&class(Order::SendThenRecord)).staged(Some(stage));
+    turn(&it, &[first, it.clone()], ACCEPTED_AT, at(seconds)).unwrap()
+}
+
+#[test]
+fn only_a_definite_failure_cuts_the_wait_short() {
+    let until = |seconds| Turn::NotYet { look_again: at(seconds) };
+    for (first, unless, seconds, right) in [
+        (first(State::Failed, true, false), Unless::Seen, 1, Turn::Now),
+        (first(State::Bounced, true, true), Unless::Accepted, 1, Turn::Now),
+        (first(State::Unknown, true, true), Unless::Accepted, 4, until(8)),
+        (first(State::Accepted, true, true), Unless::Seen, 99, until(100)),
+        (first(State::Accepted, true, true), Unless::Seen, 100, Turn::Now),
+        (first(State::Queued, false, false), Unless::Accepted, 100, Turn::Now),
+        (first(State::Delivered, true, true), Unless::Accepted, 1, Turn::Unneeded),
+        // A receipt may still say that it did not arrive.
+        (first(State::Accepted, false, true), Unless::Accepted, 100, until(200)),
+        (first(State::Accepted, false, true), Unless::Accepted, 700, Turn::Unneeded),
+    ] {
+        let state = first.state;
+        assert_eq!(after(first, unless, seconds), right, "{state:?}, {unless}, {seconds}");
+    }
+}
+
+#[test]
+fn the_wait_begins_when_quiet_hours_end() {
+    let mut push = first(State::Accepted, true, true);
+    push.timeline.put_off(ACCEPTED_AT, at(1_000), DeferWhy::QuietHours, None);
+    assert_eq!(after(push.clone(), Unless::Seen, 1_099), Turn::NotYet { look_again: at(1_100) });
+    assert_eq!(after(push, Unless::Seen, 1_100), Turn::Now);
+}

@@ -1,0 +1,75 @@
+//! Several providers of one channel: they stand in for each other, or serve devices of different apps.
+
+use std::collections::BTreeSet;
+
+use belfry_domain::ChannelKind;
+
+use super::{ChannelConfig, Config, ProviderConfig, ProviderKind};
+use crate::ports::policy::{FAILS_OVER, OUTBOX, Route};
+
+impl Config {
+    pub(super) fn routes(&self, channel: &ChannelConfig) -> Vec<Route> {
+        let route = |name: &String| {
+            let (app, environment) = self.providers.get(name).map(ProviderConfig::serves_only).unwrap_or_default();
+            let weight = channel.weights.get(name).copied().unwrap_or_default();
+            Route {
+                provider: name.clone(),
+                app,
+                environment,
+                weight,
+                slow_after: channel.slow_after.map(|span| span.0),
+            }
+        };
+        channel.providers.iter().map(route).collect()
+    }
+}
+
+/// The key below the channel that is wrong, and what would be right.
+pub(super) fn contradiction(
+    config: &Config,
+    kind: ChannelKind,
+    channel: &ChannelConfig,
+) -> Option<(&'static str, String)> {
+    let routes = config.routes(channel);
+    let mut pairs = routes.iter().enumerate().flat_map(|(at, later)| routes[..at].iter().map(move |one| (one, later)));
+    if let Some(what) = pairs.find_map(|(one, other)| clash(config, kind, one, other)) {
+        return Some(("providers", what));
+    }
+    if let Some(name) = channel.weights.keys().find(|name| !channel.providers.contains(name)) {
+        return Some(("weights", format!("names \"{name}\", which is not among the channel's providers")));
+    }
+    let given = [("weights", !channel.weights.is_empty()), ("slow_after", channel.slow_after.is_some())];
+    let (key, _) = given.into_iter().find(|(_, given)| *given && !FAILS_OVER.contains(&kind))?;
+    Some((key, "is for email and sms, whose providers can stand in for each other".into()))
+}
+
+fn clash(config: &Config, kind: ChannelKind, one: &Route, other: &Route) -> Option<String> {
+    let [a, b] = [one, other].map(|route| config.providers.get(&route.provider).map(|provider| &provider.kind));
+    let what = match (a, b) {
+        _ if one.provider == other.provider => "are the same; name each once",
+        _ if !one.overlaps(other) => return None,
+        _ if ChannelKind::PUSH.contains(&kind) => {
+            "would serve the same devices; tell them apart by app (APNs: topic or environment), or name one"
+        }
+        _ if !FAILS_OVER.contains(&kind) => "would call the same places; name one",
+        _ if one.provider == OUTBOX || other.provider == OUTBOX => {
+            "cannot stand in for each other: the outbox sends nothing"
+        }
+        (Some(ProviderKind::Smtp(a)), Some(ProviderKind::Smtp(b))) if a.from != b.from => {
+            "must have the same from: a repeat through the other has to be the same mail, under the same Message-ID"
+        }
+        _ if sms_limits(a?)? != sms_limits(b?)? => {
+            "must have the same countries and max_segments: the one would refuse for good what the other passes on"
+        }
+        _ => return None,
+    };
+    Some(format!("\"{}\" and \"{}\" {what}", one.provider, other.provider))
+}
+
+fn sms_limits(of: &ProviderKind) -> Option<(BTreeSet<&String>, u16)> {
+    match of {
+        ProviderKind::Twilio(it) => Some((it.countries.iter().collect(), it.max_segments)),
+        ProviderKind::HttpSms(it) => Some((it.countries.iter().collect(), it.max_segments)),
+        _ => None,
+    }
+}
