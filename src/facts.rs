@@ -15,7 +15,9 @@ use crate::ports::store_news::StoreNews;
 use belfry_domain::WhyCode;
 use belfry_domain::breaker::OpenWhy;
 use belfry_domain::broadcast::{Broadcast, Counts, State};
+use belfry_domain::code::Reason;
 use belfry_domain::device::TokenFault;
+use belfry_domain::endpoint::DisabledWhy;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::pause::{Pause, Paused};
 use belfry_domain::step::StepFact;
@@ -106,6 +108,15 @@ pub enum Fact {
     Unsubscribed {
         class: String,
         again: bool,
+    },
+    /// Nothing goes to an endpoint any more, for what it answered. `name` is the caller's own.
+    EndpointDisabled {
+        tenant: String,
+        name: String,
+        why: DisabledWhy,
+    },
+    CodeChecked {
+        reason: Reason,
     },
     /// A store call failed; `verb` is the port's method.
     StoreUnavailable {

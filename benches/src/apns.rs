@@ -3,18 +3,15 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use belfry::channel::apns::config::ApnsConfig;
 use belfry::channel::apns::{ApnsChannel, Mints};
-use belfry::content::Content;
 use belfry::machine::MachineClock;
-use belfry::ports::channel::{Call, Channel};
-use belfry::ports::clock::Clock;
-use belfry_domain::{Order, Outcome};
+use belfry_domain::Order;
 use rcgen::KeyPair;
 
 use crate::apns_sink::Sink;
-use crate::delivered::{Always, Delivered, PROVIDER, loop_over, outgoing};
+use crate::delivered::{Delivered, PROVIDER, bare_loop};
 use crate::least_guard::LeastGuard;
 use crate::plan::Plan;
 use crate::records::Shape;
@@ -76,21 +73,5 @@ fn channel(sink: &Sink) -> Result<ApnsChannel> {
 /// Makes each message from the same inputs and sends it: no claim, no record.
 async fn bare(sink: &Sink, messages: usize, guard: Option<LeastGuard>) -> Result<f64> {
     let channel = Arc::new(channel(sink)?);
-    let content = Arc::new(Content::built_in().ok().context("the templates")?);
-    let all: Vec<_> = (0..messages).map(|at| (at, SHAPE.planned(at, MachineClock.now()))).collect();
-    loop_over(all, usize::from(CALLS), move |(at, new)| {
-        let (channel, content, guard) = (channel.clone(), content.clone(), guard.clone());
-        let call = async move {
-            let outcome = channel.send(&outgoing(&content, &new)?, &Call::new(Arc::new(Always))).await;
-            ensure!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
-            Ok(())
-        };
-        async move {
-            match guard {
-                Some(guard) => guard.around(at, call).await,
-                None => call.await,
-            }
-        }
-    })
-    .await
+    bare_loop(channel, SHAPE, CALLS, messages, guard).await
 }

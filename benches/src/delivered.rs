@@ -11,7 +11,7 @@ use belfry::content::inputs::Inputs;
 use belfry::content::{Content, hash};
 use belfry::engine::{Deps, Engine, Made, Render, RenderFault, Settings};
 use belfry::machine::{MachineClock, MachineDice, MachineTasks};
-use belfry::ports::channel::{Channel, LeaseGate};
+use belfry::ports::channel::{Call, Channel, LeaseGate};
 use belfry::ports::clock::Clock;
 use belfry::ports::deliveries::{Deliveries, MOST_ITEMS, NewNotification};
 use belfry::ports::links::LinkPolicy;
@@ -20,10 +20,11 @@ use belfry::ports::policy::{OUTBOX, Policy, Provider, Route};
 use belfry::telemetry::{Names, Recorder};
 use belfry_domain::caps::Cap;
 use belfry_domain::class::RetryPolicy;
-use belfry_domain::{ChannelKind, Class, Delivery, NotificationId, Order, Priority};
+use belfry_domain::{ChannelKind, Class, Delivery, NotificationId, Order, Outcome, Priority};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
+use crate::least_guard::LeastGuard;
 use crate::records::Shape;
 use crate::redis_server::Persistence;
 use crate::stores::{Place, StoreKind};
@@ -69,6 +70,7 @@ impl Delivered {
             gatherings: store.gatherings.clone(),
             pauses: store.pauses.clone(),
             render: Arc::new(Renderer(Content::built_in().ok().context("the templates")?)),
+            endpoints: None,
             seen_token: Arc::new(|id| format!("seen {id}")),
             clock: Arc::new(MachineClock),
             dice: Arc::new(MachineDice),
@@ -106,6 +108,8 @@ pub(crate) fn policy(classes: Vec<Class>, channel: Arc<dyn Channel>, concurrency
             .into(),
         environments: BTreeMap::new(),
         links: LinkPolicy::default(),
+        codes: Default::default(),
+        inbox_origins: Vec::new(),
         keep_record: DAY * 15,
     }
 }
@@ -190,6 +194,7 @@ pub(crate) fn outgoing(content: &Content, new: &NewNotification) -> Result<Outgo
         delivery: delivery.id,
         send: 1,
         send_key: delivery.id.send_key(1),
+        signing_keys: Vec::new(),
         message_key: new.notification.id.message_key(1),
         created_at: new.notification.created_at,
         expires_at: delivery.expires_at,
@@ -251,4 +256,31 @@ where
         done??;
     }
     Ok(rate(count, started))
+}
+
+/// Each message made and sent by `channel`, and nothing else; how many a second.
+pub(crate) async fn bare_loop(
+    channel: Arc<dyn Channel>,
+    shape: Shape,
+    calls: u16,
+    messages: usize,
+    guard: Option<LeastGuard>,
+) -> Result<f64> {
+    let content = Arc::new(Content::built_in().ok().context("the templates")?);
+    let all: Vec<_> = (0..messages).map(|at| (at, shape.planned(at, MachineClock.now()))).collect();
+    loop_over(all, usize::from(calls), move |(at, new)| {
+        let (channel, content, guard) = (channel.clone(), content.clone(), guard.clone());
+        let call = async move {
+            let outcome = channel.send(&outgoing(&content, &new)?, &Call::new(Arc::new(Always))).await;
+            ensure!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
+            Ok(())
+        };
+        async move {
+            match guard {
+                Some(guard) => guard.around(at, call).await,
+                None => call.await,
+            }
+        }
+    })
+    .await
 }

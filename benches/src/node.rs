@@ -30,6 +30,7 @@ use belfry::ports::admin::{ApiKey, Can};
 use belfry::ports::channel::Channel;
 use belfry::ports::outbox::Misbehaviours;
 use belfry::ports::policy::Policy;
+use belfry::ports::vault::Vault;
 use belfry::telemetry::{Names, Recorder};
 use belfry_domain::{Order, Priority, UnixMs};
 use tokio::net::TcpListener;
@@ -40,7 +41,7 @@ use crate::child::KEY;
 use crate::delivered::{PROVIDER, class, policy, settings};
 use crate::smtp;
 use crate::stores::Opened;
-use crate::webhook_sender::{Sender, WebhookLike};
+use crate::webhook_sender::ToSink;
 use crate::webhook_sink::{NOW, SLOW};
 
 /// In place of a path: the sink takes mails.
@@ -57,8 +58,8 @@ pub(crate) fn serve(mut arguments: impl Iterator<Item = String>) -> Result<()> {
         let store = Opened::at(kind, &at)?;
         let channel: Arc<dyn Channel> = match path.as_str() {
             SMTP => Arc::new(smtp::channel(&sink)?),
-            SLOW => Arc::new(WebhookLike(Sender::new(&sink, SLOW))),
-            _ => Arc::new(WebhookLike(Sender::new(&sink, NOW))),
+            SLOW => ToSink::new(&sink, SLOW)?,
+            _ => ToSink::new(&sink, NOW)?,
         };
         let classes = vec![
             class("receipt", Order::SendThenRecord, Priority::Normal),
@@ -89,6 +90,7 @@ async fn run(store: Opened, policy: Policy) -> Result<()> {
         gatherings: store.gatherings.clone(),
         pauses: store.pauses.clone(),
         render: Arc::new(templates.clone()),
+        endpoints: None,
         seen_token: Arc::new(|id| format!("seen {id}")),
         clock: Arc::new(MachineClock),
         dice: Arc::new(MachineDice),
@@ -118,6 +120,7 @@ fn ports(
     facts: Arc<Recorder>,
 ) -> IntakePorts {
     IntakePorts {
+        vault: Vault::new(store.documents.clone(), Arc::new(MachineClock), "", &[7; 32]),
         deliveries: store.deliveries.clone(),
         content: Arc::new(templates),
         recipients: store.recipients.clone(),

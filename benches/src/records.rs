@@ -133,7 +133,7 @@ impl Shape {
                 (to, Inline { webhook: Some(body), ..Inline::default() })
             }
         };
-        Inputs { to, source: Source::Inline(Box::new(inline)), locale: None, time_zone: None, links: None }
+        Inputs { to, source: Source::Inline(Box::new(inline)), locale: None, time_zone: None, links: None, code: None }
     }
 }
 

@@ -12,6 +12,7 @@ use belfry::ports::broadcasts::Broadcasts;
 use belfry::ports::caps::Caps;
 use belfry::ports::clock::Dice;
 use belfry::ports::deliveries::Deliveries;
+use belfry::ports::documents::Documents;
 use belfry::ports::gatherings::Gatherings;
 use belfry::ports::holds::Holds;
 use belfry::ports::outbox::OutboxMessages;
@@ -81,6 +82,7 @@ pub(crate) struct Opened {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub documents: Arc<dyn Documents>,
     pub pauses: Arc<Board>,
     pub schedules: Arc<dyn Schedules>,
     pub broadcasts: Arc<dyn Broadcasts>,
@@ -105,6 +107,7 @@ impl Opened {
                     suppressions: store.clone(),
                     preferences: store.clone(),
                     gatherings: store.clone(),
+                    documents: store.clone(),
                     pauses: Arc::new(Board::new(store.clone())),
                     schedules: store.clone(),
                     broadcasts: store.clone(),
@@ -139,6 +142,7 @@ fn open_redis(at: &str) -> Result<Opened> {
         suppressions: store.clone(),
         pauses: Arc::new(Board::new(store.clone())),
         gatherings: store.clone(),
+        documents: store.clone(),
         schedules: store.clone(),
         broadcasts: store.clone(),
         preferences: store,

@@ -1,21 +1,19 @@
-//! Webhook-like messages, delivered (claimed, rendered, sent, settled) beside the same sender in a
+//! Webhooks, delivered (claimed, rendered, sent, settled) beside the same sender in a
 //! bare loop: instant sink and one that takes 20 ms, so many calls at once on both sides.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
 use belfry_domain::Order;
 use belfry_domain::caps::{Cap, Per, Then};
-use bytes::Bytes;
 
-use crate::delivered::{Delivered, PROVIDER, loop_over};
+use crate::delivered::{Delivered, PROVIDER, bare_loop};
 use crate::least_guard::LeastGuard;
 use crate::plan::Plan;
-use crate::records::{Shape, webhook_body};
+use crate::records::Shape;
 use crate::rows::{Report, Row};
 use crate::stores::StoreKind;
-use crate::webhook_sender::{Sender, WebhookLike};
+use crate::webhook_sender::ToSink;
 use crate::webhook_sink::{NOW, SLOW, Sink};
 
 const SHAPE: Shape = Shape::webhook(PROVIDER);
@@ -50,18 +48,18 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         for (at, (path, calls, messages)) in
             [(NOW, FEW, plan.sized(40_000)), (SLOW, MANY, plan.sized(20_000))].into_iter().enumerate()
         {
-            let other = bare(&sink, path, calls, messages).await?;
+            let other = bare_loop(ToSink::new(sink.address(), path)?, SHAPE, calls, messages, None).await?;
             if path == NOW && plan.store == StoreKind::Redis {
                 least.rounds.push((guarded(&sink, calls, messages).await?, other));
             }
             for (order, row) in orders.into_iter().zip(&mut rows[at * 2..]) {
-                let channel = Arc::new(WebhookLike(Sender::new(sink.address(), path)));
+                let channel = ToSink::new(sink.address(), path)?;
                 let concurrency = concurrency(calls);
                 let caps = Vec::new();
                 let ours = Delivered { kind: plan.store, shape: SHAPE, order, messages, channel, concurrency, caps };
                 row.rounds.push((ours.run().await?, other));
             }
-            let channel = Arc::new(WebhookLike(Sender::new(sink.address(), path)));
+            let channel = ToSink::new(sink.address(), path)?;
             let (order, concurrency, caps) = (Order::SendThenRecord, concurrency(calls), three_caps());
             let ours = Delivered { kind: plan.store, shape: SHAPE, order, messages, channel, concurrency, caps };
             let without = rows[at * 2].rounds.last().map_or(f64::NAN, |(without, _)| *without);
@@ -91,28 +89,10 @@ fn three_caps() -> Vec<Cap> {
     [("an hour", 3_600), ("a day", 86_400), ("a week", 604_800)].map(cap).into()
 }
 
-/// So many tasks, each sending the next body, all made beforehand.
-async fn bare(sink: &Sink, path: &'static str, calls: u16, messages: usize) -> Result<f64> {
-    let sender = Arc::new(Sender::new(sink.address(), path));
-    let bodies: Vec<Bytes> = (0..messages).map(|at| Bytes::from(webhook_body(SHAPE.class, at))).collect();
-    loop_over(bodies, usize::from(calls), move |body| {
-        let sender = sender.clone();
-        async move { sender.post(body).await }
-    })
-    .await
-}
-
-/// The same under the [least guard](LeastGuard).
+/// The bare loop under the [least guard](LeastGuard).
 async fn guarded(sink: &Sink, calls: u16, messages: usize) -> Result<f64> {
     let (server, guard) = LeastGuard::start().await?;
-    let sender = Arc::new(Sender::new(sink.address(), NOW));
-    let bodies: Vec<(usize, Bytes)> =
-        (0..messages).map(|at| (at, Bytes::from(webhook_body(SHAPE.class, at)))).collect();
-    let rate = loop_over(bodies, usize::from(calls), move |(at, body)| {
-        let (sender, guard) = (sender.clone(), guard.clone());
-        async move { guard.around(at, sender.post(body)).await }
-    })
-    .await?;
+    let rate = bare_loop(ToSink::new(sink.address(), NOW)?, SHAPE, calls, messages, Some(guard)).await?;
     server.stop().await?;
     Ok(rate)
 }

@@ -1,106 +1,59 @@
-//! The one sender of webhook-like messages: kept HTTP/1.1 connections to one place. The bare loop
-//! uses it as it is, Belfry as a channel around it.
+//! The channel of webhooks, signatures and all, with every message turned to the sink.
 
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use async_trait::async_trait;
-use belfry::ports::channel::{Call, Channel};
-use belfry::ports::message::{Outgoing, Rendered};
+use belfry::channel::https::SystemResolver;
+use belfry::channel::webhook::WebhookChannel;
+use belfry::channel::webhook::config::WebhookConfig;
+use belfry::machine::{MachineClock, MachineDice};
+use belfry::ports::channel::{Call, Channel, Service};
+use belfry::ports::message::{Address, Outgoing};
+use belfry::ports::signing;
 use belfry_domain::Outcome;
-use belfry_domain::outcome::{RepeatGuard, Why, WhyCode};
-use bytes::Bytes;
-use http_body_util::Full;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{CONTENT_TYPE, HOST};
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use belfry_domain::endpoint::EndpointRules;
+use belfry_domain::outcome::RepeatGuard;
 
-/// For one call, from connecting to the answer's head.
-const PATIENCE: Duration = Duration::from_secs(10);
-
-type Connection = SendRequest<Full<Bytes>>;
-
-pub(crate) struct Sender {
-    /// `127.0.0.1:port`.
-    address: String,
-    path: &'static str,
-    idle: Mutex<Vec<Connection>>,
+pub(crate) struct ToSink {
+    channel: WebhookChannel,
+    sink: Address,
 }
 
-impl Sender {
-    pub(crate) fn new(address: &str, path: &'static str) -> Self {
-        Self { address: address.to_owned(), path, idle: Mutex::default() }
-    }
-
-    /// Sends `body` and fails on anything but success.
-    pub(crate) async fn post(&self, body: Bytes) -> Result<()> {
-        let status = self.answered(body).await?;
-        ensure!(status.is_success(), "{status}");
-        Ok(())
-    }
-
-    async fn answered(&self, body: Bytes) -> Result<StatusCode> {
-        tokio::time::timeout(PATIENCE, self.exchanged(body)).await?
-    }
-
-    async fn exchanged(&self, body: Bytes) -> Result<StatusCode> {
-        let mut connection = self.connection().await?;
-        let request = Request::post(self.path)
-            .header(HOST, &self.address)
-            .header(CONTENT_TYPE, "application/json")
-            .body(Full::new(body))?;
-        let status = connection.send_request(request).await?.status();
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(connection);
-        Ok(status)
-    }
-
-    async fn connection(&self) -> Result<Connection> {
-        loop {
-            let kept = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
-            let Some(mut kept) = kept else { return self.open().await };
-            if kept.ready().await.is_ok() {
-                return Ok(kept);
-            }
-        }
-    }
-
-    async fn open(&self) -> Result<Connection> {
-        let stream = TcpStream::connect(&self.address).await?;
-        stream.set_nodelay(true)?;
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-        // Ends with its connection, which ends with the sender.
-        tokio::spawn(connection);
-        Ok(sender)
+impl ToSink {
+    /// `address` is `127.0.0.1:port`. It takes as many calls at once as the provider makes.
+    pub(crate) fn new(address: &str, path: &str) -> Result<Arc<Self>> {
+        let config = WebhookConfig {
+            keys: Some(signing::fresh(signing::HMAC, &MachineDice).into()),
+            allow_http: true,
+            allow_networks: vec!["127.0.0.1/32".into()],
+            per_endpoint: 256,
+            ..WebhookConfig::default()
+        };
+        let channel = WebhookChannel::new(&config, Arc::new(SystemResolver), Arc::new(MachineClock))?;
+        Ok(Arc::new(Self { channel, sink: Address(format!("http://{address}{path}")) }))
     }
 }
-
-/// A provider that makes one POST of each message's body.
-pub(crate) struct WebhookLike(pub Sender);
 
 #[async_trait]
-impl Channel for WebhookLike {
+impl Channel for ToSink {
     fn repeat_guard(&self) -> RepeatGuard {
-        RepeatGuard::None
+        self.channel.repeat_guard()
     }
 
     fn receipts(&self) -> bool {
-        false
+        self.channel.receipts()
+    }
+
+    fn service(&self, address: &Address) -> Option<Service> {
+        self.channel.service(address)
+    }
+
+    fn endpoint_rules(&self) -> Option<&EndpointRules> {
+        self.channel.endpoint_rules()
     }
 
     async fn send(&self, out: &Outgoing, call: &Call) -> Outcome {
-        let Rendered::Webhook { body } = &out.message else {
-            return Outcome::Refused { why: Why::new(WhyCode::RenderFailed) };
-        };
-        if call.commit().is_err() {
-            return Outcome::NotAccepted { retry_after: None, why: Why::new(WhyCode::LeaseLost) };
-        }
-        match self.0.answered(Bytes::copy_from_slice(body.as_bytes())).await {
-            Ok(status) if status.is_success() => Outcome::Accepted { provider_ref: None, why: Why::new(WhyCode::Ok) },
-            Ok(_) => Outcome::Unknown { retry_after: None, why: Why::new(WhyCode::Unrecognised) },
-            Err(_) => Outcome::Unknown { retry_after: None, why: Why::new(WhyCode::CutAfter) },
-        }
+        self.channel.send(&Outgoing { address: self.sink.clone(), ..out.clone() }, call).await
     }
 }

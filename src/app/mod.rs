@@ -100,10 +100,7 @@ pub async fn start_telling(
     listening: impl FnOnce(SocketAddr),
 ) -> anyhow::Result<RunningApp> {
     let roles = roles::allowed(&config, options)?;
-    let mut address = config.http.listen;
-    if let Some(port) = options.port {
-        address.set_port(port);
-    }
+    let address = SocketAddr::new(config.http.listen.ip(), options.port.unwrap_or(config.http.listen.port()));
     // First of all: an address that is taken must not cost a look into the store.
     let listener = listener::bind(&config, options, address).await?;
     let address = listener.local_addr()?;
@@ -119,7 +116,8 @@ pub async fn start_telling(
     let content = load_content(&config)?;
     render::keep_current(&content, stores.installation.as_ref()).await?;
     let (receipts, inbox) = mpsc::channel(RECEIPTS);
-    let providers = Providers::new(&config, stores.outbox.clone(), clock.clone(), receipts);
+    let vault = parts::vault(&config, &stores).await?;
+    let providers = Providers::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipts);
     let parts = Parts {
         node: format!("node-{:08x}", MachineDice.roll() >> 32),
         roles,
@@ -127,6 +125,7 @@ pub async fn start_telling(
         content: watch::Sender::new(Arc::new(content)),
         limit: watch::Sender::new(config.limit()),
         tasks: Arc::default(),
+        vault,
         clock,
         recorder,
         pauses: Arc::new(Board::new(stores.pauses.clone())),

@@ -31,6 +31,7 @@ use crate::ports::clock::{Dice, Tasks as _};
 use crate::ports::pauses::Board;
 use crate::ports::policy::Policy;
 use crate::ports::suppressions::Suppressions;
+use crate::ports::vault::Vault;
 use crate::schedules;
 use crate::telemetry::Recorder;
 use crate::walker::{self, Walker};
@@ -44,6 +45,7 @@ pub(super) struct Parts {
     pub(super) tasks: Arc<MachineTasks>,
     pub(super) recorder: Arc<Recorder>,
     pub(super) stores: Stores,
+    pub(super) vault: Arc<Vault>,
     /// What is paused, for all rooms.
     pub(super) pauses: Arc<Board>,
     pub(super) policy: watch::Sender<Arc<Policy>>,
@@ -77,6 +79,7 @@ impl Parts {
         let policy = self.policy.subscribe();
         let policy: PolicyNow = Arc::new(move || policy.borrow().clone());
         let ports = IntakePorts {
+            vault: self.vault.clone(),
             deliveries: self.stores.deliveries.clone(),
             content: Arc::new(self.templates()),
             recipients: self.stores.recipients.clone(),
@@ -89,13 +92,12 @@ impl Parts {
             policy: policy.clone(),
         };
         let (recorder, circuits) = (self.recorder.clone(), self.recorder.clone());
-        let preferences = PreferenceDesk::new(self.stores.preferences.clone(), self.clock.clone(), policy.clone());
-        let preferences = Arc::new(preferences);
+        let (clock, facts) = (self.clock.clone(), self.recorder.clone());
+        let preferences = Arc::new(PreferenceDesk::new(self.stores.preferences.clone(), clock.clone(), policy.clone()));
         let page_ports: (Arc<dyn Suppressions>, _) = (self.stores.suppressions.clone(), preferences.clone());
         let pages = PageDesk::new(page_ports, self.clock.clone(), self.recorder.clone(), policy.clone());
         let now = policy.clone();
         let blocklist = Blocklist::new(self.stores.suppressions.clone(), self.clock.clone(), policy, &secret);
-        let (clock, facts) = (self.clock.clone(), self.recorder.clone());
         let pausing = Pausing::new(self.pauses.clone(), clock.clone(), facts.clone(), ports.policy.clone());
         let policy = self.policy.subscribe();
         let intake = Arc::new(Intake::new(ports, &secret));
@@ -129,7 +131,7 @@ impl Parts {
             workers: self.stores.workers(),
             drain: drain.clone(),
             limit: self.limit_now(),
-            limits: ApiLimits { body_deadline: config.http.body_timeout.0, ..ApiLimits::default() },
+            limits: api_limits(config),
         })
     }
 
@@ -140,7 +142,7 @@ impl Parts {
         inbox: mpsc::Receiver<Receipt>,
         intake: &Arc<Intake>,
     ) -> Result<(Engine, Option<Walker>), StoreError> {
-        let engine = self.engine(config, inbox).await?;
+        let engine = self.engine(config, inbox, intake).await?;
         if !self.roles.has(Role::Worker) {
             return Ok((engine, None));
         }
@@ -203,9 +205,15 @@ impl Parts {
     fn templates(&self) -> Templates {
         let Stores { installation, deliveries, .. } = &self.stores;
         Templates::new(self.content.subscribe(), installation.clone(), deliveries.clone())
+            .opening_codes(self.vault.clone())
     }
 
-    async fn engine(&self, config: &Config, inbox: mpsc::Receiver<Receipt>) -> Result<Engine, StoreError> {
+    async fn engine(
+        &self,
+        config: &Config,
+        inbox: mpsc::Receiver<Receipt>,
+        intake: &Arc<Intake>,
+    ) -> Result<Engine, StoreError> {
         let secret = Secret::new(&self.stores.installation.secret(fresh_secret()).await?);
         let deps = engine::Deps {
             deliveries: self.stores.deliveries.clone(),
@@ -217,6 +225,7 @@ impl Parts {
             preferences: self.stores.preferences.clone(),
             gatherings: self.stores.gatherings.clone(),
             pauses: self.pauses.clone(),
+            endpoints: Some(intake.clone()),
             seen_token: Arc::new(move |id| crate::intake::seen::token(&secret, id)),
             clock: self.clock.clone(),
             dice: Arc::new(MachineDice),
@@ -234,10 +243,21 @@ impl Parts {
     }
 }
 
+pub(super) async fn vault(config: &Config, stores: &Stores) -> Result<Arc<Vault>, StoreError> {
+    let own = stores.installation.secret(fresh_secret()).await?;
+    Ok(Vault::new(stores.documents.clone(), Arc::new(MachineClock), config.encryption.keys(), &own))
+}
+
 fn fresh_secret() -> [u8; 32] {
     let mut secret = [0; 32];
     for part in secret.chunks_exact_mut(8) {
         part.copy_from_slice(&MachineDice.roll().to_be_bytes());
     }
     secret
+}
+
+fn api_limits(config: &Config) -> ApiLimits {
+    // Open tabs must not take the connections that codes are asked for on.
+    let streams = usize::try_from(config.http.max_connections / 2).unwrap_or_default();
+    ApiLimits { body_deadline: config.http.body_timeout.0, streams, ..ApiLimits::default() }
 }

@@ -108,7 +108,9 @@ pub async fn provider(provider: &ProviderConfig) -> Result<String, String> {
                 TwilioChannel::new(twilio, None, Arc::new(MachineClock)).map_err(|error| error.to_string())?;
             told(&twilio.url, channel.check().await)
         }
-        ProviderKind::HttpSms(_) | ProviderKind::Chat(_) => Ok("its settings hold together; it was not called".into()),
+        ProviderKind::HttpSms(_) | ProviderKind::Chat(_) | ProviderKind::Webhook(_) | ProviderKind::Inbox(_) => {
+            Ok("its settings hold together; it was not called".into())
+        }
         ProviderKind::Smtp(smtp) => {
             let channel = SmtpChannel::new(smtp).map_err(|error| error.to_string())?;
             let place = channel.place();

@@ -9,18 +9,22 @@ use tokio::sync::mpsc;
 use crate::channel::apns::{ApnsChannel, Mints};
 use crate::channel::chat::ChatChannel;
 use crate::channel::fcm::FcmChannel;
+use crate::channel::https::SystemResolver;
+use crate::channel::inbox::{self, InboxChannel};
 use crate::channel::outbox::OutboxChannel;
 use crate::channel::setting::WrongSetting;
 use crate::channel::sms::described::HttpSmsChannel;
 use crate::channel::sms::twilio::TwilioChannel;
 use crate::channel::smtp::SmtpChannel;
 use crate::channel::web_push::WebPushChannel;
+use crate::channel::webhook::WebhookChannel;
 use crate::config::{Config, ConfigErrors, Problem, ProviderConfig, ProviderKind};
 use crate::facts::{Fact, FactSink, ProviderNews};
 use crate::ports::channel::{Channel, Receipt};
 use crate::ports::clock::Clock;
 use crate::ports::outbox::{Misbehaviours, OutboxMessages};
 use crate::ports::policy::{OUTBOX, Policy, Provider};
+use crate::ports::vault::Vault;
 
 /// Calls at once over so many connections of so many streams.
 const fn at_once(connections: u16, streams: u16) -> u16 {
@@ -30,6 +34,7 @@ const fn at_once(connections: u16, streams: u16) -> u16 {
 /// Builds policies; keeps what outlives a reload.
 pub struct Providers {
     outbox: Arc<OutboxChannel>,
+    vault: Arc<Vault>,
     clock: Arc<dyn Clock>,
     /// APNs takes no second login of a key within 20 minutes: a reload must not make one.
     mints: Mints,
@@ -39,11 +44,12 @@ impl Providers {
     pub fn new(
         config: &Config,
         messages: Arc<dyn OutboxMessages>,
+        vault: Arc<Vault>,
         clock: Arc<dyn Clock>,
         receipts: mpsc::Sender<Receipt>,
     ) -> Self {
         let outbox = OutboxChannel::new(messages, clock.clone(), receipts, config.outbox.keep);
-        Self { outbox, clock, mints: Mints::default() }
+        Self { outbox, vault, clock, mints: Mints::default() }
     }
 
     pub fn misbehaviours(&self) -> Arc<Misbehaviours> {
@@ -79,6 +85,8 @@ impl Providers {
             routes: parts.routes,
             environments: parts.environments,
             links: config.link_policy(listening),
+            codes: config.codes.rules(),
+            inbox_origins: config.inbox_origins(),
             keep_record: parts.keep_record,
         })
     }
@@ -119,6 +127,14 @@ impl Providers {
                 let channel = ChatChannel::new(chat, self.clock.clone())?;
                 // As with push services: each platform gets half.
                 Ok(Provider { channel: Arc::new(channel), concurrency: chat.connections.saturating_mul(2), pace })
+            }
+            ProviderKind::Webhook(hooks) => {
+                let channel = WebhookChannel::new(hooks, Arc::new(SystemResolver), self.clock.clone())?;
+                Ok(Provider { channel: Arc::new(channel), concurrency: hooks.connections, pace })
+            }
+            ProviderKind::Inbox(own) => {
+                let channel = InboxChannel { vault: self.vault.clone(), keep: own.keep.0, clock: self.clock.clone() };
+                Ok(Provider { channel: Arc::new(channel), concurrency: inbox::CONCURRENCY, pace })
             }
             ProviderKind::Outbox(_) => Ok(Provider { pace, ..self.outbox_provider(config) }),
         }

@@ -17,7 +17,9 @@ use crate::intake::fields::FieldProblem;
 use crate::ports::StoreError;
 use crate::ports::admin::Installation;
 use crate::ports::deliveries::Deliveries;
+use crate::ports::message::Rendered;
 use crate::ports::recipients::{DeviceRef, StoredSlot};
+use crate::ports::vault::Vault;
 
 /// The current templates, swapped whole by a reload.
 #[derive(Clone)]
@@ -26,6 +28,8 @@ pub struct Templates {
     installation: Arc<dyn Installation>,
     /// Which keep what is attached.
     deliveries: Arc<dyn Deliveries>,
+    /// Which opens login codes.
+    vault: Option<Arc<Vault>>,
 }
 
 impl Templates {
@@ -34,7 +38,12 @@ impl Templates {
         installation: Arc<dyn Installation>,
         deliveries: Arc<dyn Deliveries>,
     ) -> Self {
-        Self { current, installation, deliveries }
+        Self { current, installation, deliveries, vault: None }
+    }
+
+    #[must_use]
+    pub fn opening_codes(self, vault: Arc<Vault>) -> Self {
+        Self { vault: Some(vault), ..self }
     }
 
     fn content(&self) -> Arc<Content> {
@@ -71,22 +80,27 @@ impl Render for Templates {
         if channel == ChannelKind::Email {
             self.fetch_attached(of, &mut inputs).await?;
         }
-        let content = self.content();
-        let message = match content.render(&inputs, channel, slot) {
-            Err(problem) if problem.fault == ContentFault::UnknownVersion => {
-                self.fetch(&content, &inputs).await?;
-                content.render(&inputs, channel, slot)
+        let (hash, message) = match &inputs.code {
+            None => self.message(&inputs, channel, slot).await.map(|message| (hash(&message), message))?,
+            Some(sealed) => {
+                let digits: Option<String> = self.vault.as_ref().and_then(|vault| vault.open_token(of.0, sealed));
+                // Another node may have the key already.
+                let digits =
+                    digits.ok_or_else(|| RenderFault::Store(StoreError::Corrupt("no key opens a code".into())))?;
+                let with = |digits: &str| {
+                    inputs
+                        .clone()
+                        .with_code(Some(digits))
+                        .ok_or_else(|| RenderFault::Broken("its code has no place".into()))
+                };
+                // The hash is kept, and a million guesses would get the code out of it.
+                let blank = self.message(&with(&"0".repeat(digits.len()))?, channel, slot).await?;
+                (hash(&blank), self.message(&with(&digits)?, channel, slot).await?)
             }
-            made => made,
-        }
-        .map_err(|problem| match problem.fault {
-            // As where the template cannot be had just now: the delivery waits.
-            ContentFault::Late => RenderFault::Store(StoreError::Unavailable(problem.to_string())),
-            _ => RenderFault::Broken(problem.to_string()),
-        })?;
+        };
         let address = inputs.to.slots(channel).into_iter().find(|(name, _)| name == slot);
         let (_, address) = address.ok_or_else(|| RenderFault::Broken("its address is not kept".into()))?;
-        Ok(Made { address, hash: hash(&message), message })
+        Ok(Made { address, hash, message })
     }
 
     fn stored_slot(&self, inputs: &str, slot: &str) -> Option<StoredSlot> {
@@ -95,6 +109,10 @@ impl Render for Templates {
         let Device { app, environment, .. } = inputs.to.device(slot)?.clone();
         let device = DeviceRef { recipient: inputs.to.recipient?, device: id.to_owned() };
         Some(StoredSlot { device, app, environment })
+    }
+
+    fn holds_code(&self, inputs: &str) -> bool {
+        Inputs::hold_code(inputs)
     }
 
     fn time_zone(&self, inputs: &str) -> Option<String> {
@@ -112,6 +130,22 @@ impl Render for Templates {
 }
 
 impl Templates {
+    async fn message(&self, inputs: &Inputs, channel: ChannelKind, slot: &str) -> Result<Rendered, RenderFault> {
+        let content = self.content();
+        match content.render(inputs, channel, slot) {
+            Err(problem) if problem.fault == ContentFault::UnknownVersion => {
+                self.fetch(&content, inputs).await?;
+                content.render(inputs, channel, slot)
+            }
+            made => made,
+        }
+        .map_err(|problem| match problem.fault {
+            // As where the template cannot be had just now: the delivery waits.
+            ContentFault::Late => RenderFault::Store(StoreError::Unavailable(problem.to_string())),
+            _ => RenderFault::Broken(problem.to_string()),
+        })
+    }
+
     /// Gives the inputs what is kept elsewhere. What is gone stays away: no mail is made then.
     async fn fetch_attached(&self, of: NotificationId, inputs: &mut Inputs) -> Result<(), RenderFault> {
         let ids = inputs.contents_elsewhere();

@@ -15,6 +15,7 @@ use crate::ports::broadcasts::Broadcasts;
 use crate::ports::caps::Caps;
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::deliveries::Deliveries;
+use crate::ports::documents::Documents;
 use crate::ports::gatherings::Gatherings;
 use crate::ports::holds::Holds;
 use crate::ports::outbox::OutboxMessages;
@@ -40,6 +41,7 @@ pub struct Stores {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub documents: Arc<dyn Documents>,
     pub pauses: Arc<dyn Pauses>,
     pub schedules: Arc<dyn Schedules>,
     pub broadcasts: Arc<dyn Broadcasts>,
@@ -116,6 +118,7 @@ impl Stores {
             + Recipients
             + Suppressions
             + PreferenceBook
+            + Documents
             + Gatherings,
     {
         Self {
@@ -130,6 +133,7 @@ impl Stores {
             suppressions: store.clone(),
             preferences: store.clone(),
             gatherings: store.clone(),
+            documents: store.clone(),
             pauses: store.clone(),
             schedules: store.clone(),
             broadcasts: store,

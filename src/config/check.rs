@@ -18,6 +18,7 @@ use crate::channel::sms::twilio::TwilioChannel;
 use crate::channel::smtp::SmtpChannel;
 use crate::channel::smtp::config::SmtpConfig;
 use crate::channel::web_push::WebPushChannel;
+use crate::channel::webhook::WebhookChannel;
 use crate::ports::near::near_match;
 use crate::ports::policy::{OUTBOX, UNSERVED};
 use crate::ports::span::Span;
@@ -54,6 +55,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
     for (key, what) in
         class::contradictions(config).into_iter().chain(caps::contradictions(config, &|key| checks.knows(key)))
     {
+        checks.refuse(&key, what);
+    }
+    for (key, what) in config.codes.contradictions() {
         checks.refuse(&key, what);
     }
     checks.found
@@ -165,8 +169,7 @@ impl Checks<'_> {
             match config.providers.get(name) {
                 Some(provider) if provider.serves(kind) => self.senders(config, name, provider),
                 Some(_) => {
-                    let own = own_kind(kind).map(|own| format!("; name one of kind \"{own}\" or \"outbox\""));
-                    let hint = own.unwrap_or("; only the outbox can as yet".into());
+                    let hint = format!("; name one of kind \"{}\" or \"outbox\"", own_kind(kind));
                     self.refuse(&key, format!("\"{name}\" cannot send {kind}{hint}"));
                 }
                 None if name == OUTBOX => {}
@@ -210,6 +213,8 @@ impl Checks<'_> {
             ProviderKind::WebPush(web) => self.channels_own(&at, WebPushChannel::problems(web)),
             ProviderKind::Twilio(twilio) => self.channels_own(&at, TwilioChannel::problems(twilio)),
             ProviderKind::HttpSms(sms) => self.channels_own(&at, HttpSmsChannel::problems(sms)),
+            ProviderKind::Webhook(hooks) => self.channels_own(&at, WebhookChannel::problems(hooks)),
+            ProviderKind::Inbox(inbox) => self.channels_own(&at, inbox.problems()),
             ProviderKind::Chat(chat) => self.channels_own(&at, ChatChannel::problems(chat)),
         }
     }

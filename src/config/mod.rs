@@ -18,9 +18,9 @@ use crate::ports::policy::{EnvironmentRule, OUTBOX, Route};
 mod caps;
 mod check;
 mod class;
+mod codes;
 mod escalation;
 mod layers;
-mod not_built;
 mod notes;
 mod paces;
 mod problem;
@@ -34,13 +34,14 @@ mod variables;
 pub use crate::ports::near::near_match;
 pub use caps::{CapConfig, CountedBy};
 pub use class::{ClassConfig, DefaultsConfig, QuietHoursConfig, RetryConfig};
+pub use codes::CodesConfig;
 pub use layers::{DEFAULTS, ENV_PREFIX, Sources};
 pub use notes::Note;
 pub use problem::{ConfigErrors, Origin, Problem};
 pub use sections::{
-    ChannelConfig, EngineConfig, EnvironmentConfig, HttpConfig, LimitConfig, LinksConfig, LogConfig, LogFormat,
-    OutboxConfig, OutboxProvider, PaceConfig, ProviderConfig, ProviderKind, RedisConfig, RememberConfig, SqliteConfig,
-    StoreConfig, StoreKind, TemplatesConfig, WarmUpConfig,
+    ChannelConfig, EncryptionConfig, EngineConfig, EnvironmentConfig, HttpConfig, LimitConfig, LinksConfig, LogConfig,
+    LogFormat, OutboxConfig, OutboxProvider, PaceConfig, ProviderConfig, ProviderKind, RedisConfig, RememberConfig,
+    SqliteConfig, StoreConfig, StoreKind, TemplatesConfig, WarmUpConfig,
 };
 pub use show::Shown;
 
@@ -50,15 +51,18 @@ use reading::Reading;
 pub const BOOTSTRAP_KEY: &str = "BELFRY_BOOTSTRAP_KEY";
 
 /// The kinds of providers that are built.
-pub(crate) const KINDS: [&str; 8] = ["smtp", "apns", "fcm", "web_push", "twilio", "http_sms", "chat", "outbox"];
+pub(crate) const KINDS: [&str; 10] =
+    ["smtp", "apns", "fcm", "web_push", "twilio", "http_sms", "chat", "webhook", "inbox", "outbox"];
 
-const SECTIONS: [&str; 13] = [
+const SECTIONS: [&str; 15] = [
     "http",
     "store",
     "engine",
     "remember",
     "templates",
     "links",
+    "encryption",
+    "codes",
     "outbox",
     "log",
     "channels",
@@ -77,6 +81,8 @@ pub struct Config {
     pub remember: RememberConfig,
     pub templates: TemplatesConfig,
     pub links: LinksConfig,
+    pub encryption: EncryptionConfig,
+    pub codes: CodesConfig,
     pub outbox: OutboxConfig,
     pub log: LogConfig,
     pub channels: BTreeMap<ChannelKind, ChannelConfig>,
@@ -116,7 +122,7 @@ impl Config {
     /// Every problem at once, by key, with what would be right.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
         let mut reading = Reading::new(sources);
-        not_built::refuse(&mut reading);
+
         reading.refuse_unknown_sections(&SECTIONS);
         let config = Self::typed(&mut reading, sources);
         let Reading { layers, gone, mut problems, .. } = reading;
@@ -147,6 +153,8 @@ impl Config {
         let remember = reading.section("remember");
         let templates = reading.section("templates");
         let links = reading.section("links");
+        let encryption = reading.section("encryption");
+        let codes = reading.section("codes");
         let outbox = reading.section("outbox");
         let log = reading.section("log");
         let channels = channels(reading);
@@ -162,6 +170,8 @@ impl Config {
             remember: remember?,
             templates: templates?,
             links: links?,
+            encryption: encryption?,
+            codes: codes?,
             outbox: outbox?,
             log: log?,
             channels,
@@ -223,6 +233,15 @@ impl Config {
             .map_or_else(|| format!("http://{listening}"), |url| url.trim_end_matches('/').into())
     }
 
+    /// Of the pages that may read inboxes.
+    #[must_use]
+    pub fn inbox_origins(&self) -> Vec<String> {
+        let of = |it: &ProviderConfig| {
+            if let ProviderKind::Inbox(inbox) = &it.kind { inbox.origins.clone() } else { Vec::new() }
+        };
+        self.providers.values().flat_map(of).collect()
+    }
+
     /// Where a provider can call us; nowhere without a public address.
     #[must_use]
     pub fn callback_url(&self, provider: &str) -> Option<String> {
@@ -264,6 +283,7 @@ impl Config {
             ("http.idle_timeout", self.http.idle_timeout != next.http.idle_timeout),
             ("http.max_connections", self.http.max_connections != next.http.max_connections),
             ("store", self.store != next.store),
+            ("encryption", self.encryption.keys() != next.encryption.keys()),
             ("engine", self.engine != next.engine),
             ("log", self.log != next.log),
         ];
@@ -314,6 +334,8 @@ fn provider(reading: &mut Reading, key: &str) -> Option<ProviderConfig> {
         Some("twilio") => reading.section(key).map(Box::new).map(ProviderKind::Twilio),
         Some("http_sms") => reading.section(key).map(Box::new).map(ProviderKind::HttpSms),
         Some("chat") => reading.section(key).map(Box::new).map(ProviderKind::Chat),
+        Some("webhook") => reading.section(key).map(Box::new).map(ProviderKind::Webhook),
+        Some("inbox") => reading.section(key).map(ProviderKind::Inbox),
         Some("outbox") => reading.section(key).map(ProviderKind::Outbox),
         Some(other) => {
             let near = near_match(other, KINDS);

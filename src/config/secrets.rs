@@ -27,11 +27,15 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
     let mut problems = Vec::new();
     let mut filling = Filling { at: "store.redis".into(), origin, problems: &mut problems };
     filling.redis(&mut config.store.redis);
-    let mut filling = Filling { at: "links".into(), origin, problems: &mut problems };
-    let links = &mut config.links;
-    filling.secret("keys", &mut links.keys, links.keys_file.as_deref());
-    if let Some(wrong) = links.wrong_keys() {
-        filling.report(if links.keys_file.is_some() { "keys_file" } else { "keys" }, wrong);
+    let (links, encryption) = (&mut config.links, &mut config.encryption);
+    for (at, keys, file) in
+        [("links", &mut links.keys, &links.keys_file), ("encryption", &mut encryption.keys, &encryption.keys_file)]
+    {
+        let mut filling = Filling { at: at.into(), origin, problems: &mut problems };
+        filling.secret("keys", keys, file.as_deref());
+        if let Some(wrong) = keys.as_ref().and_then(super::sections::wrong_keys) {
+            filling.report(if file.is_some() { "keys_file" } else { "keys" }, wrong);
+        }
     }
     for (name, provider) in &mut config.providers {
         let mut filling = Filling { at: format!("providers.{name}"), origin, problems: &mut problems };
@@ -57,7 +61,8 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
             ProviderKind::Chat(chat) => {
                 filling.secret("telegram_token", &mut chat.telegram_token, chat.telegram_token_file.as_deref())
             }
-            ProviderKind::Outbox(_) => {}
+            ProviderKind::Webhook(hooks) => filling.secret("keys", &mut hooks.keys, hooks.keys_file.as_deref()),
+            ProviderKind::Inbox(_) | ProviderKind::Outbox(_) => {}
         }
     }
     problems

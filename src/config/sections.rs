@@ -16,11 +16,13 @@ use serde::{Deserialize, Serialize};
 use crate::channel::apns::config::ApnsConfig;
 use crate::channel::chat::config::ChatConfig;
 use crate::channel::fcm::config::FcmConfig;
+use crate::channel::inbox::InboxConfig;
 use crate::channel::sms::described::config::HttpSmsConfig;
 use crate::channel::sms::rules::Sender;
 use crate::channel::sms::twilio::config::TwilioConfig;
 use crate::channel::smtp::config::SmtpConfig;
 use crate::channel::web_push::config::WebPushConfig;
+use crate::channel::webhook::config::WebhookConfig;
 use crate::ports::links::SealingKey;
 use crate::ports::moment::Moment;
 use crate::ports::span::Span;
@@ -127,16 +129,34 @@ impl LinksConfig {
         let text = self.keys.as_ref().map_or("", |keys| keys.expose_secret());
         text.lines().map(|key| Arc::new(SealingKey::new(key.as_bytes()))).collect()
     }
+}
 
-    /// What is wrong with the keys, if anything; never a key.
+/// What login codes, endpoints and inboxes are encrypted with.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct EncryptionConfig {
+    /// As [`LinksConfig::keys_file`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys_file: Option<PathBuf>,
+    #[serde(default, skip_serializing)]
+    pub keys: Option<SecretString>,
+}
+
+impl EncryptionConfig {
+    /// One a line.
     #[must_use]
-    pub fn wrong_keys(&self) -> Option<&'static str> {
-        let text = self.keys.as_ref().map(|keys| keys.expose_secret())?;
-        let fits = |key: &str| (32..=256).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic());
-        let lines: Vec<&str> = text.lines().collect();
-        let fine = (1..=8).contains(&lines.len()) && lines.iter().all(|key| fits(key));
-        (!fine).then_some("must hold 1 to 8 lines of 32 to 256 visible ASCII characters, the newest key first")
+    pub fn keys(&self) -> &str {
+        self.keys.as_ref().map_or("", |keys| keys.expose_secret())
     }
+}
+
+/// What is wrong with keys that seal, if anything; never a key.
+pub(super) fn wrong_keys(keys: &SecretString) -> Option<&'static str> {
+    let text = keys.expose_secret();
+    let fits = |key: &str| (32..=256).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic());
+    let lines: Vec<&str> = text.lines().collect();
+    let fine = (1..=8).contains(&lines.len()) && lines.iter().all(|key| fits(key));
+    (!fine).then_some("must hold 1 to 8 lines of 32 to 256 visible ASCII characters, the newest key first")
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -241,6 +261,8 @@ pub enum ProviderKind {
     Twilio(Box<TwilioConfig>),
     HttpSms(Box<HttpSmsConfig>),
     Chat(Box<ChatConfig>),
+    Webhook(Box<WebhookConfig>),
+    Inbox(InboxConfig),
     Outbox(OutboxProvider),
 }
 
@@ -261,6 +283,8 @@ impl ProviderConfig {
             | ProviderKind::Twilio(_)
             | ProviderKind::HttpSms(_)
             | ProviderKind::Chat(_)
+            | ProviderKind::Webhook(_)
+            | ProviderKind::Inbox(_)
             | ProviderKind::Outbox(_) => (None, None),
         }
     }
@@ -274,6 +298,8 @@ impl ProviderConfig {
             ProviderKind::WebPush(_) => kind == ChannelKind::WebPush,
             ProviderKind::Twilio(_) | ProviderKind::HttpSms(_) => kind == ChannelKind::Sms,
             ProviderKind::Chat(_) => kind == ChannelKind::Chat,
+            ProviderKind::Webhook(_) => kind == ChannelKind::Webhook,
+            ProviderKind::Inbox(_) => kind == ChannelKind::Inbox,
             ProviderKind::Outbox(_) => true,
         }
     }
@@ -288,14 +314,15 @@ impl ProviderConfig {
 }
 
 /// The kind of provider that a channel has for its own.
-pub(super) const fn own_kind(kind: ChannelKind) -> Option<&'static str> {
+pub(super) const fn own_kind(kind: ChannelKind) -> &'static str {
     match kind {
-        ChannelKind::Email => Some("smtp"),
-        ChannelKind::Apns => Some("apns"),
-        ChannelKind::Fcm => Some("fcm"),
-        ChannelKind::WebPush => Some("web_push"),
-        ChannelKind::Sms => Some("twilio"),
-        ChannelKind::Chat => Some("chat"),
-        ChannelKind::Webhook | ChannelKind::Inbox => None,
+        ChannelKind::Email => "smtp",
+        ChannelKind::Sms => "twilio",
+        ChannelKind::Apns
+        | ChannelKind::Fcm
+        | ChannelKind::WebPush
+        | ChannelKind::Chat
+        | ChannelKind::Webhook
+        | ChannelKind::Inbox => kind.name(),
     }
 }

@@ -73,6 +73,8 @@ fn certificates(config: &Config) -> Vec<String> {
             | ProviderKind::Twilio(_)
             | ProviderKind::HttpSms(_)
             | ProviderKind::Chat(_)
+            | ProviderKind::Webhook(_)
+            | ProviderKind::Inbox(_)
             | ProviderKind::Outbox(_) => Vec::new(),
         };
         let given = texts.into_iter().filter(|(_, given)| *given);
@@ -117,7 +119,8 @@ impl Config {
                 ProviderKind::Twilio(twilio) => ("auth_token", &twilio.auth_token, &twilio.auth_token_file),
                 ProviderKind::HttpSms(sms) => ("secret", &sms.secret, &sms.secret_file),
                 ProviderKind::Chat(chat) => ("telegram_token", &chat.telegram_token, &chat.telegram_token_file),
-                ProviderKind::Outbox(_) => continue,
+                ProviderKind::Webhook(hooks) => ("keys", &hooks.keys, &hooks.keys_file),
+                ProviderKind::Inbox(_) | ProviderKind::Outbox(_) => continue,
             };
             if secret.is_some() {
                 password(format!("providers.{name}.{key}"), file.as_ref());

@@ -167,7 +167,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
     assert_eq!(tree.keys().map(String::as_str).collect::<BTreeSet<_>>(), SECTIONS.into_iter().collect());
 }
 
-const WITH_FILES: [&str; 6] = ["ios", "android", "web", "texts", "gateway", "chats"];
+const WITH_FILES: [&str; 7] = ["hooks", "ios", "android", "web", "texts", "gateway", "chats"];
 
 /// The members of `name`'s example that are called a default, as `T` has them without.
 fn defaults_of<T: DeserializeOwned + serde::Serialize>(name: &str, needed: &str, called: &[&str]) {
@@ -226,8 +226,8 @@ fn what_the_comments_call_a_default_is_one() {
     // Their keys are files; compared below.
     everything["providers"].as_table_mut().unwrap().retain(|name, _| !WITH_FILES.contains(&name));
     everything["channels"].as_table_mut().unwrap().remove("apns");
-    // No class of the example names it.
-    everything.remove("caps");
+    // No class of the example names the one; the other is a file.
+    everything.retain(|name, _| !["caps", "encryption"].contains(&name));
     let full = dir.file("full.toml", &toml::to_string(&everything).unwrap());
     let password = ("BELFRY__PROVIDERS__MAIN__PASSWORD".to_owned(), "secret".to_owned());
     let env = BTreeMap::from([password]);
@@ -331,7 +331,7 @@ fn a_reload_says_what_it_cannot_carry_out() {
 #[test]
 fn every_problem_is_named_at_once() {
     let text = "[http]\nlisten = 1\nidel_timeout = \"1s\"\nmax_connections = -1\n[engine]\npoll = true\n\
-        [classes.receipt]\nlease = \"soon\"\n[quiet_hours]\n[providers.a]\nkind = \"webhook\"\n[providers.b]\nkind = \"smtp\"\nfrom = \"x\"\nurl = \"y\"\n";
+        [classes.receipt]\nlease = \"soon\"\n[quiet_hours]\n[providers.a]\nkind = \"pigeon\"\n[providers.b]\nkind = \"smtp\"\nfrom = \"x\"\nurl = \"y\"\n";
     let refused = Dir::new().load(text).map(|_| ()).unwrap_err();
     let keys: Vec<&str> = refused.problems.iter().map(|one| one.key.as_str()).collect();
     assert_eq!(

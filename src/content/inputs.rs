@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use belfry_domain::ChannelKind;
 use belfry_domain::delivery::TO;
+use belfry_domain::endpoint;
 use belfry_domain::notification::TemplateRef;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -23,6 +24,30 @@ pub struct Inputs {
     pub time_zone: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub links: Option<Links>,
+    /// A login code, sealed. Its template gets it as `code`, which the kept data lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
+}
+
+impl Inputs {
+    /// Whether frozen inputs have a [`Self::code`].
+    #[must_use]
+    pub fn hold_code(frozen: &str) -> bool {
+        frozen.contains("\"code\":") && serde_json::from_str::<Self>(frozen).is_ok_and(|inputs| inputs.code.is_some())
+    }
+
+    /// The same with `digits` as `code` in a template's data, or without any.
+    #[must_use]
+    pub fn with_code(mut self, digits: Option<&str>) -> Option<Self> {
+        let Source::Template { data, .. } = &mut self.source else { return None };
+        // As text, so that the caller's numbers and order stay. It stands first, and never alone.
+        let text = match digits {
+            Some(digits) => format!("{{\"code\":\"{digits}\",{}", data.get().strip_prefix('{')?),
+            None => format!("{{{}", data.get().strip_prefix("{\"code\":")?.split_once(',')?.1),
+        };
+        *data = RawValue::from_string(text).ok()?;
+        Some(self)
+    }
 }
 
 /// Links to the recipient's own pages, one for each copy of a mail.
@@ -210,7 +235,10 @@ impl To {
                 .map(|(at, device)| (device.slot(at), device.token.clone()))
                 .collect(),
             ChannelKind::Sms => one("phone", self.phone.as_ref()),
-            ChannelKind::Webhook => one("webhook", self.webhook.as_ref()),
+            ChannelKind::Webhook => {
+                let registered = self.webhook.as_ref().filter(|it| it.0.starts_with(endpoint::PREFIX));
+                one(registered.map_or("webhook", |it| &it.0), self.webhook.as_ref())
+            }
             ChannelKind::Chat => one("chat", self.chat.as_ref()),
             ChannelKind::Inbox => {
                 self.recipient.iter().map(|id| ("recipient".to_owned(), Address(id.clone()))).collect()

@@ -204,6 +204,7 @@ fn inputs(content: &Content, template: &TemplateRef, data: Box<RawValue>) -> Inp
     let device = |kind| Device { kind, token: Address("sample".to_owned()), app: None, environment: None, id: None };
     let address = |text: &str| Some(Address(text.to_owned()));
     Inputs {
+        code: None,
         to: To {
             recipient: Some("sample".to_owned()),
             email: Some(Mailbox { name: None, email: Address("sample@example.com".to_owned()) }),

@@ -14,13 +14,14 @@ use futures::FutureExt;
 use super::calls::Slot;
 use super::caps::Places;
 use super::devices::Aimed;
+use super::endpoints::Reached;
 use super::health::Gate;
 use super::ledger::{Live, Place};
 use super::look::{Look, Seen};
 use super::pacer::PacedCall;
 use super::permits::Permit;
 use super::settle::{Held, Settled, SharedRef};
-use super::{Shared, suppressions};
+use super::{Shared, services, suppressions};
 use crate::facts::Fact;
 use crate::ports::channel::{Call, Service};
 use crate::ports::deliveries::{Claim, Owner, Spend, Written};
@@ -46,6 +47,10 @@ pub(super) async fn run(
     let policy = shared.policy();
     let class = shared.class_of(&claim.delivery);
     let provider = policy.providers.get(&claim.delivery.lane.provider);
+    let class = match provider.and_then(|it| it.channel.endpoint_rules()) {
+        Some(rules) => rules.class(class),
+        None => class,
+    };
     let held = Held { delivery: claim.delivery.clone(), token: claim.token, class: &class, provider };
     let configured = policy.classes.contains_key(&claim.delivery.class);
     let to_settle = match (shared.out_of_turn(&claim).await, provider) {
@@ -152,15 +157,8 @@ impl<'a> Work<'a> {
         if let Some(aimed) = &aimed {
             held = self.readdress(held, aimed).await?;
         }
-        let mut out = match self.make(&mut held).await.and_then(|out| self.unless_stopped(out, seen)) {
-            Ok(out) => out,
-            Err(event) => return Some((held, event)),
-        };
-        if let Some(aimed) = &aimed {
-            out.address = aimed.address().clone();
-        }
-        let place = match self.at_service(&held.delivery, &out.address).await {
-            Ok(place) => place,
+        let (mut out, mut reached, place) = match self.ready(&mut held, seen, aimed.as_ref()).await {
+            Ok(ready) => ready,
             Err(event) => return Some((held, event)),
         };
         let mut places = match self.take_places(&held.delivery, &out.address).await {
@@ -176,15 +174,38 @@ impl<'a> Work<'a> {
         if self.records_first() {
             turn = self.shared.calls.enter(&held.delivery.lane, self.provider.concurrency).await;
         }
+        if let Err(event) = self.reach_again(&held.delivery, &mut out, &mut reached).await {
+            return Some((held, event));
+        }
         if let Err(event) = self.begins(&held.delivery, (seen, decided), &places, paced.as_mut()).await {
             return Some((held, event));
         }
         let service = place.as_ref().map(|place| &place.service);
         places.iter_mut().for_each(Places::call_begins);
-        let event = self.call(&out, &held, (aimed.as_ref(), service), places.as_ref()).await;
+        let event = self.call(&out, &held, (aimed.as_ref(), service), reached.as_ref(), places.as_ref()).await;
         places.iter_mut().for_each(|places| places.call_ended(&event));
         drop((turn, place));
         Some((held, event))
+    }
+
+    /// The message, where it goes, and a place among the calls to there.
+    async fn ready(
+        &self,
+        held: &mut Held<'a>,
+        seen: &Seen,
+        aimed: Option<&Aimed>,
+    ) -> Result<(Outgoing, Option<Reached>, Option<services::Place<'_>>), Event> {
+        let mut out = self.unless_stopped(self.make(held).await?, seen)?;
+        if let Some(aimed) = aimed {
+            out.address = aimed.address().clone();
+        }
+        let reached = self.reach(&held.delivery, &mut out).await?;
+        let place = match (self.provider.channel.service(&out.address), &reached) {
+            (Some(service), Some(reached)) => Some(self.at_service(&held.delivery, reached.service(service)).await?),
+            (Some(service), None) => Some(self.at_service(&held.delivery, service).await?),
+            (None, _) => None,
+        };
+        Ok((out, reached, place))
     }
 
     /// Something is on record before the call: that it is spent, or its places.
@@ -228,6 +249,12 @@ impl<'a> Work<'a> {
             // until then anyway, and it closes earlier when the provider is reconfigured.
             return Some(self.shared.hold_for(BEHIND_CIRCUIT, DeferWhy::Breaker));
         }
+        self.left_alone(delivery)
+    }
+
+    /// Its address has asked for a wait.
+    pub(super) fn left_alone(&self, delivery: &Delivery) -> Option<Event> {
+        let boot = self.shared.deps.clock.boot();
         let alone = self.shared.tokens.left_alone(&delivery.lane.provider, &delivery.address_hash, boot);
         alone.map(|wait| self.shared.hold_for(wait, DeferWhy::Pace))
     }
@@ -269,6 +296,7 @@ impl<'a> Work<'a> {
         out: &Outgoing,
         held: &Held<'_>,
         (aimed, service): (Option<&Aimed>, Option<&Service>),
+        reached: Option<&Reached>,
         places: Option<&Places<'_>>,
     ) -> Event {
         let clock = &self.shared.deps.clock;
@@ -294,6 +322,10 @@ impl<'a> Work<'a> {
         let outcome = self.heard(outcome, &held.delivery, (&out.address, aimed)).await;
         self.note_health(&held.delivery.lane.provider, service, &outcome);
         self.note_stop(out, &outcome).await;
+        let mut outcome = self.endpoint_heard(outcome, &held.delivery, reached, &call).await;
+        if self.claim.inputs.as_deref().is_some_and(|inputs| self.shared.deps.render.holds_code(inputs)) {
+            outcome.hide_long_numbers();
+        }
         if matches!(&outcome, Outcome::NotAccepted { why, .. } if why.code == WhyCode::LeaseLost) {
             return Event::Released;
         }

@@ -123,6 +123,13 @@ impl Calls {
         self.locked().get(provider).map_or(0, |door| door.taken.iter().sum())
     }
 
+    /// How many wait for a turn in the lane.
+    pub(super) fn waiting(&self, lane: &Lane) -> usize {
+        let doors = self.locked();
+        let waiting = doors.get(&lane.provider).into_iter().flat_map(|door| &door.waiting[place(lane.priority)]);
+        waiting.filter(|one| !one.is_closed()).count()
+    }
+
     /// Forgets what nobody uses at this moment. Whether there was such a thing, or nothing.
     pub(super) fn forget_idle(&self, provider: &str) -> bool {
         let mut doors = self.locked();

@@ -177,17 +177,18 @@ impl<'a> Work<'a> {
     }
 
     fn note_waits(&self, outcome: &Outcome, delivery: &Delivery) {
-        let asked = match outcome {
-            Outcome::Throttled { after, .. } => Some(*after),
-            Outcome::NotAccepted { retry_after, .. } | Outcome::Unknown { retry_after, .. } => *retry_after,
-            Outcome::Accepted { .. } | Outcome::Refused { .. } | Outcome::RecipientGone { .. } => None,
-        };
+        let asked = outcome.asked_wait();
         if let Some(asked) = asked.filter(|asked| *asked > LONGEST_RETRY_AFTER) {
             self.news(delivery, ProviderNews::WaitCut { asked });
         }
-        if let Outcome::Throttled { after, scope: ThrottleScope::Recipient, .. } = outcome {
+        let is_of_the_address = match delivery.channel {
+            // A registered endpoint keeps its own: the same name may be another tenant's.
+            ChannelKind::Webhook => delivery.endpoint().is_none(),
+            _ => matches!(outcome, Outcome::Throttled { scope: ThrottleScope::Recipient, .. }),
+        };
+        if let Some(after) = asked.filter(|_| is_of_the_address) {
             let now = self.shared.deps.clock.boot();
-            let until = now + (*after).min(LONGEST_RETRY_AFTER);
+            let until = now + after.min(LONGEST_RETRY_AFTER);
             self.shared.tokens.leave_alone(&delivery.lane.provider, &delivery.address_hash, until, now);
         }
     }

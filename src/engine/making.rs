@@ -42,6 +42,7 @@ impl<'a> Work<'a> {
             delivery: delivery.id,
             send: delivery.send,
             send_key: delivery.id.send_key(delivery.send),
+            signing_keys: Vec::new(),
             message_key: notification.id.message_key(delivery.send),
             created_at: notification.created_at,
             expires_at: delivery.expires_at,

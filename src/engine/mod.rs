@@ -10,6 +10,7 @@ mod caps;
 mod claimer;
 mod confirm;
 mod devices;
+mod endpoints;
 mod escalation;
 mod failover;
 mod gathering;
@@ -49,6 +50,7 @@ use crate::ports::caps::Caps;
 use crate::ports::channel::Receipt;
 use crate::ports::clock::{Boot, BoxFuture, Clock, Dice, Tasks};
 use crate::ports::deliveries::Deliveries;
+use crate::ports::endpoints::Endpoints;
 use crate::ports::gatherings::Gatherings;
 use crate::ports::message::{Address, Rendered};
 use crate::ports::paces::Paces;
@@ -91,6 +93,11 @@ pub trait Render: Send + Sync + 'static {
         None
     }
 
+    /// Whether its message has a login code of ours in it.
+    fn holds_code(&self, _inputs: &str) -> bool {
+        false
+    }
+
     /// The recipient's time zone, as it was given or stored at the accept.
     fn time_zone(&self, _inputs: &str) -> Option<String> {
         None
@@ -113,6 +120,8 @@ pub struct Deps {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    /// Absent where none can be registered, as in a drill.
+    pub endpoints: Option<Arc<dyn Endpoints>>,
     /// What is paused, as this node knows it.
     pub pauses: Arc<Board>,
     /// What a device shows to say that it saw a delivery.

@@ -195,6 +195,8 @@ mod tests {
                 .into(),
             environments: BTreeMap::new(),
             links: LinkPolicy::default(),
+            codes: Default::default(),
+            inbox_origins: Vec::new(),
             keep_record: Duration::ZERO,
         }
     }

@@ -16,7 +16,6 @@ use super::calls::{Calls, Slot};
 use super::health::Gate;
 use crate::ports::channel::Service;
 use crate::ports::clock::Boot;
-use crate::ports::message::Address;
 
 /// A service that has all of its places taken and has not answered for so long is silent.
 const SILENT: Duration = Duration::from_secs(1);
@@ -26,8 +25,15 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 /// So many services that have answered are remembered.
 const PROVEN: usize = 1024;
 
+/// Calls at once to a receiver of webhooks that has not answered yet: many dead ones fit into the quarter.
+const FIRST_CALLS: u16 = 3;
+/// A receiver of webhooks at which a claim has waited so long gets more than it takes.
+const CROWDED: Duration = Duration::from_millis(500);
+
 #[derive(Default)]
 pub(super) struct Services {
+    /// Until when each is taken for crowded.
+    crowded: Mutex<BTreeMap<String, Boot>>,
     calls: Calls,
     /// When each that is being called answered last, or was called first.
     heard: Mutex<BTreeMap<String, Boot>>,
@@ -118,38 +124,62 @@ impl Services {
 }
 
 impl Work<'_> {
-    /// A place among the calls to the service that the address names; nothing where the provider is one service.
+    /// A place among the calls to `service`.
     ///
     /// # Errors
-    /// What to settle instead: its circuit is open, or it is silent and has its share of the calls already.
-    pub(super) async fn at_service(&self, delivery: &Delivery, address: &Address) -> Result<Option<Place<'_>>, Event> {
-        let Some(service) = self.provider.channel.service(address) else { return Ok(None) };
-        let shared = self.shared;
-        let (services, now) = (&shared.services, shared.deps.clock.boot());
+    /// What to settle instead: its circuit is open, or it is silent or crowded and has its share of the calls already.
+    pub(super) async fn at_service(&self, delivery: &Delivery, service: Service) -> Result<Place<'_>, Event> {
+        let (services, now) = (&self.shared.services, self.shared.deps.clock.boot());
         let (provider, priority) = (&delivery.lane.provider, delivery.lane.priority);
         let concurrency = self.provider.concurrency;
-        let mut slots = Vec::with_capacity(2);
-        if services.is_unproven(provider, &service) {
-            let lane = Lane::new(door_of_unproven(provider), priority);
-            let slot = self.turn_at(&lane, (concurrency / 4).max(1)).await;
-            slots.push((lane.provider, slot.map_err(|Silent| self.behind(delivery, Duration::ZERO))?));
-        }
+        let most = match self.provider.channel.endpoint_rules() {
+            Some(_) if services.is_unproven(provider, &service) => FIRST_CALLS,
+            Some(rules) => rules.calls,
+            None => (concurrency / 2).max(1),
+        };
+        let behind = |left| self.behind(delivery, left, DeferWhy::Breaker);
         let lane = Lane::new(door(provider, &service), priority);
-        let most = (concurrency / 2).max(1);
-        let slot = match shared.health.gate_of(provider, &service, now) {
-            Gate::Shut { until } => Err(until.saturating_sub(now)),
+        let slot = match self.shared.health.gate_of(provider, &service, now) {
+            Gate::Shut { until } => return Err(behind(until.saturating_sub(now))),
             Gate::Trial => {
                 services.silent_since(&lane.provider, now);
-                services.calls.enter_alone(&lane).ok_or(Duration::ZERO)
+                services.calls.enter_alone(&lane).ok_or_else(|| behind(Duration::ZERO))?
             }
-            Gate::AtMost(few) => self.turn_at(&lane, few.min(most)).await.map_err(|Silent| Duration::ZERO),
-            Gate::Open => self.turn_at(&lane, most).await.map_err(|Silent| Duration::ZERO),
+            Gate::AtMost(few) => self.turn_unless_crowded(delivery, &lane, few.min(most)).await?,
+            Gate::Open => self.turn_unless_crowded(delivery, &lane, most).await?,
         };
-        let place = |slot| {
-            slots.push((lane.provider, slot));
-            Some(Place { of: services, slots, service })
+        let mut place = Place { of: services, slots: vec![(lane.provider, slot)], service };
+        // After its own: whoever waits for one service must not keep all other new ones out meanwhile.
+        if services.is_unproven(provider, &place.service) {
+            let lane = Lane::new(door_of_unproven(provider), priority);
+            let slot = self.turn_at(&lane, (concurrency / 4).max(1)).await.map_err(|Silent| behind(Duration::ZERO))?;
+            place.slots.push((lane.provider, slot));
+        }
+        Ok(place)
+    }
+
+    /// Claims that wait for a slow receiver of webhooks would hold all of the lane's permits: as many may as it takes calls.
+    async fn turn_unless_crowded(&self, delivery: &Delivery, door: &Lane, most: u16) -> Result<Slot, Event> {
+        let (services, clock) = (&self.shared.services, &self.shared.deps.clock);
+        let turn = async {
+            self.turn_at(door, most).await.map_err(|Silent| self.behind(delivery, Duration::ZERO, DeferWhy::Breaker))
         };
-        slot.map(place).map_err(|left| self.behind(delivery, left))
+        if self.provider.channel.endpoint_rules().is_none() || services.calls.waiting(door) < usize::from(most) {
+            return turn.await;
+        }
+        let crowded = || services.crowded.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = clock.boot();
+        if crowded().get(&door.provider).is_none_or(|until| *until <= now) {
+            tokio::select! {
+                biased;
+                turn = turn => return turn,
+                () = clock.sleep_until(now + CROWDED) => {}
+            }
+            let mut crowded = crowded();
+            crowded.retain(|_, until| now < *until);
+            crowded.insert(door.provider.clone(), now + LONGEST_WAIT);
+        }
+        Err(self.behind(delivery, Duration::ZERO, DeferWhy::Pace))
     }
 
     /// Waits while the service answers others.
@@ -178,15 +208,17 @@ impl Work<'_> {
 
     /// Puts the message off, for `left` at least; twice as long each time in a row, and not all alike: each time
     /// costs a claim and a write, and one is enough to try a service out.
-    fn behind(&self, delivery: &Delivery, left: Duration) -> Event {
+    fn behind(&self, delivery: &Delivery, left: Duration, why: DeferWhy) -> Event {
         let before = match delivery.timeline.entries.last().map(|entry| &entry.happened) {
-            Some(Happened::Deferred { why: DeferWhy::Breaker, times, .. }) => (*times).min(6),
+            Some(Happened::Deferred { why: before, times, .. }) if *before == why => (*times).min(6),
             _ => 0,
         };
         let wait = SHORTEST_WAIT.saturating_mul(1 << before).min(LONGEST_WAIT).max(left);
         let millis = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
         let spread = Duration::from_millis(self.shared.deps.dice.roll() % millis / 2);
-        self.shared.hold_for(wait + spread, DeferWhy::Breaker)
+        // One that works must not lie idle between two waves.
+        let wait = if why == DeferWhy::Pace { SHORTEST_WAIT + spread * 2 } else { wait + spread };
+        self.shared.hold_for(wait, why)
     }
 }
 

@@ -92,6 +92,8 @@ pub struct ApiLimits {
     pub body_deadline: Duration,
     /// How many bodies over 1 MiB are read at once.
     pub large_bodies: usize,
+    /// How many streams of inboxes are open at once.
+    pub streams: usize,
     /// How long a key is believed without asking the store: a revoked one works so much longer.
     pub key_cache: Duration,
 }
@@ -102,6 +104,7 @@ impl Default for ApiLimits {
             store_deadline: Duration::from_millis(1800),
             body_deadline: Duration::from_secs(30),
             large_bodies: 4,
+            streams: 512,
             key_cache: Duration::from_secs(3),
         }
     }
@@ -114,6 +117,7 @@ pub struct Api {
     pub hold: HoldSeen,
     pub large_bodies: Arc<Semaphore>,
     pub limiter: Limiter,
+    pub(super) watched: super::inbox::Watched,
 }
 
 pub type Shared = Arc<Api>;
@@ -124,15 +128,15 @@ impl Api {
         let key_cache = KeyCache::new(deps.limits.key_cache);
         let large_bodies = Arc::new(Semaphore::new(deps.limits.large_bodies));
         let limiter = Limiter::new(deps.limit.clone(), deps.clock.clone());
-        Self { deps, key_cache, hold: HoldSeen::default(), large_bodies, limiter }
+        Self { deps, key_cache, hold: HoldSeen::default(), large_bodies, limiter, watched: Default::default() }
     }
 
-    /// Counts `cost` calls of the key; what it has left then is noted for the headers.
+    /// Counts `cost` calls of a key, by its hash, or of a recipient's tokens; what it has left then is noted for the headers.
     ///
     /// # Errors
     /// 429 for now; 422 for a batch that costs more than the key can ever save up.
-    pub fn count(&self, key: &ApiKey, slip: &Slip, cost: u32) -> Result<(), Problem> {
-        match self.limiter.spend(&key.hash, cost) {
+    pub fn count(&self, whose: &str, slip: &Slip, cost: u32) -> Result<(), Problem> {
+        match self.limiter.spend(whose, cost) {
             Ok(standing) => {
                 slip.note(standing);
                 Ok(())

@@ -18,8 +18,8 @@ use crate::ports::clock::Boot;
 
 /// Most keys remembered at once.
 const MOST_CACHED: usize = 1024;
-/// Bootstrap keys have 32 to 128 visible characters; minted ones are shorter than that.
-const MOST_KEY_BYTES: usize = 256;
+/// Bootstrap keys have 32 to 128 visible characters; minted ones are shorter than that, recipients' tokens longer.
+const MOST_KEY_BYTES: usize = 512;
 
 /// Valid keys, believed for a short while so that not every request costs a look-up.
 pub struct KeyCache {
@@ -77,7 +77,7 @@ impl Api {
     }
 }
 
-fn bearer(parts: &Parts) -> Option<&str> {
+pub(super) fn bearer(parts: &Parts) -> Option<&str> {
     let mut values = parts.headers.get_all(header::AUTHORIZATION).iter();
     let (Some(value), None) = (values.next(), values.next()) else { return None };
     let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
@@ -150,7 +150,7 @@ impl<P: Permission> FromRequestParts<Shared> for Allowed<P> {
         let key = api.key(parts).await?;
         let slip = parts.extensions.get::<Slip>().cloned().unwrap_or_default();
         if P::COST > 0 {
-            api.count(&key, &slip, P::COST)?;
+            api.count(&key.hash, &slip, P::COST)?;
         }
         if !P::CAN.iter().any(|one| key.can.contains(one)) {
             return Err(Problem::new(Code::Forbidden, format!("The key lacks the permission {}.", P::NAME)));

@@ -10,13 +10,15 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::api::Api;
 use super::problem::{Code, Problem};
-use crate::intake::fields::FieldProblem;
+use crate::intake::fields::{FieldProblem, Object, Problems};
 use crate::intake::json::{JsonProblem, Node, parse};
 
 /// A body, attachments left out of account.
 pub const MOST_BODY: usize = 1024 * 1024;
 /// A body with attachments: 10 MiB of them are 13.4 MiB of base64.
 pub const MOST_WITH_ATTACHMENTS: usize = 15 * 1024 * 1024;
+/// A body that holds no message.
+pub const SMALL: usize = 64 * 1024;
 /// A batch's body.
 pub const MOST_BATCH: usize = 8 * 1024 * 1024;
 /// From this size on a body is read and hashed off the threads that serve everybody.
@@ -61,6 +63,23 @@ impl Api {
             ));
         }
         Ok(Some(read))
+    }
+
+    /// What `read` makes of a small JSON object of `known` members. No body is one without members.
+    ///
+    /// # Errors
+    /// As above, and 422 with every bad field.
+    pub async fn fields<T>(
+        &self,
+        request: Request,
+        known: &[&str],
+        read: impl FnOnce(&Object<'_, '_>, &mut Problems) -> Option<T> + Send,
+    ) -> Result<T, Problem> {
+        let body = self.optional_json_body(request, SMALL).await?;
+        let node = json(body.as_ref().map_or(b"{}", |body| &body.bytes))?;
+        let mut problems = Problems::default();
+        let found = Object::open(&node, "", known, &mut problems).and_then(|object| read(&object, &mut problems));
+        found.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.all()))
     }
 
     /// Reads a body of any kind, of at most `most` bytes.

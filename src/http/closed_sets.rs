@@ -4,8 +4,11 @@ use std::borrow::Cow;
 
 use belfry_domain::ChannelKind;
 use belfry_domain::broadcast::Halt;
+use belfry_domain::code::Reason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::device::{LeftOutWhy as WhyLeftOut, TokenFault as Fault};
+use belfry_domain::endpoint::DisabledWhy;
+use belfry_domain::inbox::MessageState;
 use belfry_domain::outcome::{OutcomeKind, WhyCode};
 use belfry_domain::suppression::SuppressionKind as Suppression;
 use belfry_domain::timeline::Resolution;
@@ -99,4 +102,24 @@ closed_set!(
 closed_set!(
     /// Why a stored device was left out: the provider said that its token is no longer in use, or does not take it.
     LeftOutWhy = names(WhyLeftOut::ALL, WhyLeftOut::name)
+);
+closed_set!(
+    /// What the check of a code found.
+    CodeReason = names(Reason::ALL, Reason::name)
+);
+closed_set!(
+    /// What a code can be sent by.
+    CodeChannel = vec!["email", "sms", crate::intake::channels::PUSH]
+);
+closed_set!(
+    /// How webhooks are signed.
+    Signing = vec!["hmac", "ed25519"]
+);
+closed_set!(
+    /// Why an endpoint is disabled.
+    Disabled = names(DisabledWhy::ALL, DisabledWhy::name)
+);
+closed_set!(
+    /// Of a message in an inbox.
+    InboxState = names(MessageState::ALL, MessageState::name)
 );

@@ -8,13 +8,16 @@ pub mod body;
 pub mod broadcasts;
 pub mod cancellations;
 pub mod closed_sets;
+pub mod codes;
 pub mod dead_tokens;
 pub mod decoding;
 mod deliveries;
 pub mod drain;
+pub mod endpoints;
 pub mod filters;
 pub mod guarded_io;
 pub mod headers;
+pub mod inbox;
 pub mod keys;
 pub mod keys_api;
 pub mod limit;
@@ -69,6 +72,7 @@ pub fn router(deps: Deps) -> Router {
     let routes = routes
         .route("/", get(admin_page::index))
         .route("/openapi.json", get(openapi))
+        .route("/inbox.js", get(inbox::script))
         .route("/docs", get(admin_page::docs))
         .route("/docs/problems", get(admin_page::problems))
         .route("/admin", get(admin_page::admin));
@@ -118,6 +122,10 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(recipients::put, recipients::read, recipients::remove))
         .routes(routes!(recipients::register, recipients::read_one, recipients::remove_one))
         .routes(routes!(dead_tokens::list))
+        .routes(routes!(codes::send))
+        .routes(routes!(codes::check))
+        .merge(endpoints::routes())
+        .merge(inbox::routes())
         .routes(routes!(suppressions::put, suppressions::list))
         .routes(routes!(suppressions::check))
         .routes(routes!(suppressions::remove))

@@ -152,7 +152,7 @@ pub fn mark_replayed(response: &mut Response) {
 }
 
 /// What to tell, and whether it is a repeat.
-fn told(answer: Answer) -> Result<(Taken, bool), Problem> {
+pub(super) fn told(answer: Answer) -> Result<(Taken, bool), Problem> {
     match answer {
         Answer::Created(receipt) => Ok((Taken::Receipt(receipt), false)),
         Answer::Replayed(receipt) => Ok((Taken::Receipt(receipt), true)),
@@ -204,7 +204,7 @@ pub async fn send_batch(
     let instance = request.uri().path().to_owned();
     let trace = traceparent(request.headers());
     let read = api.json_body(request, MOST_BATCH).await?;
-    api.count(&allowed.key, &allowed.slip, items_of(&read).await?)?;
+    api.count(&allowed.key.hash, &allowed.slip, items_of(&read).await?)?;
     let caller = allowed.caller;
     let stored = stored_of(&api, &caller, &read, batch::all_named).await?;
     let items = {

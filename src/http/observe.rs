@@ -16,7 +16,7 @@ use super::headers::takes_json;
 use super::limit::Slip;
 use super::problem::{Code, Problem};
 use super::query::Params;
-use super::{dead_tokens, lists, outbox, schedules, suppressions};
+use super::{dead_tokens, endpoints, inbox, lists, outbox, schedules, suppressions};
 use crate::facts::Fact;
 
 /// Its query is the provider's, and under its signature.
@@ -39,6 +39,20 @@ pub const ROUTES: &[&str] = &[
     "/v1/recipients/{id}",
     "/v1/recipients/{id}/devices/{device}",
     "/v1/devices/dead",
+    "/v1/codes",
+    "/v1/codes/check",
+    "/v1/endpoints",
+    "/v1/endpoints/{id}",
+    "/v1/endpoints/{id}/secret",
+    "/v1/endpoints/{id}/rotate",
+    "/v1/endpoints/{id}/enable",
+    "/v1/endpoints/{id}/disable",
+    "/v1/endpoints/{id}/replay",
+    inbox::LIST,
+    inbox::STATE,
+    inbox::STREAM,
+    "/v1/inbox/{recipient}/token",
+    "/inbox.js",
     "/v1/preferences/{id}",
     "/v1/preferences/{id}/link",
     "/v1/suppressions",
@@ -87,14 +101,20 @@ pub async fn observe(State(api): State<Shared>, mut request: Request, next: Next
     let is_api = path.starts_with("/v1/");
     let slip = Slip::default();
     request.extensions_mut().insert(slip.clone());
-    let mut response = match refused(&request, is_api).or_else(|| unknown_parameter(&request, route)) {
-        Some(problem) => axum::response::IntoResponse::into_response(problem),
-        None => run(&api, decoded(request), next).await,
-    };
+    let cors = inbox::Cors::of(&api, route, &request);
+    let mut response =
+        match refused(&request, is_api && route != inbox::STREAM).or_else(|| unknown_parameter(&request, route)) {
+            _ if cors.is_some() && request.method() == Method::OPTIONS => {
+                axum::response::IntoResponse::into_response(axum::http::StatusCode::NO_CONTENT)
+            }
+            Some(problem) => axum::response::IntoResponse::into_response(problem),
+            None => run(&api, decoded(request), next).await,
+        };
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         response = written(&problem, &api.problem_docs(), shown(&path, matched.as_deref()), response);
     }
     let headers = response.headers_mut();
+    cors.into_iter().for_each(|cors| cors.write(headers));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if let Some(standing) = slip.noted() {
         standing.write(headers);
@@ -108,7 +128,7 @@ pub async fn observe(State(api): State<Shared>, mut request: Request, next: Next
 }
 
 /// Below these stands a caller's own name for a recipient.
-const RECIPIENTS: [&str; 2] = ["/v1/recipients/", "/v1/preferences/"];
+const RECIPIENTS: [&str; 3] = ["/v1/recipients/", "/v1/inbox/", "/v1/preferences/"];
 
 /// The path as a problem shows it. Whoever has the link of a recipient's page can act with it, and callers have names for
 /// their recipients that may be addresses.
@@ -134,8 +154,8 @@ async fn run(api: &Shared, request: Request, next: Next) -> Response {
 }
 
 /// What is refused whatever the route.
-fn refused(request: &Request, is_api: bool) -> Option<Problem> {
-    if is_api && !takes_json(request.headers()) {
+fn refused(request: &Request, answers_json: bool) -> Option<Problem> {
+    if answers_json && !takes_json(request.headers()) {
         return Some(Problem::new(Code::NotAcceptable, "Send `Accept: application/json`, or no Accept header."));
     }
     let mut encodings = request.headers().get_all(header::CONTENT_ENCODING).iter();
@@ -156,6 +176,8 @@ pub const QUERIES: &[(Method, &str, &[&str])] = &[
     (Method::GET, "/v1/notifications", lists::FILTERS),
     (Method::GET, "/v1/devices/dead", dead_tokens::FILTERS),
     (Method::GET, "/v1/suppressions", suppressions::FILTERS),
+    (Method::GET, "/v1/endpoints", endpoints::PAGES),
+    (Method::GET, inbox::LIST, inbox::FILTERS),
     (Method::GET, "/v1/outbox", outbox::LOOK),
     (Method::DELETE, "/v1/outbox", outbox::CLEAR),
     (Method::GET, "/readyz", &["verbose"]),
@@ -165,8 +187,17 @@ pub const QUERIES: &[(Method, &str, &[&str])] = &[
 ];
 
 /// Pages and documents for people: nothing there is filtered by a parameter.
-const PAGES: &[&str] =
-    &["/", "/openapi.json", "/docs", "/docs/problems", "/admin", "/u/{token}", "/u/{token}/preferences", "other"];
+const PAGES: &[&str] = &[
+    "/",
+    "/inbox.js",
+    "/openapi.json",
+    "/docs",
+    "/docs/problems",
+    "/admin",
+    "/u/{token}",
+    "/u/{token}/preferences",
+    "other",
+];
 
 /// Refused wherever they come: a mistyped parameter must not be answered as if it were none.
 fn unknown_parameter(request: &Request, route: &str) -> Option<Problem> {

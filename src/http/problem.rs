@@ -64,7 +64,7 @@ codes! {
     SendMoved = "send_moved", CONFLICT, "The delivery has moved on";
     /// Another hold stands than the one that `restored_at` names; `detail` says which. Look again before deciding.
     HoldMoved = "hold_moved", CONFLICT, "Another hold stands";
-    /// The message is no longer kept, so it cannot be sent again.
+    /// The message is no longer kept, so it cannot be sent again; or it is a login code, which is asked for anew.
     ContentPurged = "content_purged", CONFLICT, "The content is gone";
     /// The recipient has as many devices as one may have; remove one that is no longer in use.
     TooManyDevices = "too_many_devices", CONFLICT, "Too many devices";
@@ -92,11 +92,15 @@ codes! {
     TooOldToKnow = "too_old_to_know", UNPROCESSABLE_ENTITY, "Too old to know";
     /// The key calls more often than `[http.limit]` lets it, counted by this node; a batch counts its items. Nothing was done; send the same request, with the same key, again after Retry-After.
     RateLimited = "rate_limited", TOO_MANY_REQUESTS, "Too many calls";
+    /// As many codes were asked for as `[codes]` allows for one recipient and purpose. Those that were sent stay valid; ask again after Retry-After.
+    TooManyCodes = "too_many_codes", TOO_MANY_REQUESTS, "Too many codes";
+    /// Too many wrong codes were tried for this recipient and purpose; none is sent before Retry-After.
+    CodesLocked = "codes_locked", TOO_MANY_REQUESTS, "Codes are locked";
     /// Something failed that should not; it is logged.
     Internal = "internal", INTERNAL_SERVER_ERROR, "Internal error";
     /// The store is away or too slow. Nothing is known to have happened; send the same request, with the same key, again after Retry-After.
     StoreUnavailable = "store_unavailable", SERVICE_UNAVAILABLE, "The store is unavailable";
-    /// Too many large bodies are being read at once; send it again after Retry-After.
+    /// Too many large bodies are being read at once, or too many streams are open; send it again after Retry-After.
     Busy = "busy", SERVICE_UNAVAILABLE, "Too much at once";
 }
 
@@ -154,7 +158,7 @@ impl Problem {
 
     fn header(&self) -> Option<(HeaderName, HeaderValue)> {
         match self.code {
-            Code::StoreUnavailable | Code::Busy | Code::RateLimited => {
+            Code::StoreUnavailable | Code::Busy | Code::RateLimited | Code::TooManyCodes | Code::CodesLocked => {
                 Some((header::RETRY_AFTER, HeaderValue::from(self.retry_after)))
             }
             Code::Unauthenticated => {

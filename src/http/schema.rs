@@ -134,7 +134,8 @@ pub struct Recipient {
     pub phone: Option<String>,
     #[schema(max_items = 50, nullable = false, required = false)]
     pub devices: Option<Vec<Device>>,
-    #[schema(pattern = "^https?://", max_length = 2048, nullable = false, required = false)]
+    /// `endpoint:` and the name of a registered one, or a URL.
+    #[schema(pattern = "^(https?://|endpoint:)", max_length = 2048, nullable = false, required = false)]
     pub webhook: Option<String>,
     #[schema(min_length = 1, max_length = 2048, nullable = false, required = false)]
     pub chat: Option<String>,

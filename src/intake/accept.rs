@@ -28,6 +28,7 @@ use crate::ports::policy::Policy;
 use crate::ports::preferences::PreferenceBook;
 use crate::ports::recipients::Recipients;
 use crate::ports::suppressions::Suppressions;
+use crate::ports::vault::Vault;
 
 /// The policy of this moment; a reload swaps it whole.
 pub type PolicyNow = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
@@ -41,6 +42,7 @@ pub struct IntakePorts {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub dice: Arc<dyn Dice>,
     pub facts: Arc<dyn FactSink>,
@@ -61,7 +63,7 @@ pub struct Candidate {
     hop: Hop,
     fingerprint: Fingerprint,
     /// Taken out when the store gets it.
-    made: Result<Option<Box<NewNotification>>, Refusal>,
+    pub(super) made: Result<Option<Box<NewNotification>>, Refusal>,
 }
 
 /// What the store has under an id.
@@ -106,6 +108,11 @@ impl Asked {
 }
 
 impl Candidate {
+    pub(super) fn of(new: NewNotification) -> Self {
+        let it = &new.notification;
+        Self { id: it.id, hop: it.via, fingerprint: it.fingerprint.clone(), made: Ok(Some(Box::new(new))) }
+    }
+
     /// Why it is not taken.
     #[must_use]
     pub fn refused(&self) -> &[FieldProblem] {
@@ -203,17 +210,31 @@ impl Intake {
         let policy = (self.ports.policy)();
         let now = self.ports.clock.now();
         let print = fingerprint(&self.secret, node, but);
-        let against = Against { now, policy: &policy, content: &*self.ports.content, asker, linker: &self.linker };
+        let against = self.against(&policy, asker, now);
         let setting = Setting { policy: &policy, secret: &self.secret, caller, now };
         let made = read(node, but, against)
             .map(|submission| Some(Box::new(plan(submission, id, arrival, print.clone(), setting))));
         Candidate { id, hop, fingerprint: print, made }
     }
 
+    pub(super) fn against<'a>(&'a self, policy: &'a Policy, asker: Asker<'a>, now: UnixMs) -> Against<'a> {
+        Against { now, policy, content: &*self.ports.content, asker, linker: &self.linker, escalation: None }
+    }
+
+    /// The answer to a request whose id is known; nothing where it is new.
+    pub(super) async fn repeat_of(
+        &self,
+        caller: &Caller,
+        id: NotificationId,
+        print: &Fingerprint,
+    ) -> Result<Option<Answer>, StoreError> {
+        Ok(self.known_before(caller, id).await?.map(|found| self.answer(id, Hop::Http, print, &found, false)))
+    }
+
     /// All that is wrong with a request. Nothing is planned.
     pub(super) fn wrong_with(&self, asker: Asker<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
         let (policy, now) = ((self.ports.policy)(), self.ports.clock.now());
-        let against = Against { now, policy: &policy, content: &*self.ports.content, asker, linker: &self.linker };
+        let against = self.against(&policy, asker, now);
         read(node, None, against).err().map(|refusal| refusal.errors).unwrap_or_default()
     }
 
@@ -223,6 +244,7 @@ impl Intake {
     /// # Errors
     /// [`StoreError`]: nothing is known to have been accepted. The same call again finishes it.
     pub async fn accept(&self, caller: &Caller, mut candidates: Vec<Candidate>) -> Result<Vec<Answer>, StoreError> {
+        self.bind_endpoints(caller, &mut candidates).await?;
         let mut known = self.store_new(&mut candidates).await?;
         let mut created: HashMap<NotificationId, bool> =
             known.iter().map(|(id, found)| (*id, matches!(found, Known::Created(_)))).collect();

@@ -11,6 +11,7 @@ use belfry_domain::{
 
 use super::accept::Intake;
 use super::caller::Caller;
+use crate::content::inputs::Inputs;
 use crate::facts::Fact;
 use crate::ports::StoreError;
 use crate::ports::deliveries::Written;
@@ -34,7 +35,7 @@ pub enum Acted {
     SendMoved { current: u32 },
     /// The key was used before, to ask for something else of this delivery.
     Reused { verb: &'static str, differing: &'static [&'static str] },
-    /// The message is no longer kept.
+    /// The message is no longer kept; or it is a login code, which would be given an expiry past its own.
     ContentPurged,
 }
 
@@ -60,7 +61,7 @@ impl Intake {
         let event = Event::Act { by: caller.key.clone(), action };
         if sends
             && self.decide(delivery, event.clone()).is_ok()
-            && self.ports.deliveries.inputs(record.notification.id).await?.is_none()
+            && self.ports.deliveries.inputs(record.notification.id).await?.is_none_or(|it| Inputs::hold_code(&it))
         {
             return Ok(Acted::ContentPurged);
         }
@@ -146,7 +147,7 @@ pub(super) fn stepped(delivery: &Delivery, fact: belfry_domain::step::StepFact) 
     }
 }
 
-fn action_key(caller: &Caller, key: &str, delivery: DeliveryId) -> Key {
+pub(super) fn action_key(caller: &Caller, key: &str, delivery: DeliveryId) -> Key {
     let delivery = delivery.to_string();
     let parts = [&caller.tenant, &caller.environment, &caller.namespace, key, &delivery].map(str::as_bytes);
     child_key(KeyKind::Action, &parts)

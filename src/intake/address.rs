@@ -1,6 +1,7 @@
 //! Addresses: syntax, normal form, keyed hash for searching, mask for people. Simple and strict; an
 //! address that passes here is safe in a header and in an SMTP command.
 
+use belfry_domain::endpoint;
 use belfry_domain::{ChannelKind, hex};
 use icu_normalizer::ComposingNormalizerBorrowed;
 
@@ -8,6 +9,7 @@ use super::canonical::Secret;
 use crate::ports::deliveries::Owner;
 use crate::ports::mail;
 use crate::ports::message::{Address, Mailbox};
+use crate::ports::recipients::is_name;
 
 /// Longest display name, in characters.
 const MOST_NAME: usize = 255;
@@ -65,6 +67,18 @@ pub fn phone(text: &str) -> Result<Address, &'static str> {
     let digits = text.strip_prefix('+').unwrap_or_default().as_bytes();
     let fits = (7..=15).contains(&digits.len()) && digits[0] != b'0' && digits.iter().all(u8::is_ascii_digit);
     if fits { Ok(Address(text.to_owned())) } else { Err("must be a number in E.164 form: + and 7 to 15 digits") }
+}
+
+/// Reads where a webhook goes: a registered endpoint, or a URL.
+///
+/// # Errors
+/// As [`webhook`].
+pub fn receiver(text: &str) -> Result<Address, &'static str> {
+    match text.strip_prefix(endpoint::PREFIX) {
+        Some(name) if is_name(name) => Ok(Address(text.to_owned())),
+        None if text.starts_with("http") => webhook(text),
+        _ => Err("must be endpoint: and a registered name, or an address that begins with https:// or http://"),
+    }
 }
 
 /// Reads a webhook's address.
@@ -133,6 +147,7 @@ pub fn mask(channel: ChannelKind, address: &Address) -> String {
             None => "…".into(),
         },
         ChannelKind::Sms => format!("{}…{}", text.get(..3).unwrap_or_default(), tail(2)),
+        ChannelKind::Webhook if text.starts_with(endpoint::PREFIX) => text.clone(),
         ChannelKind::Webhook => format!("{}/…", host(text)),
         // A subscription: which push service it is of; all else is a secret between that and the browser.
         ChannelKind::WebPush if text.starts_with('{') => match endpoint(text).as_deref().map(host) {

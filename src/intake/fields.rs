@@ -159,6 +159,25 @@ impl<'n, 'a> Object<'n, 'a> {
         text(self.get(name)?, &self.at(name), limits, problems)
     }
 
+    /// Likewise, where it has to be.
+    pub fn required(&self, name: &str, limits: Limits, problems: &mut Problems) -> Option<String> {
+        if !self.has(name) {
+            problems.add(self.at(name), "is required");
+        }
+        self.text(name, limits, problems)
+    }
+
+    /// What `read` makes of a string, if it is there; `read` says what would be right.
+    pub fn parsed<T>(
+        &self,
+        name: &str,
+        problems: &mut Problems,
+        read: impl FnOnce(&str) -> Result<T, &'static str>,
+    ) -> Option<T> {
+        let text = self.text(name, line(2048), problems)?;
+        read(&text).map_err(|wrong| problems.add(self.at(name), wrong)).ok()
+    }
+
     /// A 64-bit integer, if it is there.
     pub fn integer(&self, name: &str, problems: &mut Problems) -> Option<i64> {
         let number = match &self.get(name)?.value {

@@ -52,7 +52,7 @@ pub fn read(node: Option<&Node<'_>>, problems: &mut Problems) -> Recipient {
             .into_iter()
             .filter_map(|(pointer, node)| device(node, &pointer, problems))
             .collect(),
-        webhook: checked(&object, "webhook", address::webhook, problems),
+        webhook: checked(&object, "webhook", address::receiver, problems),
         chat: object.text("chat", line(2048), problems).map(Address),
     };
     Recipient { to, locale: locale(&object, problems), time_zone: time_zone(&object, problems) }

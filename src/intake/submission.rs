@@ -63,6 +63,8 @@ pub struct Against<'a> {
     pub content: &'a dyn ContentCheck,
     pub asker: Asker<'a>,
     pub linker: &'a Linker,
+    /// In place of the class's own.
+    pub escalation: Option<&'a Escalation>,
 }
 
 impl Against<'_> {
@@ -153,7 +155,7 @@ pub fn read(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<
     let too_old = draft.too_old(class.as_ref());
     let problems = &mut draft.problems;
     if let (Some(class), Some(source), true) = (class, source, problems.is_empty()) {
-        let mut inputs = Inputs { to, source, locale, time_zone, links: None };
+        let mut inputs = Inputs { to, source, locale, time_zone, links: None, code: None };
         inputs.links = against.links(&class, &inputs, &slots);
         let wanted: Vec<_> = slots.iter().map(|slot| (slot.channel, slot.name.clone())).collect();
         match against.content.render_hash(&inputs, &wanted) {
@@ -212,7 +214,8 @@ impl Draft<'_, '_> {
 
     /// Whoever names channels gets those, all at once.
     fn escalation(&self, class: Option<&Class>) -> Option<Escalation> {
-        self.against.policy.rules_of(&class?.name).escalation.clone().filter(|_| !self.request.has("channels"))
+        let own = self.against.policy.rules_of(&class?.name).escalation.as_ref();
+        self.against.escalation.or(own).filter(|_| !self.request.has("channels")).cloned()
     }
 
     /// What the message is made from, with its Cc and Bcc.

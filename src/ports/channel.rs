@@ -2,10 +2,11 @@
 //! it makes one call and says, out of a closed set, what came of it.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
+use belfry_domain::endpoint::EndpointRules;
 use belfry_domain::outcome::{Looked, RepeatGuard};
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{DeliveryId, Outcome, UnixMs, Why};
@@ -29,12 +30,14 @@ pub struct LeaseLost;
 pub struct Call {
     gate: Arc<dyn LeaseGate>,
     committed: Arc<AtomicBool>,
+    /// What a webhook's receiver answered with a failure, for its owner. It may quote the message: no timeline gets it.
+    pub response: OnceLock<String>,
 }
 
 impl Call {
     #[must_use]
     pub fn new(gate: Arc<dyn LeaseGate>) -> Self {
-        Self { gate, committed: Arc::new(AtomicBool::new(false)) }
+        Self { gate, committed: Arc::new(AtomicBool::new(false)), response: OnceLock::new() }
     }
 
     /// To be called right before the first byte that could have an effect (the request, the final
@@ -91,6 +94,16 @@ pub trait Channel: Send + Sync + 'static {
     /// The service behind an address, where each address names its own: what one of them does says nothing about
     /// the others. `None`: every message goes to one service.
     fn service(&self, _address: &Address) -> Option<Service> {
+        None
+    }
+
+    /// Of a provider of webhooks.
+    fn endpoint_rules(&self) -> Option<&EndpointRules> {
+        None
+    }
+
+    /// Why it would never call there, as far as the address itself shows.
+    fn blocks(&self, _address: &Address) -> Option<&'static str> {
         None
     }
 

@@ -220,7 +220,7 @@ pub trait Deliveries: Send + Sync + 'static {
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<Accepted>, StoreError>;
 
     /// Due deliveries become `sending` under a fence higher than any before, but for those that a hold
-    /// ([`super::holds`]) keeps. Tenants take turns within a lane; within a tenant the longest due goes
+    /// ([`super::holds`]) keeps. Each [`Delivery::queue`] of a lane has its turn; within one the longest due goes
     /// first.
     async fn claim(&self, ask: ClaimAsk) -> Result<Claims, StoreError>;
 

@@ -107,13 +107,18 @@ impl SealingKey {
     #[must_use]
     #[expect(clippy::expect_used, reason = "strings and numbers: writing and sealing them cannot fail")]
     pub fn seal(&self, link: &Link) -> String {
-        let mut sealed = serde_json::to_vec(link).expect("plain data");
+        URL_SAFE_NO_PAD.encode(self.seal_bytes(serde_json::to_vec(link).expect("plain data")))
+    }
+
+    /// The key's name, the nonce, then the rest: two of different content differ in their first 16 bytes.
+    #[expect(clippy::expect_used, reason = "only gigabytes cannot be sealed")]
+    pub(super) fn seal_bytes(&self, mut sealed: Vec<u8>) -> Vec<u8> {
         let nonce = self.nonce(&sealed);
         let aad = Aad::from(self.name);
         self.aead
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut sealed)
             .expect("a short message");
-        URL_SAFE_NO_PAD.encode([&self.name[..], &nonce, &sealed].concat())
+        [&self.name[..], &nonce, &sealed].concat()
     }
 
     fn nonce(&self, text: &[u8]) -> [u8; NONCE_LEN] {
@@ -122,14 +127,14 @@ impl SealingKey {
         nonce
     }
 
-    fn open(&self, token: &[u8]) -> Option<Link> {
-        let (name, rest) = token.split_at_checked(KEY_NAME)?;
+    pub(super) fn open_bytes(&self, token: &[u8]) -> Option<Vec<u8>> {
+        let rest = token.strip_prefix(&self.name)?;
         let (nonce, sealed) = rest.split_at_checked(NONCE_LEN)?;
         let nonce: [u8; NONCE_LEN] = nonce.try_into().ok()?;
         let mut sealed = sealed.to_vec();
-        let aad = Aad::from(<[u8; KEY_NAME]>::try_from(name).ok()?);
+        let aad = Aad::from(self.name);
         let text = self.aead.open_in_place(Nonce::assume_unique_for_key(nonce), aad, &mut sealed).ok()?;
-        serde_json::from_slice(text).ok()
+        Some(text.to_vec())
     }
 }
 
@@ -140,7 +145,7 @@ pub fn open<'a>(keys: impl IntoIterator<Item = &'a SealingKey>, token: &str) -> 
         return None;
     }
     let token = URL_SAFE_NO_PAD.decode(token).ok()?;
-    keys.into_iter().filter(|key| token.starts_with(&key.name)).find_map(|key| key.open(&token))
+    serde_json::from_slice(&keys.into_iter().find_map(|key| key.open_bytes(&token))?).ok()
 }
 
 /// What links are made of, and what the pages behind them say.

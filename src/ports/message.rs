@@ -161,6 +161,8 @@ pub struct Outgoing {
     pub collapse: Option<String>,
     /// By which the device itself may say that it showed this delivery; stands in the payload of a push.
     pub seen_token: Option<String>,
+    /// Those of its registered endpoint.
+    pub signing_keys: Vec<super::signing::SigningKey>,
 }
 
 impl Outgoing {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_domain::admission::Rules;
 use belfry_domain::caps::Cap;
+use belfry_domain::code::CodeRules;
 use belfry_domain::{ChannelKind, Class, NotificationId, PacePlan, failover};
 use http::Uri;
 
@@ -38,6 +39,9 @@ pub struct Policy {
     pub routes: BTreeMap<ChannelKind, Vec<Route>>,
     pub environments: BTreeMap<String, EnvironmentRule>,
     pub links: LinkPolicy,
+    pub codes: CodeRules,
+    /// The pages that may read inboxes (CORS); `*`: any.
+    pub inbox_origins: Vec<String>,
     /// How long a record outlives its end.
     pub keep_record: Duration,
 }
@@ -230,6 +234,8 @@ mod tests {
             routes: [(ChannelKind::Apns, routes), (ChannelKind::Fcm, vec![Route::any("google")])].into(),
             environments: BTreeMap::new(),
             links: LinkPolicy::default(),
+            codes: Default::default(),
+            inbox_origins: Vec::new(),
             keep_record: Duration::ZERO,
         };
         let to = |channel, app, environment| policy.route(channel, "live", "t", DeviceOf { app, environment });

@@ -54,6 +54,8 @@ families! {
     plain failovers: Count<2> = Family::default(), "failovers", "Deliveries that left a provider for another";
     plain lowered: Family<Set<1>, Gauge> = Family::default(), "provider_lowered", "1 while a provider is passed over because it is slow";
     plain escalations: Count<2> = Family::default(), "escalations", "Deliveries whose turn came because the channels before them were not enough";
+    plain disabled: Count<1> = Family::default(), "endpoints_disabled", "Endpoints that were disabled for what they answered";
+    plain checks: Count<1> = Family::default(), "code_checks", "Checks of login codes by what they found";
     plain unknowns: Count<3> = Family::default(), "unknown_outcomes", "Outcomes that are not known";
     plain ended: Count<3> = Family::default(), "deliveries_ended", "Deliveries by the state they ended in";
     timed life: Spread<2> = Family::new_with_constructor(ages), "delivery_age_at_end", "From accept to the end", Unit::Seconds;

@@ -31,6 +31,7 @@ const HTTP: &str = "belfry::http";
 const SERVER: &str = "belfry::server";
 const CONFIG: &str = "belfry::config";
 
+#[expect(clippy::too_many_lines, reason = "a table: one arm for each fact")]
 pub(super) fn write(fact: &Fact) {
     match fact {
         Fact::IntentAccepted { notification, class, deliveries } => {
@@ -66,6 +67,8 @@ pub(super) fn write(fact: &Fact) {
         Fact::Capped { cap, suppressed } => capped(cap, *suppressed),
         Fact::Unsubscribed { class, again } => unsubscribed(class, *again),
         Fact::StoreUnavailable { verb, why } => store_unavailable(verb, why),
+        Fact::EndpointDisabled { tenant, name, why } => endpoint_disabled(tenant, name, why.name()),
+        Fact::CodeChecked { reason } => debug!(target: INTAKE, fact = "code_checked", %reason, "a code was checked"),
         Fact::StoreRecovered => info!(target: STORE, fact = "store_recovered", "the store is back"),
         Fact::Store(news) => store_news(news),
         Fact::HeldAfterRestore { at, kept } => held_after_restore(*at, *kept),
@@ -101,6 +104,10 @@ fn settle_refused(notification: NotificationId, delivery: DeliveryId, outcome: O
 
 fn store_unavailable(verb: &str, why: &StoreError) {
     error!(target: STORE, fact = "store_unavailable", verb, %why, "the store is unavailable");
+}
+
+fn endpoint_disabled(tenant: &str, name: &str, why: &str) {
+    warn!(target: ENGINE, fact = "endpoint_disabled", tenant, name, why, "its webhooks are parked from now on");
 }
 
 fn config_noted(key: &str, what: &str) {

@@ -73,6 +73,7 @@ impl Metrics {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "a table: one arm for each fact")]
     pub fn count(&self, fact: &Fact) {
         let all = &self.families;
         match fact {
@@ -106,6 +107,12 @@ impl Metrics {
             Fact::Capped { cap, suppressed } => self.capped(cap, *suppressed),
             Fact::Unsubscribed { class, again } => self.unsubscribed(class, *again),
             Fact::StoreUnavailable { verb, why: _ } => self.store_failed(verb),
+            Fact::EndpointDisabled { why, .. } => {
+                all.disabled.get_or_create(&[("why", why.name().into())]).inc();
+            }
+            Fact::CodeChecked { reason } => {
+                all.checks.get_or_create(&[("reason", reason.name().into())]).inc();
+            }
             Fact::StoreRecovered => {
                 all.store_up.set(1);
             }

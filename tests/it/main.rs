@@ -9,11 +9,13 @@
 mod admission;
 mod chat;
 mod cli;
+mod codes;
 mod contract;
 mod drill;
 mod due;
 mod escalation;
 mod http;
+mod inbox;
 mod kill;
 mod nodes;
 mod outbox;
@@ -25,3 +27,4 @@ mod sms;
 mod smtp;
 mod templates;
 mod tidy;
+mod webhooks;

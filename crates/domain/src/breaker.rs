@@ -192,6 +192,7 @@ impl Breaker {
                         | WhyCode::InternalEndpoint
                         | WhyCode::RenderFailed
                         | WhyCode::NotAllowed
+                        | WhyCode::BlockedByPolicy
                         | WhyCode::BadNumber
                 ) =>
             {

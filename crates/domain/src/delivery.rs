@@ -103,6 +103,9 @@ pub struct Delivery {
     /// It goes out only where the channels before it are not enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stage: Option<Stage>,
+    /// Of its endpoint at the accept. Absent: it goes wherever that is now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
     pub created_at: UnixMs,
     /// When it may next be claimed (waiting states).
     pub due_at: UnixMs,
@@ -199,6 +202,7 @@ impl Delivery {
             stop: None,
             gathering: None,
             stage: None,
+            generation: None,
             created_at: plan.created_at,
             due_at,
             expires_at: plan.expires_at,

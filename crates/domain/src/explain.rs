@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::delivery::{ByHand, DeferWhy, Delivery, ParkWhy, State, Stop};
-use crate::lane::{OUTBOX, UNSERVED};
+use crate::lane::{ChannelKind, OUTBOX, UNSERVED};
 use crate::outcome::{Why, WhyCode};
 use crate::timeline::Happened;
 
@@ -130,6 +130,8 @@ impl Delivery {
     fn accepted(&self) -> &'static str {
         match (self.in_outbox(), self.ended()) {
             (true, _) => "Kept in the outbox; nothing was sent to anybody.",
+            (false, _) if self.channel == ChannelKind::Inbox => "It was put into the recipient's inbox.",
+            (false, _) if self.channel == ChannelKind::Webhook => "The receiver answered that it has it.",
             (false, true) => "The provider accepted it; whether it arrived is not known.",
             (false, false) => "The provider accepted it; a receipt may still come.",
         }
@@ -200,6 +202,8 @@ impl Delivery {
                 "A repeat would have carried another message than the first, or gone to another device. A person has to \
                  decide.".into()
             }
+            ParkWhy::EndpointDisabled => "Its endpoint was disabled. A person can enable that, and replay it.".into(),
+            ParkWhy::EndpointChanged => "Its endpoint has another address now. A person can replay it to that.".into(),
             ParkWhy::UnrecognisedAnswer => {
                 "The provider gave an answer that is not known here. A person has to look.".into()
             }
@@ -270,6 +274,8 @@ impl Delivery {
             WhyCode::NotSupported,
             WhyCode::BadNumber,
             WhyCode::NotAllowed,
+            WhyCode::BlockedByPolicy,
+            WhyCode::EndpointGone,
             WhyCode::SenderStopped,
             WhyCode::TooLarge,
             WhyCode::BadToken,

@@ -53,6 +53,10 @@ pub enum KeyKind {
     Broadcast,
     /// A row of a broadcast's audience: tenant, environment, broadcast, the row's own id.
     Row,
+    /// A sealed document: of what kind, tenant, environment, its own names.
+    Document,
+    /// A sub-queue of webhooks: the endpoint's name, or the host.
+    Queue,
 }
 
 impl KeyKind {
@@ -80,6 +84,8 @@ impl KeyKind {
             Self::Digest => "digest",
             Self::Broadcast => "broadcast",
             Self::Row => "row",
+            Self::Document => "document",
+            Self::Queue => "queue",
         }
     }
 }

@@ -104,6 +104,13 @@ named_enum!(
         NotAskedFor = "not_asked_for",
         /// A cap is reached that suppresses.
         CapReached = "cap_reached",
+        /// A webhook's address is one that may not be called: nobody was asked.
+        BlockedByPolicy = "blocked_by_policy",
+        /// A webhook's receiver answered 3xx or 4xx.
+        EndpointRefused = "endpoint_refused",
+        /// It answered 410.
+        EndpointGone = "endpoint_gone",
+        EndpointRemoved = "endpoint_removed",
     }
 );
 
@@ -195,6 +202,30 @@ named_enum!(
 );
 
 impl Outcome {
+    /// How long the other side asked to be left alone.
+    #[must_use]
+    pub const fn asked_wait(&self) -> Option<Duration> {
+        match self {
+            Self::Throttled { after, .. } => Some(*after),
+            Self::NotAccepted { retry_after, .. } | Self::Unknown { retry_after, .. } => *retry_after,
+            Self::Accepted { .. } | Self::Refused { .. } | Self::RecipientGone { .. } => None,
+        }
+    }
+
+    /// For a login code: a provider that refuses a message may quote it, and timelines are shown and exported.
+    pub fn hide_long_numbers(&mut self) {
+        let (Self::Accepted { why, .. }
+        | Self::Refused { why }
+        | Self::RecipientGone { why, .. }
+        | Self::NotAccepted { why, .. }
+        | Self::Throttled { why, .. }
+        | Self::Unknown { why, .. }) = self;
+        let Some(answer) = &mut why.answer else { return };
+        let letters: Vec<char> = answer.chars().collect();
+        let runs = letters.chunk_by(|one, next| one.is_ascii_digit() && next.is_ascii_digit());
+        *answer = runs.flat_map(|run| if run.len() < 6 { run } else { &['…'] }).collect();
+    }
+
     #[must_use]
     pub const fn kind(&self) -> OutcomeKind {
         match self {

@@ -25,7 +25,7 @@ pub fn wait(policy: &RetryPolicy, failed: u32, asked: Option<Duration>, jitter: 
 }
 
 /// `span` × (`jitter` ÷ 2⁶⁴).
-fn scale(span: Duration, jitter: u64) -> Duration {
+pub(crate) fn scale(span: Duration, jitter: u64) -> Duration {
     let millis = (span.as_millis() * u128::from(jitter)) >> 64;
     Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))
 }

@@ -79,6 +79,8 @@ pub enum Event {
     },
     /// The message would not be the one that may have arrived already.
     Drifted,
+    /// Its endpoint takes nothing until a person has acted.
+    Parked(ParkWhy),
     /// The provider was called.
     Called {
         claim: ClaimMark,
@@ -225,6 +227,7 @@ impl Draft<'_> {
             Event::Folding { into } => self.folding(into)?,
             Event::Unfolded { from } => self.unfolded(from)?,
             Event::Folded { into } => self.folded(into)?,
+            Event::Parked(why) => self.parked(why)?,
             Event::Drifted => self.sending().map(|_| self.end(State::Parked { why: ParkWhy::Drift }))?,
             Event::Called { claim, outcome, took } => self.called(claim, outcome, took)?,
             Event::LookedUp(looked) => self.looked_up(looked)?,
@@ -410,6 +413,14 @@ impl Draft<'_> {
                 self.facts.push(StepFact::Escalated);
                 self.queue_again();
             }
+        }
+        Ok(())
+    }
+
+    fn parked(&mut self, why: ParkWhy) -> Result<(), Rejected> {
+        self.sending()?;
+        if !self.stopped_meanwhile() {
+            self.end(State::Parked { why });
         }
         Ok(())
     }
@@ -688,6 +699,10 @@ impl Draft<'_> {
             }
             // It has ended; but it would be put back if it turned out that its token was not at fault.
             State::Failed if self.may_be_spared() => Ok(()),
+            // Likewise a webhook, by a replay.
+            _ if self.next.endpoint().is_some() && matches!(self.next.state, State::Failed | State::Parked { .. }) => {
+                Ok(())
+            }
             // Likewise an SMS, if its carrier reports that it did not arrive.
             State::Accepted if self.next.channel == ChannelKind::Sms && !self.next.ended() => Ok(()),
             State::Parked { .. } if self.next.channel == ChannelKind::Sms && self.next.maybe_sent => Ok(()),
@@ -704,7 +719,8 @@ impl Draft<'_> {
         let proves = self.next.maybe_sent && !matches!(self.next.state, State::Sending { .. });
         let takes = match self.next.state {
             State::Accepted | State::Delivered | State::Bounced | State::Unknown | State::Parked { .. } => true,
-            _ => proves,
+            // Our own inbox has it, whatever is on record of the call so far.
+            _ => proves || self.next.channel == ChannelKind::Inbox,
         };
         if !takes {
             // Before the record of its own call, which is still under way or was lost.
@@ -819,6 +835,7 @@ impl Draft<'_> {
     }
 
     fn reopen(&mut self) {
+        self.next.generation = None;
         self.next.attempts = 0;
         self.next.unknowns = 0;
         self.next.lapses = 0;

@@ -20,6 +20,7 @@ fn out(key: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: child_key(KeyKind::Message, &[b"m"]),
         created_at: NOW,
         expires_at: NOW.plus(Duration::from_millis(3_600_900)),

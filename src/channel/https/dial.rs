@@ -26,7 +26,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    pub fn of(uri: &Uri) -> Result<Self, Fault> {
+    pub fn of(uri: &Uri, allowed: &Addresses) -> Result<Self, Fault> {
         let wrong = |what: &str| Fault::not_taken(WhyCode::Unreachable, what);
         let secure = match uri.scheme_str() {
             Some("https") => true,
@@ -38,7 +38,8 @@ impl Target {
             return Err(wrong("the address holds a login"));
         }
         let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase();
-        if !secure && !names_loopback(&host) {
+        let plain = if let Addresses::Within(egress) = allowed { egress.plain_http } else { names_loopback(&host) };
+        if !secure && !plain {
             return Err(wrong("plain http goes to this machine only"));
         }
         let port = match authority.port() {
@@ -65,7 +66,7 @@ pub(super) struct Line {
 
 /// Has no deadline of its own beyond one for each of several addresses, which share `limit`.
 pub(super) async fn dial(target: &Target, shared: &Shared, limit: Duration) -> Result<Line, Fault> {
-    let addresses = resolve(target, shared.settings.addresses).await?;
+    let addresses = resolve(target, &shared.settings.addresses).await?;
     let stream = reach(&addresses, limit).await?;
     let only_http2 = shared.settings.protocol == Protocol::Http2;
     if !target.secure {
@@ -87,12 +88,16 @@ pub(super) async fn dial(target: &Target, shared: &Shared, limit: Duration) -> R
 
 /// The addresses that may be dialled: looked at after resolving, so that no name, number or redirect of a name
 /// server leads past the rule.
-async fn resolve(target: &Target, allowed: Addresses) -> Result<Vec<SocketAddr>, Fault> {
+async fn resolve(target: &Target, allowed: &Addresses) -> Result<Vec<SocketAddr>, Fault> {
+    if let Addresses::Within(egress) = allowed {
+        let found = egress.resolver.resolve(&target.host, target.port).await.map_err(|error| unreachable(&error))?;
+        return if found.iter().all(|address| egress.allows(address.ip())) { Ok(found) } else { Err(Fault::Internal) };
+    }
     let found = tokio::net::lookup_host((target.host.as_str(), target.port)).await;
     let found =
         found.map_err(|error| unreachable(&error))?.filter(|address| target.secure || address.ip().is_loopback());
     let (open, inside): (Vec<SocketAddr>, Vec<SocketAddr>) =
-        found.partition(|address| allowed == Addresses::Any || is_public(address.ip()));
+        found.partition(|address| matches!(allowed, Addresses::Any) || is_public(address.ip()));
     match (open.is_empty(), inside.is_empty()) {
         (false, _) => Ok(open),
         (true, false) => Err(Fault::Internal),
@@ -102,7 +107,7 @@ async fn resolve(target: &Target, allowed: Addresses) -> Result<Vec<SocketAddr>,
 
 /// The first address that answers. Each gets its share of the time, so that a silent one leaves some to the others.
 async fn reach(addresses: &[SocketAddr], limit: Duration) -> Result<TcpStream, Fault> {
-    let share = limit / u32::try_from(addresses.len()).unwrap_or(u32::MAX);
+    let share = limit / u32::try_from(addresses.len().max(1)).unwrap_or(u32::MAX);
     let mut last = Fault::NotTaken { code: WhyCode::TimedOutBefore, detail: None };
     for address in addresses {
         match timeout(share, TcpStream::connect(address)).await {
@@ -127,7 +132,7 @@ mod tests {
     use super::*;
 
     fn of(uri: &str) -> Option<(bool, String, u16)> {
-        Target::of(&uri.parse().unwrap()).ok().map(|target| (target.secure, target.host, target.port))
+        Target::of(&uri.parse().unwrap(), &Addresses::Any).ok().map(|target| (target.secure, target.host, target.port))
     }
 
     #[test]
@@ -159,9 +164,9 @@ mod tests {
     async fn no_name_and_no_number_leads_inside() {
         for host in ["localhost", "127.0.0.1", "::1", "10.0.0.1", "169.254.169.254", "0", "127.1", "2130706433"] {
             let target = Target { secure: true, host: host.to_owned(), port: 443 };
-            assert_eq!(resolve(&target, Addresses::PublicOnly).await, Err(Fault::Internal), "{host}");
+            assert_eq!(resolve(&target, &Addresses::PublicOnly).await, Err(Fault::Internal), "{host}");
         }
         let target = Target { secure: true, host: "1.1.1.1".to_owned(), port: 443 };
-        assert_eq!(resolve(&target, Addresses::PublicOnly).await, Ok(vec!["1.1.1.1:443".parse().unwrap()]));
+        assert_eq!(resolve(&target, &Addresses::PublicOnly).await, Ok(vec!["1.1.1.1:443".parse().unwrap()]));
     }
 }

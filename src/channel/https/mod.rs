@@ -9,6 +9,7 @@
 mod address;
 mod connection;
 mod dial;
+mod egress;
 mod exchange;
 mod origin;
 pub mod retry_after;
@@ -27,6 +28,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub use self::address::is_inside;
+pub use self::egress::{Egress, Resolver, SystemResolver};
 pub use self::settings::{Addresses, HttpsSettings, Identity, Limits, Protocol, Timeouts};
 
 use self::dial::Target;
@@ -146,7 +148,7 @@ impl Https {
     /// # Errors
     /// [`Fault`]: what is known of a request without an answer.
     pub async fn ask(&self, request: Request<Bytes>, commit: Commit<'_>) -> Result<Answer, Fault> {
-        let target = Target::of(request.uri())?;
+        let target = Target::of(request.uri(), &self.0.shared.settings.addresses)?;
         let origin = self.origin(target);
         let settings = &self.0.shared.settings;
         let stream_by = Instant::now() + settings.answer;

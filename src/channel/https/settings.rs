@@ -1,6 +1,7 @@
 //! How an outbound client connects and how long it waits; and as much of it as every provider has in its
 //! configuration.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -55,12 +56,14 @@ pub enum Protocol {
     Any,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub enum Addresses {
     Any,
     /// The resolved address must be one of the open internet, and it is the one that is dialled: a name in
     /// somebody else's hands must not lead into our own network.
     PublicOnly,
+    /// Likewise, and one that is not allowed spoils the whole answer.
+    Within(Arc<super::Egress>),
 }
 
 /// What every provider over HTTPS has in its configuration.

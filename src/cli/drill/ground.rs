@@ -17,6 +17,7 @@ use crate::content::Content;
 use crate::machine::MachineClock;
 use crate::ops::drill::{Ground, Place};
 use crate::ports::store_news::Unwatched;
+use crate::ports::vault::Vault;
 
 /// Few, so that a play is quick; what a guard does is the same in any number.
 const SHARDS: u16 = 2;
@@ -129,6 +130,7 @@ impl Ground for DrillGround {
         let preferences = first.preferences.clone();
         let (pauses, gatherings) = (first.pauses.clone(), first.gatherings.clone());
         let caps = first.caps.clone();
+        let vault = Vault::new(first.documents.clone(), Arc::new(MachineClock), "", &[7; 32]);
         let (_, current) = watch::channel(self.content.clone());
         let templates = Templates::new(current, first.installation.clone(), deliveries.clone());
         let mut opened = vec![first];
@@ -151,6 +153,7 @@ impl Ground for DrillGround {
             suppressions,
             preferences,
             gatherings,
+            vault,
             pauses,
             content: Arc::new(templates.clone()),
             render: Arc::new(templates),

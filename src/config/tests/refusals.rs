@@ -132,11 +132,15 @@ const BAD: &[(&str, &[&str])] = &[
     ("[classes.digest]\nfailover_after_unknown = true", &["classes.digest.failover_after_unknown: must be false"]),
     ("[channels.sms]\nproviders = ['outbox']\nweights.b = 1", &["channels.sms.weights: names \"b\""]),
     ("[channels.sms]\nproviders = ['a', 'outbox']\n[providers.a]\nkind = 'outbox'", &["the outbox sends nothing"]),
-    ("[providers.p]\nkind = \"webhook\"\n", &["providers.p.kind: providers of kind \"webhook\" are not built yet"]),
+    ("[providers.p]\nkind = 'webhook'\nallow_networks = ['inside']", &["providers.p.allow_networks: each must be"]),
+    ("[providers.p]\nkind = 'webhook'\nhosts = ['*example.com']", &["providers.p.hosts: each must be"]),
+    ("[providers.p]\nkind = 'inbox'\norigins = ['https://example.com/']", &["providers.p.origins: each must be"]),
+    ("[codes]\ndigits = 4", &["codes.digits: must be from 6 to 10"]),
+    ("[codes]\nvalidity = '11m'", &["codes.validity: must be from 1s to 10m"]),
     (
         "[providers.p]\nkind = \"smpt\"\n",
         &[
-            "providers.p.kind: expected one of smtp, apns, fcm, web_push, twilio, http_sms, chat, outbox; did you mean \"smtp\"?",
+            "providers.p.kind: expected one of smtp, apns, fcm, web_push, twilio, http_sms, chat, webhook, inbox, outbox; did you mean \"smtp\"?",
         ],
     ),
     ("[providers.p]\nurl = \"smtp://x\"\n", &["providers.p: lacks the key \"kind\""]),

@@ -4,6 +4,7 @@ use super::{Dir, everything_on, keys_at, keys_of};
 use crate::channel::chat::config::ChatConfig;
 use crate::channel::sms::described::config::HttpSmsConfig;
 use crate::channel::sms::twilio::config::TwilioConfig;
+use crate::channel::webhook::config::WebhookConfig;
 
 const TWILIO: &str = "kind = 'twilio'\naccount_sid = 'AC00000000000000000000000000000001'\nauth_token_file = FILE\n\
                       from = 'Shop'\ncountries = ['SE']\nsenders = [{ from = '12345', classes = ['code'] }]\n\
@@ -17,6 +18,7 @@ fn the_embedded_file_names_every_key() {
     for (path, secret, mut known) in [
         ("providers.texts", "auth_token", keys_of::<TwilioConfig>()),
         ("providers.gateway", "secret", keys_of::<HttpSmsConfig>()),
+        ("providers.hooks", "keys", keys_of::<WebhookConfig>()),
         ("providers.chats", "telegram_token", keys_of::<ChatConfig>()),
     ] {
         assert!(known.remove(secret) && known.insert("kind".into()));

@@ -157,3 +157,15 @@ problem_set!(
     /// Of recipients' pages, beside the pages themselves.
     PageProblems = [Code::MethodNotAllowed, Code::UnsupportedEncoding, Code::Internal]
 );
+problem_set!(
+    /// Of login codes.
+    CodeProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::TooManyCodes, Code::CodesLocked]
+);
+problem_set!(
+    /// Of a rotation and a replay.
+    EndpointProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::NotFound, Code::NotInThisState]
+);
+problem_set!(
+    /// Of what is done to an inbox.
+    InboxProblems = ALWAYS, BODY, [Code::NotFound]
+);

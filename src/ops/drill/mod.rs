@@ -31,6 +31,7 @@ use crate::ports::pauses::Pauses;
 use crate::ports::preferences::PreferenceBook;
 use crate::ports::recipients::Recipients;
 use crate::ports::suppressions::Suppressions;
+use crate::ports::vault::Vault;
 
 pub use guard::Guard;
 pub use scene::{Class, Fault, Hop, LATER, SCENES, Scene};
@@ -44,6 +45,7 @@ pub struct Place {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub vault: Arc<Vault>,
     pub pauses: Arc<dyn Pauses>,
     pub content: Arc<dyn ContentCheck>,
     pub render: Arc<dyn Render>,

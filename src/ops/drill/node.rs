@@ -81,6 +81,7 @@ impl Node {
         let policy = Arc::new(policy(Provider { channel: Arc::new(channel), concurrency: 4, pace: None }));
         let now = policy.clone();
         let ports = IntakePorts {
+            vault: scenery.place.vault.clone(),
             deliveries: line.clone(),
             content: scenery.place.content.clone(),
             recipients: scenery.place.recipients.clone(),
@@ -93,6 +94,7 @@ impl Node {
             policy: Arc::new(move || now.clone()),
         };
         let deps = Deps {
+            endpoints: None,
             seen_token: Arc::new(|id| format!("seen {id}")),
             deliveries: line.clone(),
             paces: scenery.place.paces.clone(),
@@ -179,6 +181,8 @@ fn policy(provider: Provider) -> Policy {
         routes: [ChannelKind::Email, ChannelKind::Apns].map(|channel| (channel, vec![Route::any("drill")])).into(),
         environments: BTreeMap::new(),
         links: LinkPolicy::default(),
+        codes: Default::default(),
+        inbox_origins: Vec::new(),
         keep_record: DAY * 15,
     }
 }

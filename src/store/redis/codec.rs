@@ -12,6 +12,7 @@ mod text;
 use std::time::Duration;
 
 use belfry_domain::delivery::StateName;
+use belfry_domain::endpoint::QUEUE_MARK;
 use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs};
 
 use crate::ports::StoreError;
@@ -143,10 +144,11 @@ fn new_delivery(delivery: &Delivery, place: u8, group: Option<&CollapseGroup>) -
     let lane = delivery.lane.to_string();
     let collapse = group.map(collapse).unwrap_or_default();
     let body = body(delivery);
-    let mut out = Vec::with_capacity(D_HEAD + delivery.tenant.len() + collapse.len() + lane.len() + body.len());
+    let queue = delivery.queue();
+    let mut out = Vec::with_capacity(D_HEAD + queue.len() + collapse.len() + lane.len() + body.len());
     out.push(place);
     out.extend(delivery.notification.0.as_bytes());
-    for text in [delivery.tenant.as_bytes(), &collapse, lane.as_bytes()] {
+    for text in [queue.as_bytes(), &collapse, lane.as_bytes()] {
         let length = u8::try_from(text.len());
         out.push(length.map_err(|_| StoreError::Unavailable("a tenant, lane or collapse group is too long".into()))?);
     }
@@ -160,7 +162,7 @@ fn new_delivery(delivery: &Delivery, place: u8, group: Option<&CollapseGroup>) -
     // No settle yet.
     out.extend([0; 6 + 8 + 6]);
     debug_assert_eq!(out.len() + D_GIVEN, D_HEAD);
-    out.extend(delivery.tenant.as_bytes());
+    out.extend(queue.as_bytes());
     out.extend(collapse);
     out.extend(lane.as_bytes());
     out.extend(body);
@@ -211,7 +213,7 @@ impl NewDelivery {
             id: delivery.id,
             value: new_delivery(delivery, place, group)?,
             lane: if delivery.state.waiting() { format!("{side}{}", delivery.lane).into_bytes() } else { Vec::new() },
-            tenant: delivery.tenant.clone().into_bytes(),
+            tenant: delivery.queue().as_bytes().to_vec(),
             due: delivery.due_at,
         })
     }
@@ -331,7 +333,7 @@ pub fn read_delivery(value: &[u8]) -> Result<DeliveryValue> {
     head.bytes(8 + 6 + WORKER)?;
     let (lease, due_at) = (head.number(6)?, head.time()?);
     head.bytes(6 + 8 + 6)?;
-    let tenant = head.text(tenant)?.to_owned();
+    let tenant = head.text(tenant)?.split(QUEUE_MARK).next().unwrap_or_default().to_owned();
     let collapse = read_collapse(head.bytes(collapse)?)?;
     let head_says = InHead {
         notification,

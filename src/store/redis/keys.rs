@@ -103,6 +103,12 @@ impl Names {
         self.in_shard(shard, &[b"sups".as_slice(), owner].concat())
     }
 
+    /// A sealed document, or a list of such.
+    #[must_use]
+    pub fn document(&self, key: &Key) -> Vec<u8> {
+        self.in_shard(self.shard_of(key), &[b"vault".as_slice(), key.as_bytes()].concat())
+    }
+
     /// What a recipient wants.
     #[must_use]
     pub fn preferences(&self, person: &Key) -> Vec<u8> {

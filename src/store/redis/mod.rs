@@ -13,6 +13,7 @@ mod claim;
 mod codec;
 mod collapse;
 mod dead;
+mod documents;
 mod gatherings;
 mod health;
 mod hold;

@@ -75,4 +75,5 @@ scripts! {
     broadcast new: ;
     kept new: ;
     gather new: ;
+    document new: ;
 }

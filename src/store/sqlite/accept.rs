@@ -118,7 +118,7 @@ impl Core {
             place.siblings,
             place.group,
             lane,
-            delivery.tenant,
+            delivery.queue(),
             address_key(&delivery.address_hash),
             rows::lease_ms(delivery),
             columns.state.name(),

@@ -12,6 +12,7 @@ mod caps;
 mod claim;
 mod core;
 
+mod documents;
 mod errors;
 mod file;
 mod gatherings;

@@ -32,6 +32,7 @@ impl Core {
         self.purge_templates(ask)?;
         self.drop_old_dead(ask.now, ask.limit)?;
         self.drop_gone_places(ask.now, ask.limit)?;
+        self.drop_gone_documents(ask.now, ask.limit)?;
         self.freed |= purged != Purged::default();
         Ok(purged)
     }

@@ -207,6 +207,15 @@ statements! {
     PUT_PREFERENCES = "INSERT INTO preferences (person, body) VALUES (?1, ?2)
         ON CONFLICT (person) DO UPDATE SET body = excluded.body";
     DROP_PREFERENCES = "DELETE FROM preferences WHERE person = ?1";
+    // Documents.
+    DOCUMENT = "SELECT body FROM documents WHERE id = ?1";
+    DOCUMENT_STAMP = "SELECT stamp FROM documents WHERE id = ?1";
+    PUT_DOCUMENT = "INSERT INTO documents (id, list, gone_at, stamp, body) VALUES (?1, ?2, ?3, ?4, ?5)
+        ON CONFLICT (id) DO UPDATE SET gone_at = excluded.gone_at, stamp = excluded.stamp, body = excluded.body";
+    DROP_DOCUMENT = "DELETE FROM documents WHERE id = ?1";
+    LISTED_DOCUMENTS = "SELECT id FROM documents WHERE list = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
+    DROP_GONE_DOCUMENTS = "DELETE FROM documents WHERE seq IN
+        (SELECT seq FROM documents WHERE gone_at <= ?1 ORDER BY gone_at LIMIT ?2)";
     // Pauses.
     PUT_PAUSE = "INSERT INTO pauses (id, body) VALUES (?1, ?2) ON CONFLICT (id) DO UPDATE SET body = excluded.body";
     PAUSE = "SELECT body FROM pauses WHERE id = ?1";

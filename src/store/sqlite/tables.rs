@@ -13,6 +13,7 @@ pub const ALL: &[&str] = &[
     SCHEDULES,
     GATHERINGS,
     BROADCASTS,
+    DOCUMENTS,
 ];
 
 /// What a database of an older layout lacks.
@@ -35,6 +36,7 @@ pub const UPGRADES: &[Upgrade] = &[
     Upgrade { to: 10, changes: &[SCHEDULES] },
     Upgrade { to: 11, changes: &[GATHERINGS] },
     Upgrade { to: 12, changes: &[BROADCASTS] },
+    Upgrade { to: 13, changes: &[DOCUMENTS] },
 ];
 
 const TABLES: &str = "
@@ -337,6 +339,21 @@ CREATE TABLE audience_rows (
   body TEXT NOT NULL
 );
 CREATE UNIQUE INDEX audience_chunks ON audience_rows (broadcast, upload, chunk);
+";
+
+/// Login codes, endpoints and inboxes, sealed.
+const DOCUMENTS: &str = "
+CREATE TABLE documents (
+  seq INTEGER PRIMARY KEY,
+  id BLOB NOT NULL,
+  list BLOB,
+  gone_at INTEGER,
+  stamp BLOB NOT NULL,
+  body BLOB NOT NULL
+);
+CREATE UNIQUE INDEX document_ids ON documents (id);
+CREATE INDEX document_lists ON documents (list, id) WHERE list IS NOT NULL;
+CREATE INDEX document_ages ON documents (gone_at) WHERE gone_at IS NOT NULL;
 ";
 
 /// Layout 1 kept in the body what a claim needs and a spend changes, and of actions their keys alone.

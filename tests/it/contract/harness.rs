@@ -11,6 +11,7 @@ use belfry::ports::broadcasts::Broadcasts;
 use belfry::ports::caps::Caps;
 use belfry::ports::clock::{Boot, Clock};
 use belfry::ports::deliveries::Deliveries;
+use belfry::ports::documents::Documents;
 use belfry::ports::gatherings::Gatherings;
 use belfry::ports::holds::Holds;
 use belfry::ports::outbox::OutboxMessages;
@@ -74,6 +75,7 @@ pub trait Ports:
     + Suppressions
     + PreferenceBook
     + Schedules
+    + Documents
     + Gatherings
 {
 }
@@ -92,6 +94,7 @@ impl<S> Ports for S where
         + Suppressions
         + PreferenceBook
         + Schedules
+        + Documents
         + Gatherings
 {
 }

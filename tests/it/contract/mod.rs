@@ -5,6 +5,7 @@ pub(crate) mod api_keys;
 pub(crate) mod broadcasts;
 mod caps;
 mod deliveries;
+mod documents;
 mod file;
 pub(crate) mod fixture;
 mod gatherings;

@@ -21,6 +21,7 @@ use belfry::ports::message::{Address, Outgoing, Rendered};
 use belfry::ports::pauses::Board;
 use belfry::ports::policy::{OUTBOX, Policy, Provider, Route};
 use belfry::ports::store_news::Unwatched;
+use belfry::ports::vault::Vault;
 use belfry::schedules;
 use belfry::store::redis::keys::Names;
 use belfry::store::redis::link::Link;
@@ -194,6 +195,7 @@ impl Field {
 fn node((number, store): (usize, Arc<dyn Ports>), policy: &Arc<Policy>, clock: &Arc<ShiftedClock>) -> Node {
     let (now, facts, tasks) = (policy.clone(), Arc::new(Untold), Arc::new(MachineTasks::default()));
     let ports = IntakePorts {
+        vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         deliveries: store.clone(),
         content: Arc::new(Plain),
         recipients: store.clone(),
@@ -216,6 +218,7 @@ fn node((number, store): (usize, Arc<dyn Ports>), policy: &Arc<Policy>, clock: &
         preferences: store.clone(),
         gatherings: store.clone(),
         pauses: Arc::new(Board::new(store.clone())),
+        endpoints: None,
         seen_token: Arc::new(|id: DeliveryId| id.to_string()),
         clock: clock.clone(),
         dice: Arc::new(MachineDice),

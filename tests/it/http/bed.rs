@@ -27,6 +27,7 @@ use belfry::ports::outbox::Misbehaviours;
 use belfry::ports::pauses::Board;
 use belfry::ports::policy::OUTBOX;
 use belfry::ports::suppressions::Suppressions;
+use belfry::ports::vault::Vault;
 use belfry::store::sqlite::InlineStore;
 use belfry_domain::outcome::RepeatGuard;
 use belfry_domain::timeline::ClaimMark;
@@ -111,6 +112,7 @@ fn pausing(
 fn ports(plan: &Plan, store: &Arc<InlineStore>, clock: &Arc<ShiftedClock>, facts: &Arc<Recorded>) -> IntakePorts {
     let policy = Arc::new(policy());
     IntakePorts {
+        vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         deliveries: plan.deliveries.clone().unwrap_or_else(|| store.clone()),
         content: Arc::new(Content::built_in().unwrap()),
         recipients: store.clone(),

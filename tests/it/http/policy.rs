@@ -44,6 +44,8 @@ pub fn policy() -> Policy {
         routes: BTreeMap::new(),
         environments: BTreeMap::new(),
         links: links(),
+        codes: Default::default(),
+        inbox_origins: Vec::new(),
         keep_record: 15 * DAY,
     }
 }

@@ -141,6 +141,7 @@ fn outgoing(intent: &str, address: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: notification.message_key(1),
         created_at: UnixMs(1),
         expires_at: UnixMs(i64::MAX),

@@ -24,7 +24,7 @@ pub struct Asked {
     pub line: String,
     pub headers: HeaderMap,
     pub body: String,
-    answer: oneshot::Sender<(StatusCode, String)>,
+    answer: oneshot::Sender<(StatusCode, HeaderMap, String)>,
 }
 
 impl HttpStub {
@@ -36,7 +36,7 @@ impl HttpStub {
         let take = move |method: Method, uri: Uri, headers: HeaderMap, body: String| async move {
             let (answer, answered) = oneshot::channel();
             drop(tell.try_send(Asked { line: format!("{method} {uri}"), headers, body, answer }));
-            answered.await.unwrap_or((StatusCode::BAD_GATEWAY, String::new()))
+            answered.await.unwrap_or((StatusCode::BAD_GATEWAY, HeaderMap::new(), String::new()))
         };
         runtime.spawn(async { axum::serve(listener, Router::new().fallback(take)).await });
         Self { url, asked }
@@ -61,6 +61,11 @@ impl Asked {
     }
 
     pub fn answer(self, status: u16, body: &Value) {
-        self.answer.send((status.try_into().unwrap(), body.to_string())).unwrap();
+        self.answer_with(status, &[], &body.to_string());
+    }
+
+    pub fn answer_with(self, status: u16, headers: &[(&str, &str)], body: &str) {
+        let headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
+        self.answer.send((status.try_into().unwrap(), headers, body.to_owned())).unwrap();
     }
 }

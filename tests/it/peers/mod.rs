@@ -5,6 +5,7 @@ pub mod fcm_sim;
 pub mod guarantees;
 pub mod http_stub;
 pub mod mail_server;
+pub(crate) mod programs;
 pub mod rng;
 pub mod signal;
 pub mod smtp_stub;

@@ -102,6 +102,7 @@ fn push_of(key: &str, token: &str, payload: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: child_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
         created_at: UnixMs(START * 1000),
         expires_at: UnixMs(START * 1000 + 3_600_001),

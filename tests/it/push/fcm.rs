@@ -141,6 +141,7 @@ pub fn outgoing(token: &str, key: &str, payload: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: child_key(KeyKind::Message, &[notification.0.as_bytes()]),
         created_at: UnixMs(START * 1000),
         expires_at: UnixMs(START * 1000).plus(Duration::from_secs(3600)),

@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use crate::peers::until::until;
 
 /// An operator's key.
-const KEY: &str = "an-operators-key-of-0123456789-abcdef";
+pub const KEY: &str = "an-operators-key-of-0123456789-abcdef";
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub struct Live {
@@ -100,6 +100,21 @@ impl Live {
         self.runtime.block_on(async { request.send().await.unwrap().status().as_u16() })
     }
 
+    pub fn url(&self) -> String {
+        format!("http://{}", self.app().address)
+    }
+
+    /// With the operator's key, to be finished by the test.
+    pub fn request(&self, method: &str, path: &str) -> reqwest::RequestBuilder {
+        self.client.request(method.parse().unwrap(), self.url() + path).bearer_auth(KEY)
+    }
+
+    pub fn post(&self, path: &str, key: &str, body: &Value) -> Value {
+        let (status, told) = self.asked("POST", path, Some(key), Some(body));
+        assert!(status < 300, "{path}: {status} {told}");
+        told
+    }
+
     /// As SIGHUP does.
     pub fn reload(&self, providers: &str) {
         let sources = self.sources(providers);
@@ -186,4 +201,12 @@ pub fn on_both_stores(config: &str, test: impl Fn(&Live)) {
     for store in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", server.url()))] {
         test(&Live::start_with(Runtime::new().unwrap(), store.as_deref(), config, |_| ()));
     }
+}
+
+/// Runs `test` on two servers that share a Redis.
+pub fn on_two_nodes(config: &str, test: impl FnOnce(Live, Live)) {
+    let server = crate::redis::Server::plain();
+    let store = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", server.url());
+    let [one, other] = [(); 2].map(|()| Live::start_over(Runtime::new().unwrap(), &store, config));
+    test(one, other);
 }

@@ -158,6 +158,7 @@ fn outgoing(key: &str, address: &str, payload: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: child_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
         created_at: START,
         expires_at: START.plus(HOUR),

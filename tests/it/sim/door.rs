@@ -18,6 +18,7 @@ use belfry::ports::policy::Policy;
 use belfry::ports::preferences::PreferenceBook;
 use belfry::ports::recipients::Recipients;
 use belfry::ports::suppressions::Suppressions;
+use belfry::ports::vault::Vault;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::timeline::Hop;
 use belfry_domain::{ChannelKind, NotificationId};
@@ -50,6 +51,7 @@ pub struct Door {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub vault: Arc<Vault>,
     pub policy: Arc<Policy>,
     pub bug: Option<Bug>,
 }
@@ -91,6 +93,7 @@ impl Door {
     pub fn ports(&self) -> IntakePorts {
         let policy = self.policy.clone();
         IntakePorts {
+            vault: self.vault.clone(),
             deliveries: self.store.clone(),
             content: Arc::new(Frozen(self.shell.world.clone())),
             recipients: self.recipients.clone(),

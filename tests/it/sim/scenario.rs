@@ -10,6 +10,7 @@ use belfry::ports::deliveries::{Deliveries, Owner};
 use belfry::ports::pauses::Board;
 use belfry::ports::policy::Policy;
 use belfry::ports::schedules::Schedule;
+use belfry::ports::vault::Vault;
 use belfry::schedules;
 use belfry::store::sqlite::InlineStore;
 use belfry_domain::admission::Rules;
@@ -202,6 +203,7 @@ impl Run {
             gatherings: line.clone(),
             pauses: Arc::new(Board::new(line.clone())),
             render: Arc::new(SimRender { bug: self.plan.bug, made: std::sync::atomic::AtomicU64::new(0) }),
+            endpoints: None,
             seen_token: Arc::new(|id| format!("seen {id}")),
             clock: shell.clone(),
             dice: shell.clone(),
@@ -249,6 +251,7 @@ fn door(node: NodeId, world: &World, store: &Arc<InlineStore>, (policy, bug): (A
         suppressions: store.clone(),
         preferences: store.clone(),
         gatherings: line,
+        vault: Vault::new(store.clone(), world.node(node), "", &[7; 32]),
         policy,
         bug,
     }

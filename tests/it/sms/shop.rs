@@ -1,13 +1,13 @@
 //! A server with a stand-in for Twilio, whose callbacks are signed by Twilio's own library.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use super::{ANN, ends, sms};
 use crate::peers::http_stub::HttpStub;
+use crate::peers::programs::{printed, python};
 use crate::push::live::Live;
 
 pub(super) const ACCOUNT: &str = "AC00000000000000000000000000000001";
@@ -24,18 +24,10 @@ pub(super) struct Shop {
     pub live: Live,
 }
 
-pub(super) fn python(code: &str) -> Command {
-    let mut command = Command::new(std::env::var("BELFRY_TEST_PYTHON").unwrap_or_else(|_| "python3".to_owned()));
-    command.args(["-c", code]).env("no_proxy", "127.0.0.1");
-    command
-}
-
 pub(super) fn signature(token: &str, url: &str, form: &[(&str, &str)]) -> String {
     let code = "import json, sys; from twilio.request_validator import RequestValidator as V\n\
                 print(V(sys.argv[1]).compute_signature(sys.argv[2], dict(json.loads(sys.argv[3]))))";
-    let done = python(code).args([token, url, &json!(form).to_string()]).output().unwrap();
-    assert!(done.status.success(), "run scripts/prepare and set BELFRY_TEST_PYTHON: {done:?}");
-    String::from_utf8(done.stdout).unwrap().trim().to_owned()
+    printed(python(code).args([token, url, &json!(form).to_string()]))
 }
 
 /// Where what becomes of this call is told.

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::shop::{ACCOUNT, MAIN, OF_CODES, Shop, TOKEN, door_of, python, signature};
+use super::shop::{ACCOUNT, MAIN, OF_CODES, Shop, TOKEN, door_of, signature};
 use super::{ANN, ends, sms};
+use crate::peers::programs::python;
 use crate::redis::Server;
 
 fn on_either_store(test: impl Fn(&Shop)) {

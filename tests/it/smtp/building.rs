@@ -102,6 +102,7 @@ fn of_a_template() -> EmailMessage {
         locale: None,
         time_zone: None,
         links: None,
+        code: None,
     };
     match content.render(&inputs, ChannelKind::Email, "to").unwrap() {
         Rendered::Email(mail) => *mail,

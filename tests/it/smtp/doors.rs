@@ -36,6 +36,7 @@ fn through(to: &str, content: &Value) -> Result<(), Vec<String>> {
         locale: None,
         time_zone: None,
         links: None,
+        code: None,
     };
     let made = CONTENT.render(&inputs, ChannelKind::Email, "to").map_err(|problem| vec![problem.to_string()])?;
     let Rendered::Email(mail) = made else { panic!("no mail") };

@@ -64,6 +64,7 @@ pub fn outgoing_of(key: &str, mail: EmailMessage, address: &str) -> Outgoing {
         delivery,
         send: 1,
         send_key: delivery.send_key(1),
+        signing_keys: Vec::new(),
         message_key: child_key(KeyKind::Message, &[notification.0.as_bytes(), &1_u32.to_be_bytes()]),
         created_at: ACCEPTED_AT,
         expires_at: ACCEPTED_AT.plus(Duration::from_secs(3600)),

@@ -54,11 +54,19 @@ pub fn filled(content: &Content, template: &str, locale: Option<&str>, json: &st
         locale: locale.map(str::to_owned),
         time_zone: None,
         links: None,
+        code: None,
     }
 }
 
 pub fn inline(inline: Inline) -> Inputs {
-    Inputs { to: to(), source: Source::Inline(Box::new(inline)), locale: None, time_zone: None, links: None }
+    Inputs {
+        to: to(),
+        source: Source::Inline(Box::new(inline)),
+        locale: None,
+        time_zone: None,
+        links: None,
+        code: None,
+    }
 }
 
 pub const fn slot(channel: ChannelKind) -> &'static str {

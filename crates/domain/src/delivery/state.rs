@@ -44,6 +44,9 @@ named_enum!(
         Drift = "drift",
         /// The provider's answer is one that nobody has described.
         UnrecognisedAnswer = "unrecognised_answer",
+        EndpointDisabled = "endpoint_disabled",
+        /// Its endpoint has another address than at the accept.
+        EndpointChanged = "endpoint_changed",
     }
 );
 

@@ -11,6 +11,7 @@ impl Why {
 
     /// A clause that fits after "because".
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table: one arm for each reason")]
     pub fn words(&self) -> String {
         let words = match self.code {
             WhyCode::Ok => "it was accepted",
@@ -64,10 +65,20 @@ impl Why {
             WhyCode::NotAskedFor => {
                 "messages like this are off on this channel for everybody who has not asked for them"
             }
+            WhyCode::BlockedByPolicy => "the address is blocked by policy",
+            WhyCode::EndpointRefused => "the receiver did not take it",
+            WhyCode::EndpointGone => "the receiver said that it is gone for good",
+            WhyCode::EndpointRemoved => "its endpoint is no longer registered",
             WhyCode::CapReached => return format!("as many as {} allows were counted", self.cap()),
         };
         match &self.answer {
-            Some(which) if WISHES.contains(&self.code) || self.code == WhyCode::NotAllowed => {
+            Some(which)
+                if WISHES.contains(&self.code)
+                    || matches!(
+                        self.code,
+                        WhyCode::NotAllowed | WhyCode::BlockedByPolicy | WhyCode::EndpointRefused
+                    ) =>
+            {
                 format!("{words} ({which})")
             }
             _ => words.into(),

@@ -207,6 +207,8 @@ const fn park_name(why: ParkWhy) -> &'static str {
         ParkWhy::MayHaveArrived => "parked, may have arrived",
         ParkWhy::AttemptsExhausted => "parked, attempts used up",
         ParkWhy::Poison => "parked, poison",
+        ParkWhy::EndpointDisabled => "parked, endpoint disabled",
+        ParkWhy::EndpointChanged => "parked, endpoint changed",
         ParkWhy::Drift => "parked, drift",
         ParkWhy::UnrecognisedAnswer => "parked, unrecognised answer",
     }
@@ -291,12 +293,13 @@ pub(crate) fn events() -> Vec<(String, Event)> {
     all
 }
 
-fn other_ways() -> [(String, Event); 5] {
+fn other_ways() -> [(String, Event); 6] {
     let moved = |after_unknown| Event::FailedOver {
         first: Box::new(held(DeferWhy::Breaker)),
         to: Elsewhere { provider: "standby".into(), cause: Cause::CircuitOpen, after_unknown },
     };
     [
+        ("its endpoint is disabled", Event::Parked(ParkWhy::EndpointDisabled)),
         ("failover", moved(false)),
         ("failover: also after unknown", moved(true)),
         ("escalation: not yet", Event::Escalation(Turn::NotYet { look_again: soon() })),

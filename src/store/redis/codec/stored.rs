@@ -95,6 +95,8 @@ struct StoredDelivery<'a> {
     gathering: Option<StoredGathering>,
     #[b(33)]
     stage: Option<StoredStage<'a>>,
+    #[n(34)]
+    generation: Option<u64>,
 }
 
 #[derive(Encode, Decode)]
@@ -257,6 +259,7 @@ pub fn write_delivery(it: &Delivery) -> Vec<u8> {
         device_environment: it.device.as_ref().and_then(|device| device.environment.as_deref()),
         suppressed_at_accept: it.suppressed_at_accept.map(WhyCode::name),
         gathering: it.gathering.as_ref().map(StoredGathering::of),
+        generation: it.generation,
         stage: it.stage.map(StoredStage::of),
     })
 }
@@ -285,6 +288,7 @@ pub fn read_delivery(body: &[u8], head: InHead) -> Result<Delivery> {
         spent: head.spent,
         stop: it.stop.map(StoredStop::read),
         gathering: it.gathering.map(StoredGathering::read),
+        generation: it.generation,
         stage: it.stage.map(StoredStage::read).transpose()?,
         created_at: UnixMs(it.created_at),
         due_at: head.due_at,

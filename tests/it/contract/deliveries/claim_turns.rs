@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use belfry::ports::deliveries::{Claim, Settle};
-use belfry_domain::State;
+use belfry_domain::{ChannelKind, State};
 
 use crate::contract::fixture::{ask, due_in, ended, intent_of};
 use crate::contract::harness::Harness;
@@ -9,6 +9,7 @@ use crate::contract::on_every_store_of_one_shard;
 
 on_every_store_of_one_shard!(
     tenants_take_turns_within_a_claim,
+    endpoints_of_one_tenant_take_turns,
     tenants_take_turns_from_claim_to_claim,
     within_a_tenant_the_longest_due_goes_first,
     a_tenant_with_nothing_due_costs_nobody_a_turn,
@@ -100,4 +101,18 @@ async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
     }
     found.sort();
     assert_eq!(found, ["t0700x", "t0700x", "t0900x", "t0900x"]);
+}
+
+async fn endpoints_of_one_tenant_take_turns(h: Harness) {
+    for (name, many) in [("endpoint:loud", 50), ("endpoint:quiet", 1)] {
+        let mut intent = intent_of(&h, name, "acme", many);
+        for one in &mut intent.deliveries {
+            (one.channel, one.address_mask) = (ChannelKind::Webhook, name.into());
+        }
+        h.create(intent).await;
+        h.clock.step(10);
+    }
+    let claims = h.claims(ask(1, 2)).await.claims;
+    assert_eq!(tenants(&claims), ["acme"; 2]);
+    assert_ne!(claims[0].delivery.address_mask, claims[1].delivery.address_mask);
 }

@@ -46,6 +46,8 @@ impl Run {
                 .into(),
             environments: BTreeMap::new(),
             links: LinkPolicy::default(),
+            codes: Default::default(),
+            inbox_origins: Vec::new(),
             keep_record: Duration::from_secs(15 * 24 * 3600),
         };
         if let Some(slow) = self.standby {

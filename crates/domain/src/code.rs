@@ -1,0 +1,206 @@
+//! Login codes of one recipient for one purpose (NIST SP 800-63B, 5.1.3.2 and 5.2.2): short-lived, used once, guessed
+//! at only a few times.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::key::{Key, NotificationId};
+use crate::lane::{ChannelKind, named_enum};
+use crate::time::UnixMs;
+
+/// No code is valid for longer. For so long a check's answer is given again, and an old code is told from a wrong one.
+pub const LONGEST: Duration = Duration::from_secs(10 * 60);
+/// Of codes and of checks, each.
+const KEPT: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CodeRules {
+    pub digits: u8,
+    pub validity: Duration,
+    /// Wrong guesses until it is locked.
+    pub tries: u8,
+    /// For so long, and so long a wrong guess counts.
+    pub lock: Duration,
+    /// So many requests in any `window`.
+    pub limit: u8,
+    pub window: Duration,
+    /// The next channel has its turn where none was accepted by then.
+    pub fallback_after: Duration,
+}
+
+impl Default for CodeRules {
+    fn default() -> Self {
+        let [lock, window, fallback_after] = [15 * 60, 5 * 60, 30].map(Duration::from_secs);
+        Self { digits: 6, validity: LONGEST, tries: 5, lock, limit: 5, window, fallback_after }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Code {
+    pub digits: String,
+    /// Keyed hash of the digits, which is what is compared: how long that takes says nothing about them.
+    pub mac: Key,
+    pub expires_at: UnixMs,
+    pub used: bool,
+}
+
+named_enum!(
+    /// What a check found.
+    Reason {
+        Ok = "ok",
+        Wrong = "wrong",
+        Expired = "expired",
+        Used = "used",
+        Locked = "locked",
+        /// There is no code to compare it with.
+        NoCode = "no_code",
+    }
+);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checked {
+    pub reason: Reason,
+    pub tries_left: u8,
+    pub locked_until: Option<UnixMs>,
+}
+
+/// What became of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckAnswer {
+    First(Checked),
+    Repeat(Checked),
+    /// Its key came before with another guess.
+    KeyReused,
+}
+
+/// No code is sent before then.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotNow {
+    Capped(UnixMs),
+    Locked(UnixMs),
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Check {
+    key: Key,
+    guess: Key,
+    at: UnixMs,
+    answer: Checked,
+}
+
+/// All that is kept. It is written whole and only over what was read, so that guesses at one moment each cost a try.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Codes {
+    /// The oldest first; so for the requests and the checks.
+    codes: Vec<Code>,
+    /// Hashes of where they went.
+    addresses: BTreeMap<ChannelKind, String>,
+    /// Each with the end of its window.
+    requests: Vec<(NotificationId, UnixMs)>,
+    checks: Vec<Check>,
+    /// A new code does not give tries back: else asking for one would be the way around the lock.
+    wrong: u8,
+    wrong_until: Option<UnixMs>,
+}
+
+impl Code {
+    fn is_valid(&self, now: UnixMs) -> bool {
+        !self.used && now < self.expires_at
+    }
+}
+
+impl Codes {
+    /// The code to send for `request`: the newest while a third of its validity is left, else `fresh`.
+    ///
+    /// # Errors
+    /// [`NotNow`]; nothing is counted.
+    pub fn ask(
+        &mut self,
+        request: NotificationId,
+        to: &BTreeMap<ChannelKind, String>,
+        fresh: &Code,
+        rules: &CodeRules,
+        now: UnixMs,
+    ) -> Result<Code, NotNow> {
+        self.forget(now);
+        if let Some(until) = self.locked_until(rules) {
+            return Err(NotNow::Locked(until));
+        }
+        if self.requests.iter().all(|(before, _)| *before != request) {
+            if let Some((_, until)) = self.requests.iter().rev().nth(usize::from(rules.limit).saturating_sub(1)) {
+                return Err(NotNow::Capped(*until));
+            }
+            self.requests.push((request, now.plus(rules.window)));
+        }
+        // Else whoever had it sent to an address of their own could prove somebody else's with it.
+        if to.iter().any(|(channel, address)| self.addresses.get(channel).is_some_and(|before| before != address)) {
+            self.codes.clear();
+            self.addresses.clear();
+        }
+        self.addresses.extend(to.clone());
+        match self.codes.last() {
+            Some(newest) if !newest.used && newest.expires_at.since(now) * 3 >= rules.validity => Ok(newest.clone()),
+            _ => {
+                self.codes.push(fresh.clone());
+                Ok(fresh.clone())
+            }
+        }
+    }
+
+    /// Spends a try on `guess`, a hash as [`Code::mac`]. The right one uses up all that are valid.
+    pub fn check(&mut self, key: Key, guess: Key, rules: &CodeRules, now: UnixMs) -> CheckAnswer {
+        self.forget(now);
+        if let Some(before) = self.checks.iter().find(|before| before.key == key) {
+            return if before.guess == guess { CheckAnswer::Repeat(before.answer) } else { CheckAnswer::KeyReused };
+        }
+        let counts = self.locked_until(rules).is_none() && self.codes.iter().any(|code| code.is_valid(now));
+        let found = match self.codes.iter().rfind(|code| code.mac == guess) {
+            Some(code) if code.used => Reason::Used,
+            Some(code) if counts && code.is_valid(now) => Reason::Ok,
+            Some(_) => Reason::Expired,
+            None if counts => Reason::Wrong,
+            None => Reason::NoCode,
+        };
+        if found == Reason::Ok {
+            self.codes.iter_mut().for_each(|code| code.used = true);
+            (self.wrong, self.wrong_until) = (0, None);
+        } else if counts {
+            (self.wrong, self.wrong_until) = (self.wrong + 1, Some(now.plus(rules.lock)));
+        }
+        let locked_until = self.locked_until(rules);
+        if locked_until.is_some() {
+            self.codes.clear();
+        }
+        let reason = locked_until.map_or(found, |_| Reason::Locked);
+        let answer = Checked { reason, tries_left: rules.tries.saturating_sub(self.wrong), locked_until };
+        if counts {
+            self.checks.push(Check { key, guess, at: now, answer });
+        }
+        CheckAnswer::First(answer)
+    }
+
+    /// From then on nothing of it matters; nothing where that is so already.
+    #[must_use]
+    pub fn until(&self) -> Option<UnixMs> {
+        let told = self.codes.iter().map(|code| code.expires_at).chain(self.checks.iter().map(|check| check.at));
+        let counted = self.requests.iter().map(|(_, until)| *until).chain(self.wrong_until);
+        told.map(|at| at.plus(LONGEST)).chain(counted).max()
+    }
+
+    fn locked_until(&self, rules: &CodeRules) -> Option<UnixMs> {
+        self.wrong_until.filter(|_| self.wrong >= rules.tries)
+    }
+
+    fn forget(&mut self, now: UnixMs) {
+        self.codes.retain(|code| now.since(code.expires_at) < LONGEST);
+        self.codes.drain(..self.codes.len().saturating_sub(KEPT));
+        self.checks.retain(|check| now.since(check.at) < LONGEST);
+        self.checks.drain(..self.checks.len().saturating_sub(KEPT));
+        self.requests.retain(|(_, until)| now < *until);
+        if self.wrong_until.take_if(|until| now >= *until).is_some() {
+            self.wrong = 0;
+        }
+    }
+}

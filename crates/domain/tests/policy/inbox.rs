@@ -1,0 +1,32 @@
+//! An inbox's bounds, and repeats.
+
+use belfry_domain::inbox::{Inbox, MessageState};
+use belfry_domain::{DeliveryId, Key, UnixMs};
+
+fn id(number: u8) -> Key {
+    Key::from_bytes([number; 12])
+}
+
+fn add(inbox: &mut Inbox, number: u8) -> Option<Key> {
+    inbox.add(id(number), DeliveryId(id(number)), UnixMs(100), UnixMs(0))
+}
+
+#[test]
+fn a_repeat_makes_nothing_unread_again() {
+    let mut inbox = Inbox::default();
+    add(&mut inbox, 1);
+    inbox.mark(&[id(1)], MessageState::Read, UnixMs(0));
+    let before = inbox.clone();
+    add(&mut inbox, 1);
+    inbox.mark(&[id(1)], MessageState::Read, UnixMs(9));
+    assert_eq!(inbox, before);
+}
+
+#[test]
+fn what_is_read_makes_room_first_and_what_is_over_counts_no_more() {
+    let mut inbox = Inbox::default();
+    assert!((0..200).all(|number| add(&mut inbox, number).is_none()));
+    inbox.mark(&[id(7)], MessageState::Read, UnixMs(0));
+    assert_eq!([200, 201].map(|number| add(&mut inbox, number)), [Some(id(7)), Some(id(0))]);
+    assert_eq!([99, 100].map(|at| inbox.unread(UnixMs(at))), [200, 0]);
+}

@@ -1,0 +1,64 @@
+// A shop's page on another origin, under a strict policy, in two tabs. BELFRY_SCREENSHOTS names a folder for pictures.
+const assert = require("node:assert/strict");
+const { once } = require("node:events");
+const { createServer } = require("node:http");
+const { chromium } = require("playwright-core");
+const [belfry, key] = process.argv.slice(1);
+
+async function post(path, body) {
+  const headers = { authorization: `Bearer ${key}`, "content-type": "application/json", "idempotency-key": crypto.randomUUID() };
+  const answer = await fetch(belfry + path, { method: "POST", headers, body: JSON.stringify(body) });
+  assert(answer.ok, `${path}: ${answer.status}`);
+  return answer.text();
+}
+const tell = (push) => post("/v1/notifications", { class: "receipt", to: { recipient: "ann" }, channels: ["inbox"], content: { push } });
+const bell = (page, unread) => page.getByRole("button", { name: `Notifications, ${unread} unread` });
+
+const shop = createServer(async (request, answer) => {
+  if (request.url === "/token") return answer.end(await post("/v1/inbox/ann/token", { lasts: "3s" }));
+  answer.writeHead(200, { "content-type": "text/html", "content-security-policy": `default-src 'self' ${belfry}` });
+  answer.end(`<!doctype html><html lang="en"><title>Shop</title><meta name="color-scheme" content="light dark">
+    <main><h1>Shop</h1><font face="sans-serif"><belfry-inbox token-url="/token"></belfry-inbox></font></main>
+    <script src="${belfry}/inbox.js"></script>`);
+});
+
+async function visit(browser) {
+  const context = await browser.newContext({ viewport: { width: 480, height: 480 } });
+  const errors = [];
+  context.on("weberror", (it) => errors.push(it.error()));
+  const [page, tab] = [await context.newPage(), await context.newPage()];
+  await tell({ title: "Order 42 has shipped", body: "It will be with you on Thursday.", link: "https://shop.example/42" });
+  for (const one of [tab, page]) await one.goto(`http://127.0.0.1:${shop.address().port}/`);
+  await bell(page, 1).click();
+  assert.equal(await page.getByRole("link").getAttribute("href"), "https://shop.example/42");
+
+  // Its token has run out, and it goes on with the next.
+  await page.waitForResponse("**/token");
+  await tell({ title: "<img src=x onerror=alert(1)>", link: "javascript:alert(1)" });
+  await tell({ title: "Bob mentioned you", body: "Could you look at the invoice before Friday? The total seems off." });
+  await bell(page, 3).waitFor();
+  assert.deepEqual([await page.locator("img").count(), await page.getByRole("link").count()], [0, 1]);
+  await page.getByText("<img src=x").click();
+  await bell(tab, 2).waitFor();
+
+  await page.evaluate(require("axe-core").source);
+  for (const colorScheme of ["dark", "light"]) {
+    await page.emulateMedia({ colorScheme });
+    if (process.env.BELFRY_SCREENSHOTS) await page.screenshot({ path: `${process.env.BELFRY_SCREENSHOTS}/bell-${colorScheme}.png` });
+    assert.deepEqual(await page.evaluate(async () => (await axe.run("belfry-inbox")).violations.map(({ id }) => id)), []);
+  }
+  await page.getByRole("listitem").filter({ hasText: "Bob" }).getByRole("button", { name: "Archive" }).press("Enter");
+  await page.getByText("Bob").waitFor({ state: "detached" });
+  await page.getByText("Mark all as read").click();
+  await bell(tab, 0).waitFor();
+  await page.keyboard.press("Escape");
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
+  assert.deepEqual(errors, []);
+}
+
+(async () => {
+  await once(shop.listen(0, "127.0.0.1"), "listening");
+  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox", "--no-proxy-server"] });
+  await visit(browser).finally(() => browser.close());
+  process.exit(0);
+})();

@@ -1,0 +1,22 @@
+//! Python and Node.js, with what `scripts/prepare` has installed for them.
+
+use std::process::Command;
+
+pub fn python(code: &str) -> Command {
+    let mut command = Command::new(std::env::var("BELFRY_TEST_PYTHON").unwrap_or_else(|_| "python3".to_owned()));
+    command.args(["-c", code]).env("no_proxy", "127.0.0.1");
+    command
+}
+
+pub fn node(code: &str) -> Command {
+    let mut command = Command::new("node");
+    command.args(["-e", code]).env("NODE_PATH", std::env::var("BELFRY_TEST_NODE_MODULES").unwrap_or_default());
+    command
+}
+
+/// What it prints; it has to end well.
+pub fn printed(command: &mut Command) -> String {
+    let done = command.output().unwrap();
+    assert!(done.status.success(), "(scripts/test sets up what this needs) {}", String::from_utf8_lossy(&done.stderr));
+    String::from_utf8(done.stdout).unwrap().trim().to_owned()
+}

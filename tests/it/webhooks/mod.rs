@@ -1,0 +1,39 @@
+//! Webhooks, over the API of a whole server.
+
+mod egress;
+mod endpoints;
+mod signatures;
+
+use serde_json::{Value, json};
+
+use crate::peers::http_stub::HttpStub;
+use crate::push::live::Live;
+
+const CONFIG: &str = "[channels.webhook]\nproviders = ['p']\n\
+    [providers.p]\nkind = 'webhook'\nallow_http = true\nallow_networks = ['127.0.0.1/32']\n";
+/// Of the standard's own examples.
+const KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+
+/// With so many waits of next to nothing.
+fn hasty(waits: usize, more: &str) -> String {
+    format!("{CONFIG}schedule = {:?}\n{more}\n[classes.receipt.retry]\nbase = '1ms'\n", vec!["20ms"; waits])
+}
+
+fn hook(to: &str) -> Value {
+    json!({"class": "receipt", "to": {"webhook": to}, "channels": ["webhook"], "content": {"webhook": {"order": 42}}})
+}
+
+fn registered(live: &Live, name: &str) -> HttpStub {
+    let stub = HttpStub::start(&live.runtime);
+    let url = format!("{}/s3cret", stub.url);
+    live.put(&format!("/v1/endpoints/{name}"), &json!({"url": url, "secret": KEY, "owner_email": "owner@example.com"}));
+    stub
+}
+
+/// Answers the next call; its `webhook-id`.
+fn answer(stub: &HttpStub, status: u16) -> String {
+    let call = stub.next();
+    let id = call.headers["webhook-id"].to_str().unwrap().to_owned();
+    call.answer_with(status, &[], "as it says");
+    id
+}
