@@ -40,7 +40,7 @@
     .dot { position: absolute; inset-inline-start: 15px; top: 18px; width: 8px; height: 8px; border-radius: 50%; background: var(--accent) }
     .dot + .title { font-weight: 600 }
     .body, time, .archive { color: var(--faint) }
-    time { font-size: 12px }
+    .body { white-space: pre-line } time { font-size: 12px }
     .archive { padding: 12px } .archive svg { width: 18px }`);
 
   function make(tag, properties = {}, ...children) {

@@ -118,6 +118,10 @@ pub enum Fact {
     CodeChecked {
         reason: Reason,
     },
+    /// `by`: public name of the key.
+    CodesUnlocked {
+        by: String,
+    },
     /// A store call failed; `verb` is the port's method.
     StoreUnavailable {
         verb: &'static str,

@@ -67,8 +67,9 @@ fn one_delivery(look: &Look, it: &DeliveryView, start: Timestamp) -> String {
     let to = if to.is_empty() { to } else { format!(" to {to}") };
     let mut text = format!("{}{to}  {}  {}\n", it.channel, look.state(&it.state), look.paint(Colour::Faint, &it.id));
     text.push_str(&format!("  {}\n", it.reason));
-    for entry in &it.timeline {
-        let line = format!("  {:>10}  {}\n", relative(start, entry.at), happened(entry, &it.provider, start));
+    for (at, entry) in it.timeline.iter().enumerate() {
+        let provider = it.timeline[at..].iter().find_map(|later| later.from.as_ref()).unwrap_or(&it.provider);
+        let line = format!("  {:>10}  {}\n", relative(start, entry.at), happened(entry, provider, start));
         text.push_str(&line);
     }
     if let Some(count) = it.timeline_left_out {
@@ -166,6 +167,7 @@ fn outcome<'a>(word: &'a str, why: Option<&str>) -> &'a str {
 
 fn deferred(word: &str) -> &str {
     match word {
+        "escalation" => "to look again whether the channels before it are enough",
         "retry" => "to try again",
         "budget" => "the lane's retry budget is used up",
         "pace" => "the provider asked to slow down",

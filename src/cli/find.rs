@@ -68,7 +68,13 @@ fn drawn(look: &Look, page: &Page) -> String {
         let Some(first) = told_of(it) else { return Vec::new() };
         let to = format!("{} {}{}", first.channel, first.whereto(), others(it, first));
         let received = format!("{:.0}", it.created_at);
-        vec![it.id.clone(), received, it.class.clone(), look.state(&first.state), to, first.reason.clone()]
+        let went = |one: &DeliveryView| ["accepted", "delivered"].contains(&one.state.as_str());
+        let instead = it.deliveries.iter().find(|one| went(one) && !went(first) && one.channel != first.channel);
+        let why = instead.map_or_else(
+            || first.reason.clone(),
+            |one| format!("It went by {}. By {}: {}", one.channel, first.channel, first.reason),
+        );
+        vec![it.id.clone(), received, it.class.clone(), look.state(&first.state), to, why]
     };
     let rows: Vec<Vec<String>> = page.found().iter().map(row).collect();
     let mut text = table(look, &["NOTIFICATION", "RECEIVED", "CLASS", "STATE", "TO", "WHY"], &rows);

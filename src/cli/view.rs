@@ -105,6 +105,7 @@ pub struct DeliveryView {
 pub struct EntryView {
     pub at: jiff::Timestamp,
     pub what: String,
+    pub from: Option<String>,
     pub send: Option<u32>,
     pub attempt: Option<u32>,
     pub outcome: Option<String>,

@@ -21,7 +21,21 @@ impl Config {
     /// What to look at, by key.
     #[must_use]
     pub fn notes(&self) -> Vec<Note> {
-        self.links_lead_nowhere().into_iter().chain(self.alike()).collect()
+        self.links_lead_nowhere().into_iter().chain(self.alike()).chain(self.unused()).collect()
+    }
+
+    /// Providers that get nothing, while what they were meant for goes to the outbox.
+    fn unused(&self) -> impl Iterator<Item = Note> {
+        let is_named = |name: &String| self.channels.values().any(|channel| channel.providers.contains(name));
+        let unused = self
+            .providers
+            .iter()
+            .filter(move |(name, it)| !is_named(name) && !matches!(it.kind, ProviderKind::Outbox(_)));
+        unused.map(|(name, _)| Note {
+            key: format!("providers.{name}"),
+            what: format!("gets nothing: no [channels.<kind>] has providers = [\"{name}\"]"),
+            matters: false,
+        })
     }
 
     /// Links in mail that really goes out, where nobody outside is told how this server is reached.

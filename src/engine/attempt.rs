@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use belfry_domain::admission::{Verdict, admit};
 use belfry_domain::caps::Cap;
-use belfry_domain::delivery::DeferWhy;
+use belfry_domain::delivery::{DeferWhy, ParkWhy};
 
 use belfry_domain::timeline::ClaimMark;
 use belfry_domain::{Class, Delivery, Event, Lane, Outcome, UnixMs, Why, WhyCode};
@@ -238,6 +238,9 @@ impl<'a> Work<'a> {
         };
         match self.admitted(delivery, said) {
             Verdict::Call => {}
+            Verdict::Expire if delivery.outlives_expiry(&self.claim.notification, self.class) => {
+                return Some(Event::Parked(ParkWhy::EndpointFailing));
+            }
             refused => return Some(Event::Admitted(refused)),
         }
         if self.claim.newest_away {
@@ -319,6 +322,7 @@ impl<'a> Work<'a> {
         };
         let took = clock.boot().saturating_sub(started);
         self.shared.calls.took(&held.delivery.lane.provider, took);
+        service.iter().for_each(|service| self.receiver_took(service, took));
         let outcome = self.heard(outcome, &held.delivery, (&out.address, aimed)).await;
         self.note_health(&held.delivery.lane.provider, service, &outcome);
         self.note_stop(out, &outcome).await;
@@ -347,10 +351,14 @@ impl<'a> Work<'a> {
         if !self.is_current(provider) {
             return;
         }
+        let cause = outcome.why().code;
+        if !self.peers.is_empty() && matches!(cause, WhyCode::ProviderFailed | WhyCode::CutAfter) {
+            return shared.circuit_changed(provider, None, (shared.health.failed(provider, now), cause));
+        }
         let heard = shared.health.record(provider, service, outcome, now);
         for forgotten in heard.forgotten {
             shared.circuit_closed(provider, Some(forgotten));
         }
-        shared.circuit_changed(provider, service, (heard.change, outcome.why().code));
+        shared.circuit_changed(provider, service, (heard.change, cause));
     }
 }

@@ -118,6 +118,17 @@ impl Calls {
         Some(Slot { calls: self.clone(), lane: lane.clone() })
     }
 
+    /// A turn where fewer than `most` have one, whatever their priority.
+    pub(super) fn enter_below(&self, lane: &Lane, most: u16) -> Option<Slot> {
+        let mut doors = self.locked();
+        let taken = &mut doors.entry(lane.provider.clone()).or_default().taken;
+        if taken.iter().sum::<u16>() >= most {
+            return None;
+        }
+        taken[place(lane.priority)] += 1;
+        Some(Slot { calls: self.clone(), lane: lane.clone() })
+    }
+
     /// How many calls are under way.
     pub(super) fn under_way(&self, provider: &str) -> u16 {
         self.locked().get(provider).map_or(0, |door| door.taken.iter().sum())

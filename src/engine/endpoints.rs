@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use belfry_domain::admission::Verdict;
 use belfry_domain::delivery::DeferWhy;
 use belfry_domain::endpoint::Endpoint;
-use belfry_domain::{Delivery, Event, Outcome, Why, WhyCode};
+use belfry_domain::{Delivery, Event, Outcome};
 
 use super::attempt::Work;
 use crate::facts::Fact;
@@ -44,10 +43,13 @@ impl Work<'_> {
             deps.facts.record(&Fact::StoreUnavailable { verb: "endpoint", why });
             self.shared.hold_for(STORE_AWAY, DeferWhy::Retry)
         })?;
-        let endpoint = found.ok_or(Event::Admitted(Verdict::Suppress(Why::new(WhyCode::EndpointRemoved))))?;
+        let endpoint = found.ok_or(Endpoint::removed())?;
         let now = deps.clock.now();
-        if let Some(event) = endpoint.instead(delivery, now) {
-            return Err(event);
+        match endpoint.instead(delivery, now) {
+            // Or a receiver that asks for a second each time has its whole backlog written anew every second.
+            Some(Event::Held { until, why }) => return Err(self.behind(delivery, until.since(now), why)),
+            Some(event) => return Err(event),
+            None => {}
         }
         // The outbox shows addresses to whoever may read, and this one is a secret.
         if self.provider.channel.endpoint_rules().is_some() {

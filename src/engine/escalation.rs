@@ -19,7 +19,14 @@ impl Shared {
         let since = notification.send_at.map_or(delivery.created_at, |at| at.max(delivery.created_at));
         match self.deps.deliveries.read(&Owner::of(notification), notification.id).await {
             Ok(Some(record)) => {
-                return turn(delivery, &record.deliveries, since, self.deps.clock.now()).map(Event::Escalation);
+                return turn(
+                    delivery,
+                    &record.deliveries,
+                    |one| !self.works(&one.lane.provider),
+                    since,
+                    self.deps.clock.now(),
+                )
+                .map(Event::Escalation);
             }
             Ok(None) => {}
             Err(why) => self.deps.facts.record(&Fact::StoreUnavailable { verb: "read", why }),

@@ -38,7 +38,7 @@ impl Shared {
         self.standings.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn works(&self, provider: &str) -> bool {
+    pub(super) fn works(&self, provider: &str) -> bool {
         matches!(self.health.gate(provider, self.deps.clock.boot()), Gate::Open | Gate::AtMost(_))
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_domain::breaker::{Breaker, Change};
+use belfry_domain::breaker::{Breaker, Change, OpenWhy};
 use belfry_domain::budget::RetryBudget;
 use belfry_domain::{Lane, Outcome};
 
@@ -126,6 +126,11 @@ impl Health {
             Some(service) => of.record_of(service, outcome, now),
             None => Heard { change: of.own.record(outcome, now), forgotten: Vec::new() },
         }
+    }
+
+    /// Of a provider that has peers. What it may have taken stays with it, so only an open circuit spares the next message.
+    pub(super) fn failed(&self, provider: &str, now: Boot) -> Change {
+        self.circuits().entry(provider.to_owned()).or_default().own.failed(OpenWhy::Failing, now)
     }
 
     /// The circuits that were open for what may be mended are closed again. Which.

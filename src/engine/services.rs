@@ -17,6 +17,8 @@ use super::health::Gate;
 use crate::ports::channel::Service;
 use crate::ports::clock::Boot;
 
+mod receivers;
+
 /// A service that has all of its places taken and has not answered for so long is silent.
 const SILENT: Duration = Duration::from_secs(1);
 const SHORTEST_WAIT: Duration = Duration::from_secs(1);
@@ -25,15 +27,9 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 /// So many services that have answered are remembered.
 const PROVEN: usize = 1024;
 
-/// Calls at once to a receiver of webhooks that has not answered yet: many dead ones fit into the quarter.
-const FIRST_CALLS: u16 = 3;
-/// A receiver of webhooks at which a claim has waited so long gets more than it takes.
-const CROWDED: Duration = Duration::from_millis(500);
-
 #[derive(Default)]
 pub(super) struct Services {
-    /// Until when each is taken for crowded.
-    crowded: Mutex<BTreeMap<String, Boot>>,
+    receivers: receivers::Receivers,
     calls: Calls,
     /// When each that is being called answered last, or was called first.
     heard: Mutex<BTreeMap<String, Boot>>,
@@ -132,13 +128,10 @@ impl Work<'_> {
         let (services, now) = (&self.shared.services, self.shared.deps.clock.boot());
         let (provider, priority) = (&delivery.lane.provider, delivery.lane.priority);
         let concurrency = self.provider.concurrency;
-        let most = match self.provider.channel.endpoint_rules() {
-            Some(_) if services.is_unproven(provider, &service) => FIRST_CALLS,
-            Some(rules) => rules.calls,
-            None => (concurrency / 2).max(1),
-        };
-        let behind = |left| self.behind(delivery, left, DeferWhy::Breaker);
         let lane = Lane::new(door(provider, &service), priority);
+        let rules = self.provider.channel.endpoint_rules();
+        let most = rules.map_or((concurrency / 2).max(1), |rules| self.calls_to_receiver(&lane, rules));
+        let behind = |left| self.behind(delivery, left, DeferWhy::Breaker);
         let slot = match self.shared.health.gate_of(provider, &service, now) {
             Gate::Shut { until } => return Err(behind(until.saturating_sub(now))),
             Gate::Trial => {
@@ -149,6 +142,9 @@ impl Work<'_> {
             Gate::Open => self.turn_unless_crowded(delivery, &lane, most).await?,
         };
         let mut place = Place { of: services, slots: vec![(lane.provider, slot)], service };
+        if rules.is_some() {
+            return self.among_receivers(delivery, place);
+        }
         // After its own: whoever waits for one service must not keep all other new ones out meanwhile.
         if services.is_unproven(provider, &place.service) {
             let lane = Lane::new(door_of_unproven(provider), priority);
@@ -156,30 +152,6 @@ impl Work<'_> {
             place.slots.push((lane.provider, slot));
         }
         Ok(place)
-    }
-
-    /// Claims that wait for a slow receiver of webhooks would hold all of the lane's permits: as many may as it takes calls.
-    async fn turn_unless_crowded(&self, delivery: &Delivery, door: &Lane, most: u16) -> Result<Slot, Event> {
-        let (services, clock) = (&self.shared.services, &self.shared.deps.clock);
-        let turn = async {
-            self.turn_at(door, most).await.map_err(|Silent| self.behind(delivery, Duration::ZERO, DeferWhy::Breaker))
-        };
-        if self.provider.channel.endpoint_rules().is_none() || services.calls.waiting(door) < usize::from(most) {
-            return turn.await;
-        }
-        let crowded = || services.crowded.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = clock.boot();
-        if crowded().get(&door.provider).is_none_or(|until| *until <= now) {
-            tokio::select! {
-                biased;
-                turn = turn => return turn,
-                () = clock.sleep_until(now + CROWDED) => {}
-            }
-            let mut crowded = crowded();
-            crowded.retain(|_, until| now < *until);
-            crowded.insert(door.provider.clone(), now + LONGEST_WAIT);
-        }
-        Err(self.behind(delivery, Duration::ZERO, DeferWhy::Pace))
     }
 
     /// Waits while the service answers others.
@@ -208,16 +180,17 @@ impl Work<'_> {
 
     /// Puts the message off, for `left` at least; twice as long each time in a row, and not all alike: each time
     /// costs a claim and a write, and one is enough to try a service out.
-    fn behind(&self, delivery: &Delivery, left: Duration, why: DeferWhy) -> Event {
+    pub(super) fn behind(&self, delivery: &Delivery, left: Duration, why: DeferWhy) -> Event {
         let before = match delivery.timeline.entries.last().map(|entry| &entry.happened) {
             Some(Happened::Deferred { why: before, times, .. }) if *before == why => (*times).min(6),
             _ => 0,
         };
         let wait = SHORTEST_WAIT.saturating_mul(1 << before).min(LONGEST_WAIT).max(left);
-        let millis = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
+        let over = if why == DeferWhy::Pace { wait.min(LONGEST_WAIT) } else { wait };
+        let millis = u64::try_from(over.as_millis()).unwrap_or(u64::MAX).max(1);
         let spread = Duration::from_millis(self.shared.deps.dice.roll() % millis / 2);
         // One that works must not lie idle between two waves.
-        let wait = if why == DeferWhy::Pace { SHORTEST_WAIT + spread * 2 } else { wait + spread };
+        let wait = if why == DeferWhy::Pace { left.max(SHORTEST_WAIT) + spread * 2 } else { wait + spread };
         self.shared.hold_for(wait, why)
     }
 }

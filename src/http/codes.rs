@@ -10,12 +10,12 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::http::api::Shared;
-use crate::http::auth::{Allowed, ToSend};
+use crate::http::auth::{Allowed, ToAdmin, ToSee, ToSend};
 use crate::http::body::{SMALL, json};
 use crate::http::closed_sets;
 use crate::http::headers::{idempotency_key, traceparent};
 use crate::http::notifications::{mark_replayed, told};
-use crate::http::openapi::CodeProblems;
+use crate::http::openapi::{BodyProblems, CodeProblems};
 use crate::http::problem::{Code, Problem};
 use crate::http::schema::{self, KeyHeader};
 use crate::http::view::Taken;
@@ -163,4 +163,74 @@ pub async fn check(State(api): State<Shared>, allowed: Allowed<ToSend>, request:
         };
     let (valid, locked_until) = (it.reason == Reason::Ok, it.locked_until.map(rfc3339));
     Ok(answered(Json(CodeChecked { valid, reason: it.reason, tries_left: it.tries_left, locked_until }), replayed))
+}
+
+#[derive(ToSchema)]
+pub struct CodeHolder {
+    #[schema(min_length = 1, max_length = 255)]
+    pub recipient: String,
+    #[schema(min_length = 1, max_length = 255)]
+    pub purpose: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct CodeStatus {
+    /// Of the newest code. Absent: none is valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub valid_until: Option<String>,
+    pub tries_left: u8,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub locked_until: Option<String>,
+    /// No further request is taken before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub capped_until: Option<String>,
+}
+
+/// See why somebody's codes do not work
+///
+/// Changes nothing.
+#[utoipa::path(
+    post,
+    path = "/v1/codes/status",
+    tag = "codes",
+    operation_id = "codes_status",
+    request_body = CodeHolder,
+    responses((status = 200, description = "As it stands.", body = CodeStatus), BodyProblems),
+    security(("key" = []))
+)]
+pub async fn status(
+    State(api): State<Shared>,
+    allowed: Allowed<ToSee>,
+    request: Request,
+) -> Result<Json<CodeStatus>, Problem> {
+    let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
+    let it = api.stored("code", api.deps.intake.code_standing(&allowed.caller, &holder)).await?;
+    let [valid_until, locked_until, capped_until] =
+        [it.valid_until, it.locked_until, it.capped_until].map(|at| at.map(rfc3339));
+    Ok(Json(CodeStatus { valid_until, tries_left: it.tries_left, locked_until, capped_until }))
+}
+
+/// Give somebody their tries and requests back
+///
+/// Takes a key with `admin`. Codes that a lock has ended stay void.
+#[utoipa::path(
+    post,
+    path = "/v1/codes/unlock",
+    tag = "codes",
+    operation_id = "codes_unlock",
+    request_body = CodeHolder,
+    responses((status = 204, description = "They can ask for a code."), BodyProblems),
+    security(("key" = []))
+)]
+pub async fn unlock(
+    State(api): State<Shared>,
+    allowed: Allowed<ToAdmin>,
+    request: Request,
+) -> Result<StatusCode, Problem> {
+    let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
+    api.stored("code", api.deps.intake.unlock_codes(&allowed.caller, &holder)).await?;
+    Ok(StatusCode::NO_CONTENT)
 }

@@ -159,9 +159,10 @@ async fn act(api: &Shared, caller: &Caller, id: DeliveryId, key: &str, asked: As
             Code::SendMoved,
             format!("The delivery is at send {current} now. Look again before deciding."),
         )),
-        Acted::ContentPurged => {
-            Err(Problem::new(Code::ContentPurged, "The message is no longer kept. Send a new notification."))
-        }
+        Acted::ContentPurged => Err(Problem::new(
+            Code::ContentPurged,
+            "The message is no longer kept, or is a login code. Ask for a new one.",
+        )),
     }
 }
 

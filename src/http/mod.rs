@@ -124,6 +124,8 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(dead_tokens::list))
         .routes(routes!(codes::send))
         .routes(routes!(codes::check))
+        .routes(routes!(codes::status))
+        .routes(routes!(codes::unlock))
         .merge(endpoints::routes())
         .merge(inbox::routes())
         .routes(routes!(suppressions::put, suppressions::list))

@@ -41,6 +41,8 @@ pub const ROUTES: &[&str] = &[
     "/v1/devices/dead",
     "/v1/codes",
     "/v1/codes/check",
+    "/v1/codes/status",
+    "/v1/codes/unlock",
     "/v1/endpoints",
     "/v1/endpoints/{id}",
     "/v1/endpoints/{id}/secret",

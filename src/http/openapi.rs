@@ -72,6 +72,7 @@ const CLOSED: &[&str] = &[
     "AfterSend",
     "CodeAddresses",
     "CodeCheck",
+    "CodeHolder",
     "InboxMark",
     "NewCode",
     "NewEndpoint",

@@ -64,6 +64,10 @@ pub struct EntryView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub times: Option<u32>,
+    /// The provider that it left, which the entries before are about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub from: Option<String>,
     /// The digest that it is part of.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -154,9 +158,12 @@ impl EntryView {
             Happened::Folded { into } => Self::folded(into.to_string(), base),
             Happened::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..base },
             Happened::Escalated => Self { what: "escalated", ..base },
-            Happened::FailedOver { from, to, cause } => {
-                Self { what: "failed_over", text: Some(format!("from {from} to {to}: {cause}")), ..base }
-            }
+            Happened::FailedOver { from, to, cause, .. } => Self {
+                what: "failed_over",
+                from: Some(from.clone()),
+                text: Some(format!("from {from} to {to}: {}", cause.words())),
+                ..base
+            },
             Happened::Readdressed => Self { what: "readdressed", ..base },
             Happened::StopAsked { by, why } => Self::stop_asked(by.clone(), said(why), base),
             Happened::Receipt { kind } => Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..base },

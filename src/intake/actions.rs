@@ -59,13 +59,14 @@ impl Intake {
         let sends = matches!(asked, Asked::Redrive { .. } | Asked::SendAgain { .. });
         let action = Action { key: action_key(caller, key, id), asked };
         let event = Event::Act { by: caller.key.clone(), action };
-        if sends
-            && self.decide(delivery, event.clone()).is_ok()
-            && self.ports.deliveries.inputs(record.notification.id).await?.is_none_or(|it| Inputs::hold_code(&it))
-        {
-            return Ok(Acted::ContentPurged);
+        let mut rebound = None;
+        if sends && self.decide(delivery, event.clone()).is_ok() {
+            if self.ports.deliveries.inputs(record.notification.id).await?.is_none_or(|it| Inputs::hold_code(&it)) {
+                return Ok(Acted::ContentPurged);
+            }
+            rebound = self.rebind(&caller.owner(), delivery).await?;
         }
-        Ok(match self.carry_out(delivery.clone(), &event).await? {
+        Ok(match self.carry_out(rebound.unwrap_or_else(|| delivery.clone()), &event).await? {
             Step::Written(delivery) => Acted::Done { delivery, replayed: false },
             Step::Rejected(Rejected::Repeat, delivery) => {
                 let age = self.ports.clock.now().since(delivery.created_at);

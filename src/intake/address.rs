@@ -148,6 +148,8 @@ pub fn mask(channel: ChannelKind, address: &Address) -> String {
         },
         ChannelKind::Sms => format!("{}…{}", text.get(..3).unwrap_or_default(), tail(2)),
         ChannelKind::Webhook if text.starts_with(endpoint::PREFIX) => text.clone(),
+        ChannelKind::Chat if text.starts_with("telegram:") => "telegram:…".into(),
+        ChannelKind::Chat if text.starts_with("https://") => format!("{}/…", host(text)),
         ChannelKind::Webhook => format!("{}/…", host(text)),
         // A subscription: which push service it is of; all else is a secret between that and the browser.
         ChannelKind::WebPush if text.starts_with('{') => match endpoint(text).as_deref().map(host) {
@@ -287,7 +289,7 @@ mod tests {
         assert_eq!(masked(ChannelKind::Webhook, "https://hooks.example.com/secret?x"), "hooks.example.com/…");
         assert_eq!(masked(ChannelKind::Apns, "short"), "…");
         assert_eq!(masked(ChannelKind::Fcm, &"ab".repeat(32)), "…abab");
-        assert_eq!(masked(ChannelKind::Chat, "https://hooks.slack.com/T/B/x"), "…");
+        assert_eq!(masked(ChannelKind::Chat, "https://hooks.slack.com/T/B/x"), "hooks.slack.com/…");
         assert_eq!(masked(ChannelKind::Inbox, "user-7"), "u…");
         for (subscription, mask) in [
             (r#"{"endpoint":"https://push.example/v1/secret?x","keys":{"auth":"secret"}}"#, "push.example/…"),

@@ -7,6 +7,7 @@ use belfry_domain::{ChannelKind, Class};
 use super::fields::{FieldProblem, Object, Problems};
 use super::json::{Node, Value};
 use crate::content::inputs::To;
+use crate::ports::policy::Policy;
 
 /// In `channels`: every device, whatever its kind.
 pub const PUSH: &str = "push";
@@ -21,7 +22,7 @@ pub struct Chosen {
 pub fn choose(
     request: &Object<'_, '_>,
     class: Option<&Class>,
-    escalation: Option<&Escalation>,
+    (escalation, policy): (Option<&Escalation>, &Policy),
     to: &To,
     problems: &mut Problems,
 ) -> Chosen {
@@ -29,7 +30,7 @@ pub fn choose(
         _ if request.has("channels") => named(request, to, problems),
         (Some(escalation), _) => {
             let looked_at: Vec<_> = escalation.channels().collect();
-            Chosen { channels: with_address(&looked_at, to, problems), looked_at }
+            Chosen { channels: policy.served(&with_address(&looked_at, to, problems)), looked_at }
         }
         (None, Some(class)) => first(class, to, problems),
         (None, None) => Chosen::default(),

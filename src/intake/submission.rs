@@ -142,15 +142,21 @@ pub fn read(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<
     let (source, copies) = draft.source(locale.as_deref(), gathers);
     let to = crate::content::inputs::To { cc: copies.0, bcc: copies.1, ..to };
     let escalation = draft.escalation(class.as_ref());
-    let chosen = channels::choose(&draft.request, class.as_ref(), escalation.as_ref(), &to, &mut draft.problems);
+    let chosen = channels::choose(
+        &draft.request,
+        class.as_ref(),
+        (escalation.as_ref(), against.policy),
+        &to,
+        &mut draft.problems,
+    );
     left_out.retain(|device| chosen.looked_at.contains(&device.kind));
     let slots = draft.slots(&chosen.channels, &to, source.as_ref());
     let names = ["scope", "reference", "group", "unique"];
     let [scope, reference, group, _] = names.map(|name| draft.request.text(name, line(MOST_NAME), &mut draft.problems));
     let collapse = draft.collapse();
     let digest = gathering::read(&draft.request, class.as_ref(), gathers, &mut draft.problems);
-    let now = (against.now, time_zone.as_deref());
-    let (send_at, expires_at) = times::read(&draft.request, now, &mut draft.problems);
+
+    let (send_at, expires_at) = times::read(&draft.request, (against.now, time_zone.as_deref()), &mut draft.problems);
     let metadata = draft.metadata();
     let too_old = draft.too_old(class.as_ref());
     let problems = &mut draft.problems;

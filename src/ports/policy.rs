@@ -153,6 +153,13 @@ impl Policy {
         if several && routes.iter().any(|route| route.provider == provider) { routes } else { &[] }
     }
 
+    /// Those that have a provider; all, where none has. The outbox would accept a real message, and that would be enough.
+    #[must_use]
+    pub fn served(&self, channels: &[ChannelKind]) -> Vec<ChannelKind> {
+        let is_served = |channel: &ChannelKind| self.routes.contains_key(channel);
+        channels.iter().copied().filter(|it| is_served(it) || !channels.iter().any(is_served)).collect()
+    }
+
     /// Which of `first` and its peers takes a new notification.
     #[must_use]
     pub fn weighted<'a>(&'a self, channel: ChannelKind, first: &'a str, of: NotificationId) -> &'a str {

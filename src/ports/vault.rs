@@ -60,8 +60,8 @@ impl Vault {
         self.keys[0].seal_bytes(serde_json::to_vec(&(key, value)).expect("plain values"))
     }
 
-    fn open<T: DeserializeOwned>(&self, key: Key, sealed: &[u8]) -> Result<Option<T>> {
-        let text = self.keys.iter().find_map(|one| one.open_bytes(sealed));
+    fn open<T: DeserializeOwned>(by: &[SealingKey], key: Key, sealed: &[u8]) -> Result<Option<T>> {
+        let text = by.iter().find_map(|one| one.open_bytes(sealed));
         match text.and_then(|text| serde_json::from_slice::<(Key, T)>(&text).ok()) {
             Some((own, value)) if own == key => Ok(Some(value)),
             _ if sealed.is_empty() => Ok(None),
@@ -75,7 +75,9 @@ impl Vault {
     }
 
     pub fn open_token<T: DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
-        self.open(key, &URL_SAFE_NO_PAD.decode(token).ok()?).ok()?
+        // Not by the store's own key where there are others: whoever has a backup could make tokens with it.
+        let trusted = &self.keys[..(self.keys.len() - 1).max(1)];
+        Self::open(trusted, key, &URL_SAFE_NO_PAD.decode(token).ok()?).ok()?
     }
 
     async fn read(&self, key: Key, part: Part) -> Result<Vec<u8>> {
@@ -83,13 +85,13 @@ impl Vault {
     }
 
     pub async fn get<T: Document>(&self, key: Key) -> Result<Option<T>> {
-        self.open(key, &self.read(key, Part::Whole).await?)
+        Self::open(&self.keys, key, &self.read(key, Part::Whole).await?)
     }
 
     /// In the order of `keys`.
     pub async fn get_all<T: Document>(&self, keys: Vec<Key>) -> Result<Vec<Option<T>>> {
         let found = self.documents.documents(keys.clone(), Part::Whole).await;
-        keys.into_iter().zip(found).map(|(key, sealed)| self.open(key, &sealed?)).collect()
+        keys.into_iter().zip(found).map(|(key, sealed)| Self::open(&self.keys, key, &sealed?)).collect()
     }
 
     /// Lets `decide` change, make or take a document, again where somebody came in between; answers what it said last.
@@ -102,7 +104,7 @@ impl Vault {
         let _turn = self.turn(name.key).acquire_owned().await;
         for _ in 0..TRIES {
             let before = self.read(name.key, Part::Whole).await?;
-            let mut value = self.open(name.key, &before)?;
+            let mut value = Self::open(&self.keys, name.key, &before)?;
             let said = decide(&mut value);
             let keep = value.as_ref().and_then(T::kept_until).map(|until| until.since(self.clock.now()));
             let next = value.map(|value| self.seal(name.key, &value)).unwrap_or_default();

@@ -69,6 +69,9 @@ pub(super) fn write(fact: &Fact) {
         Fact::StoreUnavailable { verb, why } => store_unavailable(verb, why),
         Fact::EndpointDisabled { tenant, name, why } => endpoint_disabled(tenant, name, why.name()),
         Fact::CodeChecked { reason } => debug!(target: INTAKE, fact = "code_checked", %reason, "a code was checked"),
+        Fact::CodesUnlocked { by } => {
+            warn!(target: INTAKE, fact = "codes_unlocked", by, "somebody got their tries back")
+        }
         Fact::StoreRecovered => info!(target: STORE, fact = "store_recovered", "the store is back"),
         Fact::Store(news) => store_news(news),
         Fact::HeldAfterRestore { at, kept } => held_after_restore(*at, *kept),

@@ -131,6 +131,7 @@ impl Metrics {
             Fact::Purged { contents, records, tombstones } => self.purged(*contents, *records, *tombstones),
             // A page that answers says as much, and `doctor` what is noted.
             Fact::Started(_)
+            | Fact::CodesUnlocked { .. }
             | Fact::EndAsked { .. }
             | Fact::Draining { .. }
             | Fact::Stopped { .. }

@@ -14,6 +14,8 @@ pub enum OpenWhy {
     Unreachable,
     /// Calls are taken and then nothing is said any more.
     Silent,
+    /// Calls end in server errors or are cut, and another provider could take them.
+    Failing,
     /// The provider asked everybody to wait.
     Throttled,
     /// A setting of ours or at the provider is wrong.
@@ -31,6 +33,7 @@ impl OpenWhy {
             Self::Credential => "credential",
             Self::Unreachable => "unreachable",
             Self::Silent => "silent",
+            Self::Failing => "failing",
             Self::Throttled => "throttled",
             Self::Setup => "setup",
             Self::ClockSkew => "clock_skew",
@@ -45,6 +48,7 @@ impl OpenWhy {
             Self::Credential => "our login is refused: look at the key or password and at its file",
             Self::Unreachable => "nothing answers",
             Self::Silent => "calls are taken and never answered",
+            Self::Failing => "calls end in errors of the provider's, or are cut",
             Self::Throttled => "the provider asked everybody to wait",
             Self::Setup => {
                 "a setting here or at the provider is wrong: topic, project, or a key that the provider needs"
@@ -168,9 +172,7 @@ impl Breaker {
 
     pub fn record(&mut self, outcome: &Outcome, now: Duration) -> Change {
         if let Some(why) = Self::fault(outcome).filter(|_| !self.refuses_tokens()) {
-            self.failures = self.failures.saturating_add(1);
-            let trips = self.failures >= Self::FAILURES || self.on_trial();
-            return if trips { self.trip(now, why, None) } else { Change::None };
+            return self.failed(why, now);
         }
         match outcome {
             Outcome::Throttled { after, scope: ThrottleScope::Provider, .. } => {
@@ -207,6 +209,12 @@ impl Breaker {
             | Outcome::NotAccepted { .. }
             | Outcome::Throttled { scope: ThrottleScope::Recipient, .. } => self.answered(now),
         }
+    }
+
+    /// One more in a row.
+    pub fn failed(&mut self, why: OpenWhy, now: Duration) -> Change {
+        self.failures = self.failures.saturating_add(1);
+        if self.failures >= Self::FAILURES || self.on_trial() { self.trip(now, why, None) } else { Change::None }
     }
 
     fn trip(&mut self, now: Duration, why: OpenWhy, asked: Option<Duration>) -> Change {

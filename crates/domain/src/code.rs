@@ -12,7 +12,9 @@ use crate::time::UnixMs;
 
 /// No code is valid for longer. For so long a check's answer is given again, and an old code is told from a wrong one.
 pub const LONGEST: Duration = Duration::from_secs(10 * 60);
-/// Of codes and of checks, each.
+/// No lock is longer, and so long after one it is remembered.
+const DAY: Duration = Duration::from_secs(24 * 3_600);
+/// Of codes, of checks and of notifications, each.
 const KEPT: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +23,7 @@ pub struct CodeRules {
     pub validity: Duration,
     /// Wrong guesses until it is locked.
     pub tries: u8,
-    /// For so long, and so long a wrong guess counts.
+    /// For so long, and so long a wrong guess counts; twice as long with each further round of tries.
     pub lock: Duration,
     /// So many requests in any `window`.
     pub limit: u8,
@@ -103,6 +105,19 @@ pub struct Codes {
     /// A new code does not give tries back: else asking for one would be the way around the lock.
     wrong: u8,
     wrong_until: Option<UnixMs>,
+    /// Since the last right one. Five every quarter of an hour would find one code in six within a year.
+    wrong_in_all: u32,
+    /// The notifications of those that are valid.
+    sent: Vec<NotificationId>,
+}
+
+/// What support may know.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Standing {
+    pub valid_until: Option<UnixMs>,
+    pub tries_left: u8,
+    pub locked_until: Option<UnixMs>,
+    pub capped_until: Option<UnixMs>,
 }
 
 impl Code {
@@ -129,9 +144,10 @@ impl Codes {
             return Err(NotNow::Locked(until));
         }
         if self.requests.iter().all(|(before, _)| *before != request) {
-            if let Some((_, until)) = self.requests.iter().rev().nth(usize::from(rules.limit).saturating_sub(1)) {
-                return Err(NotNow::Capped(*until));
+            if let Some(until) = self.capped_until(rules) {
+                return Err(NotNow::Capped(until));
             }
+            self.sent.push(request);
             self.requests.push((request, now.plus(rules.window)));
         }
         // Else whoever had it sent to an address of their own could prove somebody else's with it.
@@ -165,9 +181,11 @@ impl Codes {
         };
         if found == Reason::Ok {
             self.codes.iter_mut().for_each(|code| code.used = true);
-            (self.wrong, self.wrong_until) = (0, None);
+            (self.wrong, self.wrong_in_all, self.wrong_until) = (0, 0, None);
         } else if counts {
-            (self.wrong, self.wrong_until) = (self.wrong + 1, Some(now.plus(rules.lock)));
+            let rounds = self.wrong_in_all / u32::from(rules.tries);
+            self.wrong_until = Some(now.plus(rules.lock.saturating_mul(1 << rounds.min(20)).min(DAY)));
+            (self.wrong, self.wrong_in_all) = (self.wrong + 1, self.wrong_in_all + 1);
         }
         let locked_until = self.locked_until(rules);
         if locked_until.is_some() {
@@ -185,8 +203,35 @@ impl Codes {
     #[must_use]
     pub fn until(&self) -> Option<UnixMs> {
         let told = self.codes.iter().map(|code| code.expires_at).chain(self.checks.iter().map(|check| check.at));
-        let counted = self.requests.iter().map(|(_, until)| *until).chain(self.wrong_until);
+        let counted =
+            self.requests.iter().map(|(_, until)| *until).chain(self.wrong_until.map(|until| until.plus(DAY)));
         told.map(|at| at.plus(LONGEST)).chain(counted).max()
+    }
+
+    /// The notifications that are of no use any more, each once.
+    pub fn take_void(&mut self, now: UnixMs) -> Vec<NotificationId> {
+        if self.codes.iter().any(|code| code.is_valid(now)) { Vec::new() } else { std::mem::take(&mut self.sent) }
+    }
+
+    /// Gives tries and requests back.
+    pub fn unlock(&mut self) {
+        (self.wrong, self.wrong_in_all, self.wrong_until) = (0, 0, None);
+        self.requests.clear();
+    }
+
+    #[must_use]
+    pub fn standing(mut self, rules: &CodeRules, now: UnixMs) -> Standing {
+        self.forget(now);
+        Standing {
+            valid_until: self.codes.iter().rfind(|code| code.is_valid(now)).map(|code| code.expires_at),
+            tries_left: rules.tries.saturating_sub(self.wrong),
+            locked_until: self.locked_until(rules),
+            capped_until: self.capped_until(rules),
+        }
+    }
+
+    fn capped_until(&self, rules: &CodeRules) -> Option<UnixMs> {
+        self.requests.iter().rev().nth(usize::from(rules.limit).saturating_sub(1)).map(|(_, until)| *until)
     }
 
     fn locked_until(&self, rules: &CodeRules) -> Option<UnixMs> {
@@ -199,8 +244,12 @@ impl Codes {
         self.checks.retain(|check| now.since(check.at) < LONGEST);
         self.checks.drain(..self.checks.len().saturating_sub(KEPT));
         self.requests.retain(|(_, until)| now < *until);
-        if self.wrong_until.take_if(|until| now >= *until).is_some() {
+        self.sent.drain(..self.sent.len().saturating_sub(KEPT));
+        if self.wrong_until.is_some_and(|until| now >= until) {
             self.wrong = 0;
+        }
+        if self.wrong_until.take_if(|until| now.since(*until) >= DAY).is_some() {
+            self.wrong_in_all = 0;
         }
     }
 }

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::admission::Verdict;
 use crate::class::Class;
 use crate::delivery::{DeferWhy, Delivery, ParkWhy, State};
 use crate::key::{Key, KeyKind, child_key};
 use crate::lane::{ChannelKind, named_enum};
-use crate::outcome::{Outcome, WhyCode};
+use crate::notification::Notification;
+use crate::outcome::{Outcome, Why, WhyCode};
 use crate::retry::LONGEST_RETRY_AFTER;
 use crate::step::Event;
 use crate::time::UnixMs;
+use crate::timeline::Happened;
 
 /// Before its name, as an address and as an address slot.
 pub const PREFIX: &str = "endpoint:";
@@ -71,7 +74,8 @@ named_enum!(
 pub struct Endpoint {
     pub name: String,
     pub url: String,
-    /// Drawn anew with each `url`: what was accepted under another was meant for another place.
+    /// Its upper half is drawn when it is made, its lower half with each `url`: what was accepted under another was meant for
+    /// somebody else, or for another place.
     pub generation: u64,
     /// `whsec_…` or `whsk_…`.
     pub key: String,
@@ -137,6 +141,9 @@ impl Endpoint {
     /// What becomes of `delivery` instead of a call, if anything.
     #[must_use]
     pub fn instead(&self, delivery: &Delivery, now: UnixMs) -> Option<Event> {
+        if !self.is_meant_by(delivery) {
+            return Some(Self::removed());
+        }
         if delivery.generation.is_some_and(|then| then != self.generation) {
             return Some(Event::Parked(ParkWhy::EndpointChanged));
         }
@@ -145,6 +152,26 @@ impl Endpoint {
         }
         let until = self.health.not_before.filter(|until| now < *until)?;
         Some(Event::Held { until, why: DeferWhy::Pace })
+    }
+
+    /// What becomes of a delivery whose endpoint is no more.
+    #[must_use]
+    pub const fn removed() -> Event {
+        Event::Admitted(Verdict::Suppress(Why::new(WhyCode::EndpointRemoved)))
+    }
+
+    /// And not one that had its name before.
+    #[must_use]
+    pub fn is_meant_by(&self, delivery: &Delivery) -> bool {
+        delivery.endpoint() == Some(&self.name)
+            && delivery.generation.is_none_or(|then| then >> 32 == self.generation >> 32)
+    }
+
+    /// To where `new` is, with nothing held against it but a person's word.
+    pub fn move_to(&mut self, new: &Self) {
+        let disabled = self.health.disabled.filter(|(why, _)| *why == DisabledWhy::ByHand);
+        (self.url, self.health) = (new.url.clone(), Health { disabled, ..new.health });
+        self.generation ^= new.generation >> 32 | 1;
     }
 
     /// Those that sign, the newest first.
@@ -180,6 +207,18 @@ impl Delivery {
         Cow::from(format!("{}{QUEUE_MARK}{}", self.tenant, &receiver[..8]))
     }
 
+    /// At its expiry: whether it is kept for a replay. An endpoint that is down for a long weekend must not lose it.
+    #[must_use]
+    pub fn outlives_expiry(&self, of: &Notification, class: &Class) -> bool {
+        let behind_it = |it: &Happened| {
+            matches!(it, Happened::Deferred { why: DeferWhy::Retry | DeferWhy::Breaker | DeferWhy::Pace, .. })
+        };
+        self.endpoint().is_some()
+            && !class.at_most_once()
+            && !of.has_own_expiry(class)
+            && self.timeline.entries.last().is_some_and(|last| behind_it(&last.happened))
+    }
+
     /// Whether it ended for what its endpoint did, or what was done to that; not by anybody's wish.
     #[must_use]
     pub fn is_for_replay(&self) -> bool {
@@ -189,5 +228,13 @@ impl Delivery {
             _ => false,
         };
         ended_so && self.stop.is_none()
+    }
+}
+
+impl Notification {
+    /// Its caller said from when on it is of no use.
+    #[must_use]
+    pub fn has_own_expiry(&self, class: &Class) -> bool {
+        self.expires_at < self.send_at.unwrap_or(self.created_at).max(self.created_at).plus(class.expiry)
     }
 }

@@ -115,7 +115,7 @@ impl Delivery {
     /// It says nothing about what became of its notification.
     #[must_use]
     pub fn is_unneeded(&self) -> bool {
-        self.stop == Some(Stop::Unneeded)
+        self.state == State::Cancelled && self.stop == Some(Stop::Unneeded)
     }
 
     fn proves(&self) -> Option<Unless> {
@@ -132,6 +132,13 @@ impl Delivery {
         self.state == State::Bounced || self.ended() && !self.may_have_arrived()
     }
 
+    fn first_call(&self) -> Option<UnixMs> {
+        self.timeline.entries.iter().find_map(|entry| match entry.happened {
+            Happened::Attempt { took, .. } => Some(entry.at.minus(took)),
+            _ => None,
+        })
+    }
+
     /// Nobody could have seen it during the night.
     fn began_at(&self) -> Option<UnixMs> {
         let mornings = self.timeline.entries.iter().filter_map(|entry| match entry.happened {
@@ -143,10 +150,18 @@ impl Delivery {
 }
 
 /// What is to become of `it`, beside `all` of its notification, which was due `since`. Nothing where it goes on as any other.
+/// `is_down`: whether nothing goes through a delivery's provider.
 #[must_use]
-pub fn turn(it: &Delivery, all: &[Delivery], since: UnixMs, now: UnixMs) -> Option<Turn> {
+pub fn turn(
+    it: &Delivery,
+    all: &[Delivery],
+    is_down: impl Fn(&Delivery) -> bool,
+    since: UnixMs,
+    now: UnixMs,
+) -> Option<Turn> {
     let stage = it.open_stage()?;
-    let before = || all.iter().filter(|one| one.stage.is_none_or(|own| own.number < stage.number));
+    // A copy of a mail has reached somebody else.
+    let before = || all.iter().filter(|one| !one.is_copy() && one.stage.is_none_or(|own| own.number < stage.number));
     let stopped = |one: &Delivery| one.stop.is_some() && !one.is_unneeded();
     if before().any(|one| one.proves() >= Some(stage.unless)) || before().all(stopped) {
         return Some(Turn::Unneeded);
@@ -154,7 +169,20 @@ pub fn turn(it: &Delivery, all: &[Delivery], since: UnixMs, now: UnixMs) -> Opti
     if stage.begun_at.is_some() {
         return None;
     }
-    let began = before().filter_map(Delivery::began_at).fold(since, Ord::max);
+    let is_stuck = |one: &Delivery| {
+        matches!(one.state, State::Deferred { why: DeferWhy::Retry | DeferWhy::Breaker | DeferWhy::Unconfigured, .. })
+            || one.state.waiting() && is_down(one)
+    };
+    // Nobody can see what a pause, a cap or a backlog holds back here.
+    let from_first_call = stage.unless != Unless::Accepted;
+    let is_held = |one: &Delivery| {
+        from_first_call && !one.ended() && !one.may_have_arrived() && one.first_call().is_none() && !is_stuck(one)
+    };
+    // Whoever waits for a code does not wait for retries.
+    let is_urgent = it.lane.priority == Priority::High && !from_first_call;
+    let has_failed = |one: &Delivery| one.came_to_nothing() || is_urgent && is_stuck(one) && !one.may_have_arrived();
+    let calls = before().filter(|_| from_first_call).filter_map(Delivery::first_call);
+    let began = before().filter_map(Delivery::began_at).chain(calls).fold(since, Ord::max);
     let time = began.plus(stage.after);
     let longest = if it.lane.priority == Priority::High { URGENT_LOOK } else { LOOK };
     // Most failures are known within seconds, and each look costs a claim.
@@ -165,9 +193,9 @@ pub fn turn(it: &Delivery, all: &[Delivery], since: UnixMs, now: UnixMs) -> Opti
     }
     if now >= it.expires_at {
         None
-    } else if before().any(Delivery::awaits_turn) {
+    } else if before().any(|one| one.awaits_turn() && !is_down(one) || is_held(one)) {
         Some(Turn::NotYet { look_again: look_again.min(now.max(began).plus(stage.after)) })
-    } else if now >= time || before().all(Delivery::came_to_nothing) {
+    } else if now >= time || before().all(has_failed) {
         Some(Turn::Now)
     } else {
         Some(Turn::NotYet { look_again: look_again.min(time) })

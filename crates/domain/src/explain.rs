@@ -173,10 +173,7 @@ impl Delivery {
         match &self.stop {
             Some(Stop::Fold { into }) => format!("It goes out as part of the digest {into}, not by itself."),
             Some(Stop::Cancel { why, .. }) if !why.is_empty() => format!("Cancelled: {}.", without_stop(why)),
-            Some(Stop::Unneeded) => format!(
-                "Not needed: the message was {} on a channel before this one, or stopped there.",
-                self.stage.map_or("sent", |stage| stage.unless.name())
-            ),
+            Some(Stop::Unneeded) => "Not needed: a channel before this one was enough.".into(),
             _ => "Cancelled.".into(),
         }
     }
@@ -203,6 +200,7 @@ impl Delivery {
                  decide.".into()
             }
             ParkWhy::EndpointDisabled => "Its endpoint was disabled. A person can enable that, and replay it.".into(),
+            ParkWhy::EndpointFailing => "Its endpoint did not take it in time. A person can replay it.".into(),
             ParkWhy::EndpointChanged => "Its endpoint has another address now. A person can replay it to that.".into(),
             ParkWhy::UnrecognisedAnswer => {
                 "The provider gave an answer that is not known here. A person has to look.".into()

@@ -6,6 +6,7 @@ use crate::delivery::Delivery;
 use crate::key::NotificationId;
 use crate::lane::named_enum;
 use crate::outcome::{Outcome, ThrottleScope};
+use crate::time::UnixMs;
 use crate::timeline::Happened;
 
 named_enum!(
@@ -18,6 +19,18 @@ named_enum!(
         Slow = "slow",
     }
 );
+
+impl Cause {
+    #[must_use]
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::NotAccepted => "it was not accepted there",
+            Self::AfterUnknown => "it may have arrived from there",
+            Self::CircuitOpen => "nothing goes through there",
+            Self::Slow => "calls are slow there",
+        }
+    }
+}
 
 /// Where a delivery could go instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,9 +91,9 @@ impl Slowness {
 }
 
 impl Delivery {
-    fn failovers(&self) -> impl Iterator<Item = (&str, Cause)> {
+    fn failovers(&self) -> impl Iterator<Item = (&str, Cause, UnixMs)> {
         self.timeline.of_send(self.send).iter().filter_map(|entry| match &entry.happened {
-            Happened::FailedOver { from, cause, .. } => Some((from.as_str(), *cause)),
+            Happened::FailedOver { from, cause, until, .. } => Some((from.as_str(), *cause, *until)),
             _ => None,
         })
     }
@@ -88,13 +101,17 @@ impl Delivery {
     /// Within the current send.
     #[must_use]
     pub fn has_left(&self, provider: &str) -> bool {
-        self.failovers().any(|(from, _)| from == provider)
+        self.left_until(provider).is_some()
+    }
+
+    pub(crate) fn left_until(&self, provider: &str) -> Option<UnixMs> {
+        self.failovers().filter(|(from, ..)| *from == provider).map(|(.., until)| until).max()
     }
 
     /// The call that may have arrived was another provider's: this one neither lists nor recognises it.
     #[must_use]
     pub fn is_unknown_elsewhere(&self) -> bool {
-        self.failovers().any(|(_, cause)| cause == Cause::AfterUnknown)
+        self.failovers().any(|(_, cause, _)| cause == Cause::AfterUnknown)
     }
 
     /// Its next call is no retry to the provider that gets it.

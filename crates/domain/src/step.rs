@@ -81,6 +81,10 @@ pub enum Event {
     Drifted,
     /// Its endpoint takes nothing until a person has acted.
     Parked(ParkWhy),
+    /// A person wants it to go where its endpoint is now.
+    Rebound {
+        generation: u64,
+    },
     /// The provider was called.
     Called {
         claim: ClaimMark,
@@ -228,6 +232,7 @@ impl Draft<'_> {
             Event::Unfolded { from } => self.unfolded(from)?,
             Event::Folded { into } => self.folded(into)?,
             Event::Parked(why) => self.parked(why)?,
+            Event::Rebound { generation } => self.rebound(generation)?,
             Event::Drifted => self.sending().map(|_| self.end(State::Parked { why: ParkWhy::Drift }))?,
             Event::Called { claim, outcome, took } => self.called(claim, outcome, took)?,
             Event::LookedUp(looked) => self.looked_up(looked)?,
@@ -388,16 +393,22 @@ impl Draft<'_> {
     fn fail_over(&mut self, to: Elsewhere) {
         let it = &self.next;
         let unclear = it.maybe_sent && (self.class.at_most_once() || !to.after_unknown);
-        if !it.state.waiting() || unclear || it.is_reported_taken() {
+        if !it.state.waiting() || unclear || it.is_reported_taken() || it.left_until(&to.provider) > Some(it.due_at) {
             return;
         }
+        let until = it.due_at;
         let cause = if it.maybe_sent { Cause::AfterUnknown } else { to.cause };
         if !it.has_left(&to.provider) {
             self.queue();
+            // That wait is none.
+            self.next
+                .timeline
+                .entries
+                .pop_if(|last| last.at == self.env.now && matches!(last.happened, Happened::Deferred { .. }));
         }
         let from = std::mem::replace(&mut self.next.lane.provider, to.provider.clone());
         self.facts.push(StepFact::FailedOver { from: from.clone(), cause });
-        self.next.timeline.push(self.env.now, Happened::FailedOver { from, to: to.provider, cause });
+        self.next.timeline.push(self.env.now, Happened::FailedOver { from, to: to.provider, cause, until });
     }
 
     fn escalation(&mut self, turn: Turn) -> Result<(), Rejected> {
@@ -421,6 +432,17 @@ impl Draft<'_> {
         self.sending()?;
         if !self.stopped_meanwhile() {
             self.end(State::Parked { why });
+        }
+        Ok(())
+    }
+
+    /// What it waited for at the old address it need not wait for at the new.
+    fn rebound(&mut self, generation: u64) -> Result<(), Rejected> {
+        if self.next.generation.replace(generation) == Some(generation) {
+            return Err(Rejected::Repeat);
+        }
+        if let State::Deferred { why: DeferWhy::Retry | DeferWhy::Pace | DeferWhy::Breaker, .. } = self.next.state {
+            self.queue();
         }
         Ok(())
     }
@@ -835,7 +857,6 @@ impl Draft<'_> {
     }
 
     fn reopen(&mut self) {
-        self.next.generation = None;
         self.next.attempts = 0;
         self.next.unknowns = 0;
         self.next.lapses = 0;

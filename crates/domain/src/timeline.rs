@@ -123,6 +123,8 @@ pub enum Happened {
         from: String,
         to: String,
         cause: Cause,
+        /// When it would have been tried there again: it does not come back before.
+        until: UnixMs,
     },
     StopAsked {
         by: String,

@@ -91,7 +91,9 @@ impl WebhookChannel {
                 "it is no registered endpoint, and there is no `keys_file` to sign with",
             ));
         }
-        let (id, timestamp) = (format!("msg_{}", out.send_key), (self.clock.now().0 / 1000).to_string());
+        // All that a receiver can quote when it asks what became of one.
+        let id = if out.send == 1 { out.delivery.to_string() } else { format!("{}_{}", out.delivery, out.send) };
+        let timestamp = (self.clock.now().0 / 1000).to_string();
         let signed = format!("{id}.{timestamp}.{body}");
         let signatures = keys.iter().map(|key| key.sign(signed.as_bytes())).collect::<Vec<_>>().join(" ");
         let mut request = usual::post(uri, "application/json", body.clone());

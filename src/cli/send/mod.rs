@@ -71,6 +71,18 @@ pub struct SendArgs {
     /// HTML of a mail without a template
     #[arg(long)]
     html: Option<String>,
+    /// Text of an SMS without a template
+    #[arg(long, value_name = "TEXT")]
+    sms: Option<String>,
+    /// A chat, such as telegram:12345, with --channel chat and --text; give a secret URL by --json
+    #[arg(long, value_name = "ADDRESS")]
+    chat: Option<String>,
+    /// A receiver, such as endpoint:acme, with --channel webhook and --payload
+    #[arg(long, value_name = "ADDRESS")]
+    webhook: Option<String>,
+    /// Body of a webhook as JSON: text, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON")]
+    payload: Option<String>,
     /// Title of a push without a template
     #[arg(long)]
     title: Option<String>,
@@ -165,8 +177,10 @@ async fn ended(client: &Client, id: &str, seconds: u32) -> Result<(Answer, Exit)
     let mut left = Duration::from_secs(seconds.into());
     loop {
         let answer = super::status::fetch(client, id).await?;
+        let mut deliveries = answer.body["deliveries"].as_array().into_iter().flatten();
+        let is_under_way = deliveries.any(|it| it["state"] == "queued" || it["state"] == "sending");
         let exit = match answer.body["state"].as_str().unwrap_or_default() {
-            "queued" | "sending" => None,
+            _ if is_under_way => None,
             "scheduled" | "deferred" | "accepted" | "delivered" => Some(Exit::Ok),
             _ => Some(Exit::Failed),
         };

@@ -25,6 +25,10 @@ pub fn flag_of(args: &SendArgs, pointer: &str) -> Option<String> {
         ("/to/devices/0", "--device", device),
         ("/to/locale", "--locale", args.locale.is_some()),
         ("/to/time_zone", "--time-zone", args.time_zone.is_some()),
+        ("/to/chat", "--chat", args.chat.is_some()),
+        ("/to/webhook", "--webhook", args.webhook.is_some()),
+        ("/content/sms", "--sms", args.sms.is_some()),
+        ("/content/webhook", "--payload", args.payload.is_some()),
         ("/template", "--template", args.template.is_some()),
         ("/content/subject", "--subject", args.subject.is_some()),
         ("/content/text", "--text", args.text.is_some()),
@@ -114,6 +118,8 @@ fn from_flags(args: &SendArgs) -> Result<Members, Failure> {
     let mut to = given(&[
         ("email", &args.to),
         ("phone", &args.phone),
+        ("chat", &args.chat),
+        ("webhook", &args.webhook),
         ("recipient", &args.recipient),
         ("locale", &args.locale),
         ("time_zone", &args.time_zone),
@@ -121,7 +127,11 @@ fn from_flags(args: &SendArgs) -> Result<Members, Failure> {
     if let Some(device) = device(args)? {
         to.insert("devices".into(), raw(&[device]));
     }
-    let mut content = given(&[("subject", &args.subject), ("text", &args.text), ("html", &args.html)]);
+    let mut content =
+        given(&[("subject", &args.subject), ("text", &args.text), ("html", &args.html), ("sms", &args.sms)]);
+    if let Some(given) = &args.payload {
+        content.insert("webhook".into(), json_of("--payload", given)?);
+    }
     let push = push(args)?;
     if !push.is_empty() {
         content.insert("push".into(), raw(&push));

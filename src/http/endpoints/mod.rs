@@ -9,7 +9,6 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_domain::UnixMs;
 use belfry_domain::endpoint::{Endpoint, Health};
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -307,10 +306,11 @@ async fn replay(
             Some(it.parsed("cursor", problems, |text| query::position(text).ok_or(NO_CURSOR)))
         })
         .await?;
-    if found(&api, &allowed.caller, &id).await?.health.disabled.is_some() {
+    let it = found(&api, &allowed.caller, &id).await?;
+    if it.health.disabled.is_some() {
         return Err(Problem::new(Code::NotInThisState, "The endpoint is disabled: enable it first."));
     }
-    let done = api.stored("apply", api.deps.intake.replay(&allowed.caller, &id, &key, after)).await?;
+    let done = api.stored("apply", api.deps.intake.replay(&allowed.caller, &it, &key, after)).await?;
     Ok(Json(Replayed {
         replayed: done.deliveries,
         has_more: done.next.is_some(),

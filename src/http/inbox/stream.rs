@@ -47,7 +47,9 @@ impl Watched {
         by_inbox.retain(|_, stamp| !stamp.is_closed());
         let open: usize = by_inbox.values().map(watch::Sender::receiver_count).sum();
         let stamp = by_inbox.entry(inbox).or_default();
-        (open < most && stamp.receiver_count() < MOST_OF_ONE).then(|| stamp.subscribe())
+        // Once half are taken the rest is for those who have none.
+        let of_one = if open < most / 2 { MOST_OF_ONE } else { 1 };
+        (open < most && stamp.receiver_count() < of_one).then(|| stamp.subscribe())
     }
 
     /// Whichever stream comes first when it is time looks for all.

@@ -72,10 +72,8 @@ impl Asked {
     pub fn fallback(&self, policy: &Policy) -> Option<Escalation> {
         let mut turns = self.channels.clone();
         if turns.is_empty() && policy.rules_of(CLASS).escalation.is_none() {
-            let all = &policy.classes.get(CLASS)?.channels;
-            // A real code must not fall back to the outbox, where whoever may read sees it.
-            let is_served = |channel: &ChannelKind| policy.routes.contains_key(channel);
-            turns = all.iter().filter(|it| is_served(it) || !all.iter().any(is_served)).map(|it| vec![*it]).collect();
+            // A real code must not go to the outbox, where whoever may read sees it.
+            turns = policy.served(&policy.classes.get(CLASS)?.channels).into_iter().map(|it| vec![it]).collect();
         }
         let mut turns = turns.into_iter();
         let then = |channels| Then { after: policy.codes.fallback_after, unless: Unless::Accepted, channels };

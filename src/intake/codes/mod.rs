@@ -4,9 +4,11 @@
 mod asked;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use belfry_domain::code::{CheckAnswer, Code, CodeRules, Codes, NotNow};
-use belfry_domain::{ChannelKind, Key, UnixMs};
+use belfry_domain::code::{CheckAnswer, Code, CodeRules, Codes, NotNow, Reason, Standing};
+use belfry_domain::delivery::Stop;
+use belfry_domain::{ChannelKind, Delivery, Event, Key, NotificationId, UnixMs};
 
 use self::asked::Asked;
 pub use self::asked::Holder;
@@ -24,6 +26,8 @@ use crate::ports::StoreError;
 use crate::ports::vault::Document;
 
 const CLASS: &str = "code";
+/// So long a check may spend on stopping what is void.
+const CALLING_OFF: Duration = Duration::from_secs(1);
 
 impl Document for Codes {
     fn kept_until(&self) -> Option<UnixMs> {
@@ -137,15 +141,66 @@ impl Intake {
         let guess = self.mac(of, &typed.replace(|it: char| it.is_whitespace() || it == '-', ""));
         let key = identity(caller, key, None).0;
         let check = |codes: &mut Option<Codes>| {
-            let answer = codes.get_or_insert_default().check(key, guess, &rules, self.ports.clock.now());
+            let (it, now) = (codes.get_or_insert_default(), self.ports.clock.now());
+            let said = (it.check(key, guess, &rules, now), it.take_void(now));
             codes.take_if(|codes| codes.until().is_none());
-            answer
+            said
         };
-        let answer = self.ports.vault.change(of.into(), check).await?;
+        let (answer, void) = self.ports.vault.change(of.into(), check).await?;
         if let CheckAnswer::First(checked) = answer {
             self.ports.facts.record(&Fact::CodeChecked { reason: checked.reason });
+            // Nobody's login waits long for this, or fails by it: at the worst a code that is void goes out.
+            tokio::select! {
+                biased;
+                _ = self.call_off(caller, void, checked.reason) => {}
+                () = self.ports.clock.sleep_until(self.ports.clock.boot() + CALLING_OFF) => {}
+            }
         }
         Ok(answer)
+    }
+
+    async fn call_off(&self, caller: &Caller, void: Vec<NotificationId>, found: Reason) -> Result<(), StoreError> {
+        let why = match found {
+            Reason::Ok => "the code was used",
+            Reason::Locked => "too many wrong codes were tried",
+            Reason::Wrong | Reason::Expired | Reason::Used | Reason::NoCode => return Ok(()),
+        };
+        let stop = |it: &Delivery| {
+            Event::StopAsked(match it.stage {
+                Some(_) if found == Reason::Ok => Stop::Unneeded,
+                _ => Stop::Cancel { by: caller.key.clone(), why: why.into() },
+            })
+        };
+        for id in void {
+            let all = self
+                .ports
+                .deliveries
+                .read(&caller.owner(), id)
+                .await?
+                .map(|record| record.deliveries)
+                .unwrap_or_default();
+            self.carry_out_all(all.into_iter().filter(|it| !it.ended() && !it.reached).collect(), stop).await?;
+        }
+        Ok(())
+    }
+
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn code_standing(&self, caller: &Caller, holder: &Holder) -> Result<Standing, StoreError> {
+        let codes: Codes = self.ports.vault.get(holder.key(caller)).await?.unwrap_or_default();
+        Ok(codes.standing(&(self.ports.policy)().codes, self.ports.clock.now()))
+    }
+
+    /// # Errors
+    /// [`StoreError`]: it may be asked again.
+    pub async fn unlock_codes(&self, caller: &Caller, holder: &Holder) -> Result<(), StoreError> {
+        let unlock = |codes: &mut Option<Codes>| {
+            codes.iter_mut().for_each(Codes::unlock);
+            codes.take_if(|codes| codes.until().is_none());
+        };
+        self.ports.vault.change(holder.key(caller).into(), unlock).await?;
+        self.ports.facts.record(&Fact::CodesUnlocked { by: caller.key.clone() });
+        Ok(())
     }
 }
 

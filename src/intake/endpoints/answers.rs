@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_domain::endpoint::DisabledWhy;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::timeline::Hop;
 use belfry_domain::{Key, UnixMs, Why, WhyCode};
@@ -60,9 +61,9 @@ impl Endpoints for Intake {
         if next.disabled.is_some()
             && let Some(it) = self.endpoint(owner, &called.name).await?.filter(is_still)
             && it.health.disabled.is_none()
-            && it.health.after(outcome, disable_after, now).disabled.is_some()
+            && let Some((why, _)) = it.health.after(outcome, disable_after, now).disabled
         {
-            self.tell_owner(owner, &it).await?;
+            self.tell_owner(owner, &it, why).await?;
         }
         let note = |kept: &mut Option<Endpoint>| {
             let it = kept.as_mut().filter(|it| is_still(it) && it.health.disabled.is_none())?;
@@ -94,11 +95,12 @@ impl Intake {
     }
 
     /// One mail for each time that it is disabled, however many calls hear of it.
-    async fn tell_owner(&self, owner: &Owner, it: &Endpoint) -> Result<()> {
+    async fn tell_owner(&self, owner: &Owner, it: &Endpoint, why: DisabledWhy) -> Result<()> {
         let Some(email) = &it.owner_email else { return Ok(()) };
         let subject = format!("The webhook endpoint {} is disabled", it.name);
+        let why = if why == DisabledWhy::Gone { "answered 410 Gone" } else { "has kept failing" };
         let text = format!(
-            "{subject}: it answered 410 Gone, or has kept failing.\n\n\
+            "{subject}: it {why}.\n\n\
              Nothing is sent to it until it is enabled again. What it has missed can then be replayed.\n"
         );
         let content = json!({"subject": subject, "text": text});

@@ -5,7 +5,8 @@ mod answers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use belfry_domain::endpoint::{DisabledWhy, Endpoint, Health, PREFIX};
+use belfry_domain::endpoint::{Endpoint, Health, PREFIX};
+use belfry_domain::notification::Record;
 use belfry_domain::{Action, Asked, ChannelKind, Delivery, Event, Key, UnixMs};
 
 pub use self::answers::LastFailure;
@@ -19,6 +20,7 @@ use super::submission::Refusal;
 use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
 use crate::ports::documents::Name;
+use crate::ports::endpoints::Endpoints;
 use crate::ports::message::Address;
 use crate::ports::search::Query;
 use crate::ports::signing::{self, ED25519, HMAC};
@@ -118,9 +120,7 @@ impl Intake {
                 WantedKey::Any | WantedKey::Kind(_) | WantedKey::Own(_) => {}
             }
             if it.url != new.url {
-                let disabled = it.health.disabled.filter(|(why, _)| *why == DisabledWhy::ByHand);
-                (it.url, it.generation, it.health) =
-                    (new.url.clone(), new.generation, Health { disabled, ..new.health });
+                it.move_to(&new);
             }
             it.owner_email.clone_from(&new.owner_email);
             Put::Kept(it.clone())
@@ -190,9 +190,10 @@ impl Intake {
         self.ports.vault.change(place(&caller.owner(), name), rotate).await
     }
 
-    /// Redrives what is parked or has failed for the endpoint, the newest first, each once for one `key`.
-    pub async fn replay(&self, caller: &Caller, name: &str, key: &str, after: Option<u64>) -> Result<Replayed> {
-        let address_hash = Some(address::hash(self.secret(), ChannelKind::Webhook, &format!("{PREFIX}{name}")));
+    /// Redrives what is parked or has failed for the endpoint, the newest first, each once for one `key`. What still waits
+    /// for an earlier URL goes to the present one too.
+    pub async fn replay(&self, caller: &Caller, to: &Endpoint, key: &str, after: Option<u64>) -> Result<Replayed> {
+        let address_hash = Some(address::hash(self.secret(), ChannelKind::Webhook, &format!("{PREFIX}{}", to.name)));
         let redrive = |it: &Delivery| {
             let action = Action { key: action_key(caller, key, it.id), asked: Asked::Redrive { after_send: it.send } };
             Event::Act { by: caller.key.clone(), action }
@@ -201,14 +202,34 @@ impl Intake {
         loop {
             let query = Query { address_hash: address_hash.clone(), after: done.next, ..Query::of(caller.owner()) };
             let page = self.ports.deliveries.search(query).await?;
-            let all = page.records.into_iter().flat_map(|record| record.deliveries);
-            let ended = all.filter(|it| it.endpoint() == Some(name) && it.is_for_replay()).collect();
-            done.deliveries += self.carry_out_all(ended, redrive).await?.iter().filter(|it| !it.ended()).count();
+            let all = page
+                .records
+                .into_iter()
+                .filter(|record| !self.is_too_late(record))
+                .flat_map(|record| record.deliveries);
+            let is_stranded = |it: &Delivery| !it.ended() && it.generation != Some(to.generation);
+            let missed = all.filter(|it| to.is_meant_by(it) && (it.is_for_replay() || is_stranded(it))).collect();
+            let rebound = self.carry_out_all(missed, |_| Event::Rebound { generation: to.generation }).await?;
+            let (ended, open): (Vec<_>, Vec<_>) = rebound.into_iter().partition(Delivery::is_for_replay);
+            done.deliveries +=
+                self.carry_out_all(ended, redrive).await?.iter().chain(&open).filter(|it| !it.ended()).count();
             done.next = page.next;
             if done.next.is_none() || self.ports.clock.boot() >= until {
                 return Ok(done);
             }
         }
+    }
+
+    fn is_too_late(&self, Record { notification: it, .. }: &Record) -> bool {
+        self.ports.clock.now() >= it.expires_at
+            && (self.ports.policy)().classes.get(&it.class).is_some_and(|class| it.has_own_expiry(class))
+    }
+
+    /// Before a person has it sent once more: to where its endpoint is now.
+    pub(super) async fn rebind(&self, owner: &Owner, delivery: &Delivery) -> Result<Option<Delivery>> {
+        let Some(name) = delivery.endpoint() else { return Ok(None) };
+        let Some(Endpoint { generation, .. }) = self.endpoint(owner, name).await? else { return Ok(None) };
+        Ok(self.carry_out_all(vec![delivery.clone()], |_| Event::Rebound { generation }).await?.pop())
     }
 
     /// Notes in new deliveries which address of their endpoint they are meant for; refuses those to one that there is not.

@@ -71,6 +71,10 @@ fn checks_at_one_moment_on_two_nodes_get_no_try_and_no_use_more() {
         let code = code_of(&one, &ask(&one, "2", &body));
         assert_eq!([found("1", "wrong"), found(&code, "locked")], [4, 20]);
         assert_eq!(other.asked("POST", CODES, Some("3"), Some(&body)).1["code"], "codes_locked");
+        let ann = json!({"recipient": "ann", "purpose": "login"});
+        assert!(one.post("/v1/codes/status", "k", &ann)["locked_until"].is_string());
+        one.post("/v1/codes/unlock", "k", &ann);
+        assert_eq!(other.post("/v1/codes/status", "k", &ann), json!({"tries_left": 5}));
     });
 }
 
@@ -106,6 +110,7 @@ fn it_stands_in_no_file_and_no_answer_and_expires_unsent() {
     let live = Live::start_kept(runtime, &config, &[]);
     let mut body = to("ann@example.com");
     (body["to"]["phone"], body["to"]["time_zone"]) = (json!("+46701234567"), json!("Asia/Tokyo"));
+    body["channels"] = json!(["email", "sms"]);
     let id = ask(&live, "k", &body);
     let call = stub.next();
     let text = call.json()["text"].as_str().unwrap().to_owned();
@@ -157,4 +162,17 @@ fn what_is_wrong_is_named_and_counts_for_nothing() {
         assert_eq!(live.asked("POST", CODES, Some(pointer), Some(&body)).1["errors"][0]["pointer"], pointer);
     }
     ask(&live, "k", &to("ann@example.com"));
+}
+
+#[test]
+fn a_code_that_was_used_goes_by_no_further_channel() {
+    let live =
+        Live::start(Runtime::new().unwrap(), "[codes]\nfallback_after = '9m'\n[classes.code]\nresend_limit = 0\n", &[]);
+    let code = code_of(&live, &ask(&live, "1", &to("ann+sim-unknown@example.com")));
+    let mut body = to("ann+sim-unknown@example.com");
+    body["to"]["phone"] = json!("+46701234567");
+    let id = ask(&live, "2", &body);
+    live.once(&id, "the mail is in doubt", |it| it["state"] == "parked" || it["channel"] == "sms");
+    live.post(CHECK, "k", &typed(&code));
+    assert_eq!(ends(&live, &id), ["email parked", "sms cancelled"]);
 }

@@ -98,6 +98,8 @@ async fn it_opens_under_its_own_name_and_with_its_key_alone(h: Harness) {
     for (keys, number) in [("new", 0), ("old", 1)] {
         assert!(matches!(h.vault(keys).get::<Text>(key(number)).await, Err(StoreError::Corrupt(_))));
     }
+    let from_a_backup = h.vault("").token(key(0), &7);
+    assert_eq!(["", "new"].map(|keys| h.vault(keys).open_token(key(0), &from_a_backup)), [Some(7), None]);
     h.vault("new").remove(key(0).into()).await.unwrap();
     assert_eq!(h.vault("new").get::<Text>(key(0)).await, Ok(None));
 }

@@ -10,7 +10,7 @@ use crate::peers::programs::{node, printed};
 use crate::peers::until::until;
 use crate::push::live::{Live, on_both_stores, on_two_nodes};
 
-const CONFIG: &str = "[channels.inbox]\nproviders = ['p']\n[providers.p]\nkind = 'inbox'\norigins = ['https://app.example.com']\n\
+const CONFIG: &str = "[channels.sms]\nproviders = ['outbox']\n[channels.inbox]\nproviders = ['p']\n[providers.p]\nkind = 'inbox'\norigins = ['https://app.example.com']\n\
     [classes.security.escalation]\nfirst = 'inbox'\nthen = [{ after = '1h', unless = 'seen', channel = 'sms' }]\n";
 const ANN: &str = "/v1/inbox/ann";
 

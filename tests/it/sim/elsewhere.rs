@@ -70,7 +70,11 @@ fn a_later_channel_goes_where_the_first_was_not_enough_and_only_there() {
                         mail.state == State::Accepted && text.is_unneeded() && !text.may_have_arrived() && !sent,
                     )
                 }
-                Some(at) if at.since(mail.created_at) < after => ("failed", !mail.may_have_arrived()),
+                Some(at) if at.since(mail.created_at) < after => {
+                    let mut by_then = mail.timeline.entries.iter().take_while(|entry| entry.at < at);
+                    let taken = by_then.any(|it| matches!(it.happened, Happened::Ended { state: StateName::Accepted }));
+                    ("failed", if mail.class == "code" { !taken } else { !mail.may_have_arrived() })
+                }
                 Some(_) => ("late", !was_accepted_first(&run, mail)),
             };
             assert!(right, "seed {seed}, {way}: {both:#?}");

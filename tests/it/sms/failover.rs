@@ -32,7 +32,7 @@ fn after_an_unknown_outcome_the_class_decides() {
             a.next().answer(status, &json!({}));
             next.iter().for_each(|stub| stub.next().answer(200, &json!({})));
             let told = ends(live, &id, next.map_or("unknown", |_| "accepted")).to_string();
-            assert_eq!(told.contains("from a to b: after_unknown"), class == "code", "{told}");
+            assert_eq!(told.contains("from a to b: it may have arrived"), class == "code", "{told}");
         }
         b.assert_unasked();
         assert!(live.metrics().contains("belfry_failovers_total{provider=\"a\",cause=\"after_unknown\"} 1"));
@@ -62,4 +62,22 @@ fn new_messages_are_shared_by_weight_and_a_standby_gets_none() {
     let all: Vec<_> = (0..100).map(took).collect();
     // By their ids, and so the same in every run.
     assert_eq!(["a", "b", "c"].map(|name| all.iter().filter(|one| one["provider"] == name).count()), [0, 73, 27]);
+}
+
+#[test]
+fn one_that_only_answers_with_errors_gets_no_new_messages_and_a_wait_outlives_a_move() {
+    let runtime = Runtime::new().unwrap();
+    let (a, b) = (HttpStub::start(&runtime), HttpStub::start(&runtime));
+    on_both_stores(&config(&a.url, &b.url), |live| {
+        let id = live.send("waits", &sms("code", ANN, "Hello"));
+        a.next().answer_with(503, &[("retry-after", "300")], "");
+        [408, 200].into_iter().for_each(|status| b.next().answer(status, &json!({})));
+        assert_eq!(ends(live, &id, "accepted")["timeline"][2]["from"], "a");
+        for number in 0..5 {
+            let id = live.send(&number.to_string(), &sms("marketing", ANN, "Hello"));
+            a.next().answer(503, &json!({}));
+            ends(live, &id, "unknown");
+        }
+        assert!(live.metrics().contains("belfry_circuits_opened_total{provider=\"a\",why=\"failing\"} 1"));
+    });
 }

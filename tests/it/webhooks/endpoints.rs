@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use belfry::machine::MachineClock;
+use belfry::ports::clock::Clock;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -57,7 +59,7 @@ fn case_61_not_found_is_retried_by_the_schedule_and_disables_in_the_end() {
 #[test]
 fn case_101_nothing_that_waited_goes_to_an_endpoint_that_was_moved_or_removed() {
     on_both_stores(CONFIG, |live| {
-        for (name, state) in [("moved", "parked"), ("removed", "suppressed"), ("remade", "parked")] {
+        for (name, state) in [("moved", "parked"), ("removed", "suppressed"), ("remade", "suppressed")] {
             let old = registered(live, name);
             let ids = many(live, name, 100);
             // All that one gets at once that has never answered; the next are claimed, and wait for their turn.
@@ -67,8 +69,8 @@ fn case_101_nothing_that_waited_goes_to_an_endpoint_that_was_moved_or_removed() 
             }
             let new = (name != "removed").then(|| registered(live, name));
             under_way.into_iter().for_each(|call| call.answer_with(200, &[], ""));
-            let stopped = |it: &Value| it == state || name == "remade" && it == "suppressed";
-            assert_eq!(ids.iter().filter(|id| stopped(&live.ended(id)["state"])).count(), 98, "{name}");
+
+            assert_eq!(ids.iter().filter(|id| live.ended(id)["state"] == state).count(), 98, "{name}");
             new.iter().chain([&old]).for_each(HttpStub::assert_unasked);
         }
         let (_, told) = live.asked("POST", "/v1/notifications", Some("new"), Some(&hook("endpoint:removed")));
@@ -102,7 +104,8 @@ fn case_103_a_wait_that_one_node_was_asked_for_holds_on_all_and_for_that_endpoin
 #[test]
 fn dead_receivers_with_a_backlog_put_nobody_else_off() {
     on_both_stores(&format!("{CONFIG}timeouts.answer = '10m'\n"), |live| {
-        let dead = ["a", "b", "c"].map(|name| (registered(live, name), many(live, name, 100)));
+        let names = (0..30).map(|number| format!("dead-{number}-"));
+        let dead: Vec<_> = names.map(|name| (registered(live, &name), many(live, &name, 12))).collect();
         let well = registered(live, "well");
         for number in 0..20 {
             let id = live.send(&number.to_string(), &hook("endpoint:well"));
@@ -123,4 +126,35 @@ fn a_redirect_is_not_followed_and_a_long_answer_is_not_kept() {
     let failure = live.get("/v1/endpoints/e")["last_failure"].take();
     assert_eq!((&failure["text"], failure.get("response")), (&json!("HTTP 307"), None));
     elsewhere.assert_unasked();
+}
+
+#[test]
+fn a_replay_takes_what_still_waits_to_the_new_url_and_nothing_to_an_heir_of_the_name() {
+    on_both_stores(&format!("{CONFIG}schedule = ['1h']\n"), |live| {
+        let replay = |key| live.post("/v1/endpoints/e/replay", key, &json!({}))["replayed"].take();
+        let wrong = registered(live, "e");
+        let id = live.send("k", &hook("endpoint:e"));
+        let delivery = answer(&wrong, 404);
+        live.once(&id, "it waits", |it| it["state"] == "deferred");
+        let right = registered(live, "e");
+        assert_eq!((replay("1"), answer(&right, 404)), (json!(1), delivery.clone()));
+        ends(live, &id, "parked");
+        live.asked("DELETE", "/v1/endpoints/e", None, None);
+        let heir = registered(live, "e");
+        assert_eq!(replay("2"), 0);
+        // Whoever names the one delivery means it.
+        live.post(&format!("/v1/deliveries/{delivery}/redrive"), "k", &json!({"after_send": 1}));
+        assert_eq!(answer(&heir, 200), delivery);
+    });
+}
+
+#[test]
+fn what_an_endpoint_kept_waiting_past_the_expiry_is_kept_unless_the_caller_set_that() {
+    let config = format!("{CONFIG}schedule = ['1h']\n[classes.receipt]\nexpiry = '6s'\n");
+    let live = Live::start(Runtime::new().unwrap(), &config, &[]);
+    let (stub, mut urgent) = (registered(&live, "e"), hook("endpoint:e"));
+    urgent["expires_at"] = json!(belfry::intake::instant::rfc3339(MachineClock.now().plus(Duration::from_secs(5))));
+    let ids = [live.send("1", &hook("endpoint:e")), live.send("2", &urgent)];
+    ids.iter().for_each(|_| drop(answer(&stub, 404)));
+    assert_eq!(ids.map(|id| live.ended(&id)["state"].take()), ["parked", "expired"]);
 }

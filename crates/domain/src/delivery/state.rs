@@ -47,6 +47,8 @@ named_enum!(
         EndpointDisabled = "endpoint_disabled",
         /// Its endpoint has another address than at the accept.
         EndpointChanged = "endpoint_changed",
+        /// Its endpoint had not taken it by its class's expiry.
+        EndpointFailing = "endpoint_failing",
     }
 );
 

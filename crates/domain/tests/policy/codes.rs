@@ -45,9 +45,11 @@ fn a_new_code_gives_no_try_back_and_a_lock_ends_what_was_sent() {
     assert_eq!([check(&mut codes, 9, 701), check(&mut codes, 700, 702)], [(Reason::Locked, 0); 2]);
     assert_eq!(
         (ask(&mut codes, 1_600), codes.until()),
-        (Err(NotNow::Locked(UnixMs(1_601_000))), Some(UnixMs(1_601_000)))
+        (Err(NotNow::Locked(UnixMs(1_601_000))), Some(UnixMs(88_001_000)))
     );
     assert_eq!(ask(&mut codes, 1_601), Ok(1_601));
+    assert_eq!([1_602, 1_603, 1_604, 1_605, 1_700].map(|at| check(&mut codes, 9, at).1), [4, 3, 2, 1, 0]);
+    assert_eq!(ask(&mut codes, 1_701), Err(NotNow::Locked(UnixMs(3_500_000))), "the second is twice as long");
 }
 
 #[test]

@@ -209,6 +209,7 @@ const fn park_name(why: ParkWhy) -> &'static str {
         ParkWhy::Poison => "parked, poison",
         ParkWhy::EndpointDisabled => "parked, endpoint disabled",
         ParkWhy::EndpointChanged => "parked, endpoint changed",
+        ParkWhy::EndpointFailing => "parked, endpoint failing",
         ParkWhy::Drift => "parked, drift",
         ParkWhy::UnrecognisedAnswer => "parked, unrecognised answer",
     }

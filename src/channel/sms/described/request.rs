@@ -60,6 +60,12 @@ pub(super) fn request(config: &HttpSmsConfig, sms: &Sms<'_>, id: &str) -> Result
     let uri = safe(&config.url).map_err(|must| wrong("url", format!("must {must}")))?;
     let secret = config.secret.as_ref().map(|secret| ("secret", secret.expose_secret()));
     let mut filling = Filling { values: [("id", id)].into_iter().chain(secret).collect(), met: BTreeSet::new() };
+    if config.headers.iter().any(|(name, value)| name.eq_ignore_ascii_case("authorization") && !value.contains('{')) {
+        return Err(wrong(
+            "headers",
+            "a secret does not belong in a configuration file; write {secret}, and use secret_file",
+        ));
+    }
     let headers = config.headers.iter().map(|(name, value)| header(name, &filling.text(value)?));
     let headers = headers.collect::<Result<Vec<_>, _>>().map_err(|problem| wrong("headers", problem))?;
     filling.values.extend([

@@ -70,6 +70,7 @@ const ESCALATED: u8 = 16;
 const FAILED_OVER: u8 = 17;
 
 impl<'a> Event<'a> {
+    #[expect(clippy::too_many_lines, reason = "a table: one arm for each kind of entry")]
     pub fn of(entry: &'a Entry) -> Self {
         let it = Self { at: entry.at.0, ..Self::default() };
         let by =
@@ -108,9 +109,14 @@ impl<'a> Event<'a> {
             Happened::Folded { into } => Self { what: FOLDED, into: Some(id(*into)), ..it },
             Happened::LookedUp { found } => Self { what: LOOKED_UP, yes: Some(*found), ..it },
             Happened::Escalated => Self { what: ESCALATED, ..it },
-            Happened::FailedOver { from, to, cause } => {
-                Self { what: FAILED_OVER, by: Some(from), text: Some(to), name: Some(cause.name()), ..it }
-            }
+            Happened::FailedOver { from, to, cause, until } => Self {
+                what: FAILED_OVER,
+                until: Some(until.0),
+                by: Some(from),
+                text: Some(to),
+                name: Some(cause.name()),
+                ..it
+            },
             Happened::Readdressed => Self { what: READDRESSED, ..it },
             Happened::StopAsked { by, why } => Self { what: STOP_ASKED, by: Some(by), text: Some(why), ..it },
             Happened::Receipt { kind } => Self { what: RECEIPT, name: Some(kind.name()), ..it },
@@ -160,7 +166,9 @@ impl<'a> Event<'a> {
             FOLDED => Happened::Folded { into: read_id(self.into?) },
             LOOKED_UP => Happened::LookedUp { found: yes },
             ESCALATED => Happened::Escalated,
-            FAILED_OVER => Happened::FailedOver { from: by, to: text, cause: name.parse().ok()? },
+            FAILED_OVER => {
+                Happened::FailedOver { from: by, to: text, cause: name.parse().ok()?, until: UnixMs(self.until?) }
+            }
             READDRESSED => Happened::Readdressed,
             STOP_ASKED => Happened::StopAsked { by, why: text },
             RECEIPT => Happened::Receipt { kind: name.parse().ok()? },
