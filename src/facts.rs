@@ -9,6 +9,7 @@ use crate::ports::StoreError;
 use crate::ports::certificate::CertificateEnd;
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Depths;
+use crate::ports::flows::{FlowNews, Side};
 use crate::ports::pauses::{KeptPause, PauseId};
 use crate::ports::schedules::Schedule;
 use crate::ports::store_news::StoreNews;
@@ -121,6 +122,13 @@ pub enum Fact {
     /// `by`: public name of the key.
     CodesUnlocked {
         by: String,
+    },
+    Flow(Side, String, FlowNews),
+    /// A redrive of dead letters has come to this state, by a key or by itself.
+    Redrive {
+        id: String,
+        state: &'static str,
+        by: Option<String>,
     },
     /// A store call failed; `verb` is the port's method.
     StoreUnavailable {

@@ -95,7 +95,7 @@ async fn in_batches(server: &Server, round: usize, requests: usize) -> Result<Me
 }
 
 /// A month ahead, to the day.
-fn in_a_month() -> &'static str {
+pub(crate) fn in_a_month() -> &'static str {
     static DUE: std::sync::OnceLock<String> = std::sync::OnceLock::new();
     DUE.get_or_init(|| crate::rows::day(30))
 }

@@ -9,9 +9,12 @@ mod accept;
 mod apns;
 mod apns_sink;
 mod broadcast;
+#[path = "../../tests/it/peers/broker.rs"]
+mod broker;
 mod child;
 mod code;
 mod delivered;
+mod events;
 mod group_commit;
 mod growth;
 mod http_load;
@@ -81,6 +84,9 @@ async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         if plan.wants("accept") {
             accept::measure(plan, *kind, report).await?;
         }
+    }
+    if plan.wants("events") {
+        events::measure(plan, report).await?;
     }
     if plan.wants("store") {
         group_commit::measure(plan, report).await?;

@@ -185,6 +185,7 @@ async fn api(
         facts: recorder,
         metrics: Arc::new(move || metrics.exposition()),
         circuits: Arc::new(Vec::new),
+        flows: Arc::new(Default::default),
         bootstrap: Some(bootstrap()),
         environments: Arc::new(Vec::new),
         roles: vec!["api"],

@@ -5,8 +5,8 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::stores::StoreKind;
 
 /// The parts, in the order in which they run.
-pub(crate) const PARTS: [&str; 10] =
-    ["accept", "store", "smtp", "webhook", "apns", "code", "broadcast", "peers", "idle", "growth"];
+pub(crate) const PARTS: [&str; 11] =
+    ["accept", "events", "store", "smtp", "webhook", "apns", "code", "broadcast", "peers", "idle", "growth"];
 
 pub(crate) struct Plan {
     pub rounds: usize,

@@ -1,5 +1,6 @@
 //! The composition: the only place that names concrete stores and channels.
 
+pub mod events;
 mod front;
 mod keys;
 mod listener;
@@ -75,6 +76,7 @@ pub struct RunningApp {
     policy: watch::Sender<Arc<Policy>>,
     content: watch::Sender<Arc<Content>>,
     limit: watch::Sender<Option<Pace>>,
+    stopping: watch::Sender<bool>,
     drain: Drain,
     serving: JoinSet<()>,
     grace: Duration,
@@ -125,6 +127,7 @@ pub async fn start_telling(
         content: watch::Sender::new(Arc::new(content)),
         limit: watch::Sender::new(config.limit()),
         tasks: Arc::default(),
+        stopping: watch::Sender::new(false),
         vault,
         clock,
         recorder,
@@ -138,8 +141,7 @@ pub async fn start_telling(
     let deps = parts.api(&config, &providers, &front.drain, address).await?;
     let (engine, walker) = parts.work(&config, inbox, &deps.intake).await?;
     front.current.replace(if roles.has(Role::Api) { http::router(deps) } else { http::operations(deps) });
-    let Front { drain, serving, .. } = front;
-    let Parts { node, tasks, recorder, stores, policy, content, limit, .. } = parts;
+    let Parts { node, tasks, recorder, stores, policy, content, limit, stopping, .. } = parts;
     Ok(RunningApp {
         grace: config.engine.shutdown_grace.0,
         address,
@@ -156,8 +158,9 @@ pub async fn start_telling(
         policy,
         content,
         limit,
-        drain,
-        serving,
+        stopping,
+        drain: front.drain,
+        serving: front.serving,
     })
 }
 
@@ -187,22 +190,23 @@ fn load_content(config: &Config) -> Result<Content, ConfigErrors> {
         };
         ConfigErrors { problems: problems.into_iter().map(one).collect() }
     })?;
-    let problems = uncounted(config, &content);
+    let problems = [missing_templates(config, &content), events::wrong_expressions(config)].concat();
     if problems.is_empty() { Ok(content) } else { Err(ConfigErrors { problems }) }
 }
 
-/// Templates that caps count and that there are not: such a cap would let everything through.
-fn uncounted(config: &Config, content: &Content) -> Vec<Problem> {
+/// Templates that are named and that there are not: such a cap would let everything through, such a route nothing.
+fn missing_templates(config: &Config, content: &Content) -> Vec<Problem> {
     let known: Vec<&str> = content.names().collect();
-    let mut problems = Vec::new();
-    for (cap, of) in &config.caps {
-        for name in of.templates.iter().filter(|name| !known.contains(&name.as_str())) {
-            let key = format!("caps.{cap}.templates");
-            let what = format!("there is no template \"{name}\"; there are {}", known.join(", "));
-            problems.push(Problem { origin: config.origin(&key), key, what });
-        }
-    }
-    problems
+    let counted = config
+        .caps
+        .iter()
+        .flat_map(|(cap, of)| of.templates.iter().map(move |name| (format!("caps.{cap}.templates"), name)));
+    let routed = config.routes.iter().map(|(route, of)| (format!("routes.{route}.template"), &of.template));
+    let problem = |(key, name): (String, &String)| {
+        let what = format!("there is no template \"{name}\"; there are {}", known.join(", "));
+        Problem { origin: config.origin(&key), key, what }
+    };
+    counted.chain(routed).filter(|(_, name)| !known.contains(&name.as_str())).map(problem).collect()
 }
 
 /// On a thread of its own that nobody joins: a disk that does not answer must hold up neither the
@@ -311,12 +315,15 @@ impl RunningApp {
         let began = MachineClock.boot();
         self.recorder.record(&Fact::Draining { calls: self.engine.in_flight(), grace: self.grace });
         self.drain.begin();
+        self.stopping.send_replace(true);
         self.walker.iter().for_each(Walker::stop);
         self.stores.leave(&self.node).await;
         tokio::join!(self.engine.drain(self.grace, SETTLE_GRACE), async {
             // The listener's task only ends by itself: its end says nothing more.
             while self.serving.join_next().await.is_some() {}
         });
+        // What is left unacknowledged comes again, but only after its `ack_wait`.
+        tokio::time::timeout(SETTLE_GRACE, self.stopping.closed()).await.ok();
         let broken_off = self.engine.in_flight();
         self.tasks.end().await;
         self.stores.close().await;

@@ -50,6 +50,8 @@ pub(super) struct Parts {
     pub(super) pauses: Arc<Board>,
     pub(super) policy: watch::Sender<Arc<Policy>>,
     pub(super) content: watch::Sender<Arc<Content>>,
+    /// Each reader of a source hears it, until it has acknowledged its last batch.
+    pub(super) stopping: watch::Sender<bool>,
     /// How often each API key may call.
     pub(super) limit: watch::Sender<Option<Pace>>,
 }
@@ -91,15 +93,15 @@ impl Parts {
             facts: self.recorder.clone(),
             policy: policy.clone(),
         };
-        let (recorder, circuits) = (self.recorder.clone(), self.recorder.clone());
+        let [recorder, circuits, flows] = [(); 3].map(|()| self.recorder.clone());
         let (clock, facts) = (self.clock.clone(), self.recorder.clone());
         let preferences = Arc::new(PreferenceDesk::new(self.stores.preferences.clone(), clock.clone(), policy.clone()));
         let page_ports: (Arc<dyn Suppressions>, _) = (self.stores.suppressions.clone(), preferences.clone());
         let pages = PageDesk::new(page_ports, self.clock.clone(), self.recorder.clone(), policy.clone());
-        let now = policy.clone();
-        let blocklist = Blocklist::new(self.stores.suppressions.clone(), self.clock.clone(), policy, &secret);
+
+        let blocklist = Blocklist::new(self.stores.suppressions.clone(), self.clock.clone(), policy.clone(), &secret);
         let pausing = Pausing::new(self.pauses.clone(), clock.clone(), facts.clone(), ports.policy.clone());
-        let policy = self.policy.subscribe();
+        let current = self.policy.subscribe();
         let intake = Arc::new(Intake::new(ports, &secret));
         let schedules = ScheduleDesk::new(self.stores.schedules.clone(), intake.clone(), clock, facts);
         Ok(Deps {
@@ -113,7 +115,7 @@ impl Parts {
             blocklist: Arc::new(blocklist),
             preferences,
             pages: Arc::new(pages),
-            policy: now,
+            policy,
             pausing: Arc::new(pausing),
             outbox: self.stores.outbox.clone(),
             misbehaviours: providers.misbehaviours(),
@@ -123,8 +125,9 @@ impl Parts {
             facts: self.recorder.clone(),
             metrics: Arc::new(move || recorder.exposition()),
             circuits: Arc::new(move || circuits.open_circuits()),
+            flows: Arc::new(move || flows.flows()),
             bootstrap: keys::bootstrap(config),
-            environments: Arc::new(move || policy.borrow().environments.keys().cloned().collect()),
+            environments: Arc::new(move || current.borrow().environments.keys().cloned().collect()),
             public_url: config.public_url(address),
             durability: self.stores.durability.clone(),
             roles: self.roles.names(),
@@ -142,10 +145,12 @@ impl Parts {
         inbox: mpsc::Receiver<Receipt>,
         intake: &Arc<Intake>,
     ) -> Result<(Engine, Option<Walker>), StoreError> {
+        self.name_sinks(config).await;
         let engine = self.engine(config, inbox, intake).await?;
         if !self.roles.has(Role::Worker) {
             return Ok((engine, None));
         }
+        self.work_on_queues(config, intake);
         self.gather(intake.clone());
         self.send_schedules(intake.clone());
         Ok((engine, Some(self.walk(intake.clone()))))

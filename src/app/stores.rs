@@ -18,6 +18,7 @@ use crate::ports::deliveries::Deliveries;
 use crate::ports::documents::Documents;
 use crate::ports::gatherings::Gatherings;
 use crate::ports::holds::Holds;
+use crate::ports::journal::Journal;
 use crate::ports::outbox::OutboxMessages;
 use crate::ports::paces::Paces;
 use crate::ports::pauses::Pauses;
@@ -41,6 +42,7 @@ pub struct Stores {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub journal: Arc<dyn Journal>,
     pub documents: Arc<dyn Documents>,
     pub pauses: Arc<dyn Pauses>,
     pub schedules: Arc<dyn Schedules>,
@@ -119,6 +121,7 @@ impl Stores {
             + Suppressions
             + PreferenceBook
             + Documents
+            + Journal
             + Gatherings,
     {
         Self {
@@ -134,6 +137,7 @@ impl Stores {
             preferences: store.clone(),
             gatherings: store.clone(),
             documents: store.clone(),
+            journal: store.clone(),
             pauses: store.clone(),
             schedules: store.clone(),
             broadcasts: store,

@@ -16,6 +16,7 @@ mod cancel;
 mod check_config;
 mod client;
 mod csv;
+mod dead_letters;
 mod demo;
 mod doctor;
 mod drill;
@@ -30,10 +31,13 @@ mod local;
 mod pauses;
 mod preferences;
 mod progress;
+mod redrives;
 mod restored;
+mod routes;
 mod schedules;
 mod send;
 mod serve;
+mod sources;
 mod spans;
 mod status;
 mod suppressions;
@@ -109,6 +113,15 @@ enum Command {
     /// Addresses that nothing, or nothing of a category, may go to
     #[command(subcommand)]
     Suppressions(suppressions::SuppressionsCommand),
+    /// Queues that events are read from: their lag, pause and resume
+    #[command(subcommand)]
+    Sources(sources::SourcesCommand),
+    /// Events that were not accepted, deliveries that have failed or are parked; redrive many of them
+    #[command(subcommand)]
+    DeadLetters(dead_letters::DeadLettersCommand),
+    /// Try out what events from queues become
+    #[command(subcommand)]
+    Routes(routes::RoutesCommand),
     /// Check and try out templates
     #[command(subcommand)]
     Templates(templates::TemplatesCommand),
@@ -194,6 +207,9 @@ fn run(shell: &Shell, command: Command) -> anyhow::Result<Exit> {
         Command::Preferences(command) => runtime()?.block_on(preferences::run(shell, &command)),
         Command::Pauses(command) => runtime()?.block_on(pauses::run(shell, &command)),
         Command::Suppressions(command) => runtime()?.block_on(suppressions::run(shell, &command)),
+        Command::Sources(command) => runtime()?.block_on(sources::run(shell, &command)),
+        Command::DeadLetters(command) => runtime()?.block_on(dead_letters::run(shell, &command)),
+        Command::Routes(command) => runtime()?.block_on(routes::run(shell, &command)),
         Command::Drill(args) => runtime()?.block_on(drill::run(shell, &args)),
         Command::Demo(args) => runtime()?.block_on(demo::run(shell, &args)),
     }

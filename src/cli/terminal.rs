@@ -130,6 +130,15 @@ fn laid_in_columns(
     text
 }
 
+/// These members of an answer as a row; nothing in it steers a terminal.
+#[must_use]
+pub fn cells(of: &serde_json::Value, names: &[&str]) -> Vec<String> {
+    let text = |it: &serde_json::Value| {
+        it.as_str().map_or_else(|| it.to_string(), str::to_owned).replace(char::is_control, " ")
+    };
+    names.iter().map(|name| of.get(name).map_or("-".into(), text)).collect()
+}
+
 /// Characters without colour codes. Wide characters count once: cells hold ids and English.
 fn seen_width(cell: &str) -> usize {
     let mut seen = 0;

@@ -57,7 +57,7 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
     {
         checks.refuse(&key, what);
     }
-    for (key, what) in config.codes.contradictions() {
+    for (key, what) in config.codes.contradictions().into_iter().chain(config.wrong_events()) {
         checks.refuse(&key, what);
     }
     checks.found

@@ -14,12 +14,15 @@ use serde::Serialize;
 use crate::ports::callback;
 use crate::ports::links::LinkPolicy;
 use crate::ports::policy::{EnvironmentRule, OUTBOX, Route};
+use crate::ports::routes::EventRoute;
+use crate::transport::TransportConfig;
 
 mod caps;
 mod check;
 mod class;
 mod codes;
 mod escalation;
+mod events;
 mod layers;
 mod notes;
 mod paces;
@@ -35,6 +38,7 @@ pub use crate::ports::near::near_match;
 pub use caps::{CapConfig, CountedBy};
 pub use class::{ClassConfig, DefaultsConfig, QuietHoursConfig, RetryConfig};
 pub use codes::CodesConfig;
+pub use events::{SinkConfig, SourceConfig};
 pub use layers::{DEFAULTS, ENV_PREFIX, Sources};
 pub use notes::Note;
 pub use problem::{ConfigErrors, Origin, Problem};
@@ -54,7 +58,7 @@ pub const BOOTSTRAP_KEY: &str = "BELFRY_BOOTSTRAP_KEY";
 pub(crate) const KINDS: [&str; 10] =
     ["smtp", "apns", "fcm", "web_push", "twilio", "http_sms", "chat", "webhook", "inbox", "outbox"];
 
-const SECTIONS: [&str; 15] = [
+const SECTIONS: [&str; 19] = [
     "http",
     "store",
     "engine",
@@ -70,6 +74,10 @@ const SECTIONS: [&str; 15] = [
     "environments",
     "classes",
     "caps",
+    "transports",
+    "sources",
+    "routes",
+    "sinks",
 ];
 
 /// A configuration that holds together.
@@ -90,6 +98,10 @@ pub struct Config {
     pub environments: BTreeMap<String, EnvironmentConfig>,
     pub classes: BTreeMap<String, ClassConfig>,
     pub caps: BTreeMap<String, CapConfig>,
+    pub transports: BTreeMap<String, TransportConfig>,
+    pub sinks: BTreeMap<String, SinkConfig>,
+    pub sources: BTreeMap<String, SourceConfig>,
+    pub routes: BTreeMap<String, EventRoute>,
     /// From [`BOOTSTRAP_KEY`]: 32 to 128 visible ASCII characters.
     #[serde(skip)]
     pub bootstrap_key: Option<SecretString>,
@@ -163,6 +175,10 @@ impl Config {
         let classes = named(reading, "classes", |reading, key| reading.section(key));
         let caps = named(reading, "caps", |reading, key| reading.section(key));
         let bootstrap_key = secrets::bootstrap_key(sources, &mut reading.problems);
+        let transports = named(reading, "transports", |reading, key| reading.section(key));
+        let sinks = named(reading, "sinks", |reading, key| reading.section(key));
+        let sources = named(reading, "sources", |reading, key| reading.section(key));
+        let routes = named(reading, "routes", |reading, key| reading.section(key));
         Some(Self {
             http: http?,
             store: store?,
@@ -179,6 +195,10 @@ impl Config {
             environments,
             classes,
             caps,
+            transports,
+            sinks,
+            sources,
+            routes,
             bootstrap_key,
             unread: Vec::new(),
             origins: BTreeMap::new(),
@@ -284,6 +304,7 @@ impl Config {
             ("http.max_connections", self.http.max_connections != next.http.max_connections),
             ("store", self.store != next.store),
             ("encryption", self.encryption.keys() != next.encryption.keys()),
+            ("transports, sinks, and what sources read", !self.same_queues(next)),
             ("engine", self.engine != next.engine),
             ("log", self.log != next.log),
         ];

@@ -37,6 +37,12 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
             filling.report(if file.is_some() { "keys_file" } else { "keys" }, wrong);
         }
     }
+    for (name, it) in &mut config.transports {
+        let mut filling = Filling { at: format!("transports.{name}"), origin, problems: &mut problems };
+        filling.password(&mut it.password, it.password_file.as_deref());
+        filling.secret("credentials", &mut it.credentials, it.credentials_file.as_deref());
+        filling.text("ca", &mut it.ca, it.ca_file.as_deref());
+    }
     for (name, provider) in &mut config.providers {
         let mut filling = Filling { at: format!("providers.{name}"), origin, problems: &mut problems };
         match &mut provider.kind {

@@ -7,6 +7,7 @@
 mod attached;
 mod built_in;
 pub mod diff;
+pub mod expression;
 pub mod files;
 mod given;
 mod grammar;

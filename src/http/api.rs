@@ -17,6 +17,7 @@ use crate::intake::accept::{Intake, PolicyNow};
 use crate::intake::broadcasts::BroadcastDesk;
 use crate::intake::fields::FieldProblem;
 use crate::intake::pages::PageDesk;
+use crate::ports::flows::FlowsNow;
 
 use crate::intake::pauses::Pausing;
 use crate::intake::preferences::PreferenceDesk;
@@ -66,6 +67,7 @@ pub struct Deps {
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// This node's open circuits.
     pub circuits: OpenCircuits,
+    pub flows: FlowsNow,
     /// An admin key from the environment: stored nowhere, its `hash` set like that of any other.
     pub bootstrap: Option<ApiKey>,
     /// The environments that are configured, besides `live` and `test`.

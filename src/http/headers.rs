@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, header};
 
 use super::problem::{Code, Problem};
-use crate::intake::plan::wrong_key;
+use crate::intake::plan::{well_formed_trace, wrong_key};
 
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 pub const REPLAYED: &str = "idempotency-replayed";
@@ -53,14 +53,7 @@ fn unquote(rest: &str) -> Option<String> {
 #[must_use]
 pub fn traceparent(headers: &HeaderMap) -> Option<String> {
     let text = headers.get("traceparent")?.to_str().ok()?;
-    let parts: Vec<&str> = text.split('-').collect();
-    let [version, trace, span, flags] = parts[..] else { return None };
-    let hex = |part: &str, digits: usize| {
-        part.len() == digits && part.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
-    };
-    let zero = |part: &str| part.bytes().all(|byte| byte == b'0');
-    let fits = hex(version, 2) && version != "ff" && hex(trace, 32) && hex(span, 16) && hex(flags, 2);
-    (fits && !zero(trace) && !zero(span)).then(|| text.to_owned())
+    well_formed_trace(text)
 }
 
 /// Whether an answer in JSON may be given. No Accept header takes anything.

@@ -9,6 +9,7 @@ pub mod broadcasts;
 pub mod cancellations;
 pub mod closed_sets;
 pub mod codes;
+mod dead_letters;
 pub mod dead_tokens;
 pub mod decoding;
 mod deliveries;
@@ -35,11 +36,13 @@ pub mod push_schema;
 pub mod query;
 mod receipts;
 pub mod recipients;
+mod redrives;
 pub mod restored;
 pub mod schedules;
 pub mod schema;
 mod seen;
 pub mod server;
+mod sources;
 pub mod suppressions;
 pub mod timeline;
 pub mod view;
@@ -128,6 +131,9 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(codes::unlock))
         .merge(endpoints::routes())
         .merge(inbox::routes())
+        .merge(dead_letters::routes())
+        .merge(redrives::routes())
+        .merge(sources::routes())
         .routes(routes!(suppressions::put, suppressions::list))
         .routes(routes!(suppressions::check))
         .routes(routes!(suppressions::remove))

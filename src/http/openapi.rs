@@ -44,6 +44,8 @@ pub use problem_sets::*;
         (name = "codes", description = "Login codes: made, sent and checked here"),
         (name = "endpoints", description = "Registered receivers of webhooks"),
         (name = "inbox", description = "In-app messages; for an API key, or for a recipient's token in its place"),
+        (name = "dead-letters", description = "Events that were not accepted, deliveries that failed, and their redrives"),
+        (name = "sources", description = "Queues that events are read from"),
         (name = "keys", description = "API keys: who may call, and for which tenant and environment"),
         (name = "pages", description = "What recipients open from links in their mail: HTML, and no API key"),
         (name = "restore", description = "What is held since the store was restored from a backup; for the operator's keys"),

@@ -14,6 +14,7 @@ use super::openapi::OpsProblems;
 use crate::intake::instant::rfc3339;
 use crate::intake::pauses::in_words;
 use crate::ports::circuits::OpenCircuit;
+use crate::ports::flows::{Flow, Side};
 use crate::ports::pauses::KeptPause;
 
 /// Pauses shown by themselves.
@@ -64,7 +65,7 @@ pub async fn livez() -> Json<Alive> {
 /// Makes a real write and read of a probe in the store. Not ready while draining, and while a start waits for
 /// its store: `checks` says what is waited for, and since when. Ready while some parts of the store are away and
 /// others are not (`store_parts`), while circuits of this node's providers are open (`circuit`), and while something is
-/// paused (`pause`).
+/// paused (`pause`), or a `source` or `sink` of events is away.
 #[utoipa::path(get, path = "/readyz", tag = "operations", operation_id = "readyz",
     params(("verbose" = Option<String>, Query, description = "Present: say what was checked.")),
     responses(
@@ -117,6 +118,7 @@ pub async fn readyz(State(api): State<Shared>, uri: Uri) -> Response {
     }
     if verbose {
         checks.extend(pauses(&api));
+        checks.extend((api.deps.flows)().iter().map(flow));
         checks.extend((api.deps.circuits)().iter().map(circuit));
     }
     let readiness = Readiness {
@@ -157,6 +159,17 @@ fn pauses(api: &Shared) -> Vec<Check> {
     let left = all.len().saturating_sub(PAUSES_SHOWN);
     let rest = (left > 0).then(|| check(format!("{left} more pauses stand: see belfry pauses list")));
     all.into_iter().take(PAUSES_SHOWN).map(one).chain(rest).collect()
+}
+
+fn flow(((side, name), it): (&(Side, String), &Flow)) -> Check {
+    let lag = it.measure.lag.map_or("lag not known".into(), |lag| format!("lag {lag}"));
+    let (paused, trouble) = (if it.paused { ", paused" } else { "" }, it.trouble().map(|why| format!(": {why}")));
+    Check {
+        name: side.name(),
+        ok: trouble.is_none(),
+        detail: format!("{name}: {lag}{paused}{}", trouble.unwrap_or_default()).into(),
+        took_ms: 0,
+    }
 }
 
 /// Messages through it wait. No reason to send no requests either.

@@ -108,9 +108,15 @@ impl Asked {
 }
 
 impl Candidate {
-    pub(super) fn of(new: NewNotification) -> Self {
-        let it = &new.notification;
-        Self { id: it.id, hop: it.via, fingerprint: it.fingerprint.clone(), made: Ok(Some(Box::new(new))) }
+    /// Known by what it was made of, so that a repeat is one whatever has become of the way that it is made.
+    pub(super) fn derived(
+        id: NotificationId,
+        hop: Hop,
+        fingerprint: Fingerprint,
+        made: Result<NewNotification, Refusal>,
+    ) -> Self {
+        let made = made.map(|new| Some(Box::new(new))).map_err(|refusal| Refusal { passing: true, ..refusal });
+        Self { id, hop, fingerprint, made }
     }
 
     /// Why it is not taken.
@@ -229,6 +235,11 @@ impl Intake {
         print: &Fingerprint,
     ) -> Result<Option<Answer>, StoreError> {
         Ok(self.known_before(caller, id).await?.map(|found| self.answer(id, Hop::Http, print, &found, false)))
+    }
+
+    /// Whether it is what its id is known for; nothing where that is new. It is not counted.
+    pub(super) async fn is_as_before(&self, caller: &Caller, it: &Candidate) -> Result<Option<bool>, StoreError> {
+        Ok(self.known_before(caller, it.id).await?.map(|found| found.is_same(&it.fingerprint)))
     }
 
     /// All that is wrong with a request. Nothing is planned.

@@ -32,6 +32,19 @@ pub fn wrong_key(key: &str) -> Option<&'static str> {
     (!fits).then_some("must have 1 to 255 visible ASCII characters")
 }
 
+/// A `traceparent` of W3C trace context, where it is one.
+#[must_use]
+pub fn well_formed_trace(text: &str) -> Option<String> {
+    let parts: Vec<&str> = text.split('-').collect();
+    let [version, trace, span, flags] = parts[..] else { return None };
+    let hex = |part: &str, digits: usize| {
+        part.len() == digits && part.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
+    };
+    let zero = |part: &str| part.bytes().all(|byte| byte == b'0');
+    let fits = hex(version, 2) && version != "ff" && hex(trace, 32) && hex(span, 16) && hex(flags, 2);
+    (fits && !zero(trace) && !zero(span)).then(|| text.to_owned())
+}
+
 /// What planning needs besides the request.
 #[derive(Clone, Copy)]
 pub struct Setting<'a> {

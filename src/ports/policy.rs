@@ -40,6 +40,8 @@ pub struct Policy {
     pub environments: BTreeMap<String, EnvironmentRule>,
     pub links: LinkPolicy,
     pub codes: CodeRules,
+    /// By name.
+    pub sources: BTreeMap<String, super::routes::SourceRules>,
     /// The pages that may read inboxes (CORS); `*`: any.
     pub inbox_origins: Vec<String>,
     /// How long a record outlives its end.
@@ -197,7 +199,8 @@ fn push_service(subscription: &str) -> String {
 }
 
 /// `*` stands for any run of characters; case does not count.
-fn matches(pattern: &str, address: &str) -> bool {
+#[must_use]
+pub fn matches(pattern: &str, address: &str) -> bool {
     let (pattern, address) = (pattern.to_lowercase(), address.to_lowercase());
     let mut parts = pattern.split('*');
     let Some(mut rest) = address.strip_prefix(parts.next().unwrap_or_default()) else { return false };
@@ -243,6 +246,7 @@ mod tests {
             links: LinkPolicy::default(),
             codes: Default::default(),
             inbox_origins: Vec::new(),
+            sources: BTreeMap::new(),
             keep_record: Duration::ZERO,
         };
         let to = |channel, app, environment| policy.route(channel, "live", "t", DeviceOf { app, environment });

@@ -94,6 +94,15 @@ impl Vault {
         keys.into_iter().zip(found).map(|(key, sealed)| Self::open(&self.keys, key, &sealed?)).collect()
     }
 
+    /// Of a list, and where to go on.
+    pub async fn page<T: Document>(&self, list: Key, after: Option<Key>, limit: u16) -> Result<(Vec<T>, Option<Key>)> {
+        let mut keys = self.documents.list_page(list, after, limit + 1).await?;
+        let more = keys.len() > usize::from(limit);
+        keys.truncate(limit.into());
+        let next = keys.last().copied().filter(|_| more);
+        Ok((self.get_all(keys).await?.into_iter().flatten().collect(), next))
+    }
+
     /// Lets `decide` change, make or take a document, again where somebody came in between; answers what it said last.
     /// What stays as it is is written too: a repeat is not answered before what it repeats is durable.
     pub async fn change<T: Document, R: Send>(

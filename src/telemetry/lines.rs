@@ -72,6 +72,9 @@ pub(super) fn write(fact: &Fact) {
         Fact::CodesUnlocked { by } => {
             warn!(target: INTAKE, fact = "codes_unlocked", by, "somebody got their tries back")
         }
+        // Told where it changes.
+        Fact::Flow(..) => {}
+        Fact::Redrive { id, state, by } => super::flows::redrive(id, state, by.as_deref()),
         Fact::StoreRecovered => info!(target: STORE, fact = "store_recovered", "the store is back"),
         Fact::Store(news) => store_news(news),
         Fact::HeldAfterRestore { at, kept } => held_after_restore(*at, *kept),

@@ -11,6 +11,7 @@ use prometheus_client::registry::Registry;
 
 use super::depth::DepthGauges;
 use super::families::{Families, NEAR_WINDOW};
+use super::flows::FlowWatch;
 use super::labels::{Label, Names, method, status};
 use super::pace::PaceGauges;
 use super::schedules::ScheduleCounts;
@@ -25,6 +26,7 @@ pub(super) struct Metrics {
     depth: DepthGauges,
     paces: PaceGauges,
     schedules: ScheduleCounts,
+    pub flows: FlowWatch,
     names: RwLock<Names>,
 }
 
@@ -39,9 +41,10 @@ impl Metrics {
         paces.register(&mut registry);
         let schedules = ScheduleCounts::default();
         schedules.register(&mut registry);
+        let flows = FlowWatch::new(&mut registry);
         let build = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "This build", build);
-        Self { registry, families, depth, paces, schedules, names: RwLock::new(names) }
+        Self { registry, families, depth, paces, schedules, flows, names: RwLock::new(names) }
     }
 
     pub fn set_names(&self, names: Names) {
@@ -113,6 +116,7 @@ impl Metrics {
             Fact::CodeChecked { reason } => {
                 all.checks.get_or_create(&[("reason", reason.name().into())]).inc();
             }
+            Fact::Flow(..) | Fact::Redrive { .. } => {}
             Fact::StoreRecovered => {
                 all.store_up.set(1);
             }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::{ParseError, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
@@ -11,11 +12,13 @@ use crate::config::{LogConfig, LogFormat};
 use crate::facts::{Fact, FactSink};
 use crate::ports::circuits::OpenCircuit;
 use crate::ports::clock::Clock;
+use crate::ports::flows::Flows;
 use crate::ports::store_news::{StoreNews, StoreWatch};
 
 mod circuits;
 mod depth;
 mod families;
+mod flows;
 mod labels;
 mod lines;
 mod metrics;
@@ -38,6 +41,7 @@ pub struct Recorder {
     metrics: Metrics,
     outages: Outages,
     circuits: Circuits,
+    clock: Arc<dyn Clock>,
 }
 
 impl Recorder {
@@ -45,7 +49,7 @@ impl Recorder {
     #[must_use]
     pub fn new(names: Names, clock: Arc<dyn Clock>) -> Self {
         let circuits = Circuits::new(clock.clone());
-        Self { metrics: Metrics::new(names), outages: Outages::new(clock), circuits }
+        Self { metrics: Metrics::new(names), outages: Outages::new(clock.clone()), circuits, clock }
     }
 
     /// After a reload.
@@ -58,6 +62,12 @@ impl Recorder {
     #[must_use]
     pub fn open_circuits(&self) -> Vec<OpenCircuit> {
         self.circuits.open()
+    }
+
+    /// The sources and sinks that this node works on.
+    #[must_use]
+    pub fn flows(&self) -> Flows {
+        self.metrics.flows.flows()
     }
 
     /// Every metric, as [`EXPOSITION_TYPE`].
@@ -74,6 +84,9 @@ impl FactSink for Recorder {
         }
         self.metrics.count(fact);
         self.circuits.hear(fact);
+        if let Fact::Flow(side, name, news) = fact {
+            self.metrics.flows.hear(*side, name, news, self.clock.boot());
+        }
         if let Fact::CircuitOpened { provider, service: Some(service), .. }
         | Fact::CircuitClosed { provider, service: Some(service) } = fact
         {
@@ -103,6 +116,9 @@ pub enum LoggingError {
 /// The level is no filter, or logging has been started before.
 pub fn start_logging(config: &LogConfig, colour: bool) -> Result<(), LoggingError> {
     let filter: Targets = config.level.parse()?;
+    // They would write frames, and with those events and logins.
+    let filter = filter
+        .with_targets(["async_nats", "lapin", "amq_protocol", "tokio_postgres"].map(|name| (name, LevelFilter::OFF)));
     let registry = tracing_subscriber::registry().with(filter);
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     match config.format {

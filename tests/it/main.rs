@@ -14,6 +14,7 @@ mod contract;
 mod drill;
 mod due;
 mod escalation;
+mod events;
 mod http;
 mod inbox;
 mod kill;

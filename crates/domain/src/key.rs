@@ -57,6 +57,8 @@ pub enum KeyKind {
     Document,
     /// A sub-queue of webhooks: the endpoint's name, or the host.
     Queue,
+    /// An intent that came as an event: tenant, environment, its source, its id, the route.
+    Event,
 }
 
 impl KeyKind {
@@ -84,6 +86,7 @@ impl KeyKind {
             Self::Digest => "digest",
             Self::Broadcast => "broadcast",
             Self::Row => "row",
+            Self::Event => "event",
             Self::Document => "document",
             Self::Queue => "queue",
         }
@@ -270,6 +273,12 @@ impl NotificationId {
     pub fn row(tenant: &str, environment: &str, broadcast: BroadcastId, row: &str) -> Self {
         let parts: [&[u8]; 4] = [tenant.as_bytes(), environment.as_bytes(), broadcast.0.as_bytes(), row.as_bytes()];
         Self(child_key(KeyKind::Row, &parts))
+    }
+
+    /// The id of what `route` makes of an event, through whichever queue it comes.
+    #[must_use]
+    pub fn event(tenant: &str, environment: &str, source: &str, id: &str, route: &str) -> Self {
+        Self(child_key(KeyKind::Event, &[tenant, environment, source, id, route].map(str::as_bytes)))
     }
 
     /// The id of an intent that came over HTTP.

@@ -28,6 +28,7 @@ pub mod pace;
 pub mod pause;
 pub mod preferences;
 pub mod quiet;
+pub mod redrive;
 pub mod report;
 pub mod retry;
 pub mod schedule;

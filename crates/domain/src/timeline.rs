@@ -34,6 +34,8 @@ named_enum!(
         Digest = "digest",
         /// The same slot of a schedule, on another node or after a crash.
         Schedule = "schedule",
+        /// The same event: published twice, redelivered, or replayed.
+        Queue = "queue",
     }
 );
 
@@ -232,6 +234,12 @@ impl Timeline {
             }
             _ => self.push(at, Happened::Deferred { until, why, cap, times: 1 }),
         }
+    }
+
+    /// Of the last thing that happened.
+    #[must_use]
+    pub fn latest(&self) -> Option<UnixMs> {
+        self.entries.last().map(|entry| entry.at)
     }
 
     /// What is kept of the time since `send` was opened: an earlier sending's receipts are no

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::super::terminal::{Colour, Format, Look, print, wrapped};
 use super::idle_guards;
-use crate::ops::drill::{Guard, Hop, LATER, Row, Scene};
+use crate::ops::drill::{Guard, Hop, Row, Scene};
 
 const FAULT: usize = 49;
 const ORDER: usize = 18;
@@ -84,7 +84,6 @@ impl Board {
     }
 
     pub fn sum(&self, rows: &[Row], took: Duration) -> String {
-        let later = LATER.map(|(hop, with)| self.look.paint(Colour::Faint, &format!("{hop}: joins with {with}\n")));
         let verdict = match (rows.iter().all(Row::was_kept), rows.iter().all(|row| row.with.is_right())) {
             (true, true) => {
                 self.look.paint(Colour::Green, "With all guards on everybody got one copy and no promise was broken.")
@@ -98,8 +97,7 @@ impl Board {
             guards => format!("No damage was shown without: {}.\n", guards.join(", ")),
         };
         format!(
-            "{}\n{}\n\n{verdict}\n{idle}{} plays in {:.1} s.\n",
-            later.concat(),
+            "\n{}\n\n{verdict}\n{idle}{} plays in {:.1} s.\n",
             wrapped(PROMISES, self.look.width, 0),
             rows.len() * 2,
             took.as_secs_f64()

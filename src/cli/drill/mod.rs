@@ -14,7 +14,7 @@ use super::terminal::{Format, colour_on_stderr, print_json};
 use crate::app::Stores;
 use crate::config::{Config, LogConfig, LogFormat, Sources, StoreKind};
 use crate::machine::{MachineClock, MachineDice};
-use crate::ops::drill::{Class, Drill, Guard, Hop, LATER, Row, SCENES, Scene};
+use crate::ops::drill::{Class, Drill, Guard, Hop, Row, SCENES, Scene};
 use crate::ports::clock::{Clock, Dice};
 use crate::telemetry::start_logging;
 
@@ -27,7 +27,7 @@ use ground::DrillGround;
 
 #[derive(Args)]
 pub struct DrillArgs {
-    /// Only this hop: app, balancer, api, worker, provider
+    /// Only this hop: app, balancer, api, queue, worker, provider, device, callback
     #[arg(long, value_name = "HOP")]
     hop: Option<Hop>,
     /// Only classes of this order: send_then_record, record_then_send
@@ -149,14 +149,12 @@ fn as_json(rows: &[Row], seed: u64, store: &str, took: Duration) -> Value {
         let needed = rows.iter().any(|row| row.guard == guard && row.shows_damage());
         json!({ "guard": guard.name(), "off": guard.off(), "shows_damage": needed })
     };
-    let later = LATER.map(|(hop, with)| json!({ "hop": hop, "joins_with": with }));
     json!({
-        "ok": rows.iter().all(Row::was_kept),
-        "seed": seed,
-        "store": store,
-        "took_ms": u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
-        "rows": rows,
-        "guards": played_guards(rows).map(guard).collect::<Vec<_>>(),
-        "later": later,
+    "ok": rows.iter().all(Row::was_kept),
+    "seed": seed,
+    "store": store,
+    "took_ms": u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
+    "rows": rows,
+    "guards": played_guards(rows).map(guard).collect::<Vec<_>>(),
     })
 }

@@ -135,6 +135,13 @@ const BAD: &[(&str, &[&str])] = &[
     ("[providers.p]\nkind = 'webhook'\nallow_networks = ['inside']", &["providers.p.allow_networks: each must be"]),
     ("[providers.p]\nkind = 'webhook'\nhosts = ['*example.com']", &["providers.p.hosts: each must be"]),
     ("[providers.p]\nkind = 'inbox'\norigins = ['https://example.com/']", &["providers.p.origins: each must be"]),
+    ("[transports.t]\nurl = 'amqp://me:secret@localhost'", &["transports.t.url: holds a password"]),
+    ("[transports.t]\nurl = 'https://localhost'", &["transports.t.url: needs a credentials_file"]),
+    ("[sources.s]\nfrom = 'e'", &["sources.s: has no route", "sources.s.transport: must be"]),
+    (
+        "[routes.r]\ntype = '*'\nclass = 'none'\ntemplate = 't'\nto.email = '/data/email'\nunique = 'x'",
+        &["routes.r.class: must be", "routes.r.unique: must be"],
+    ),
     ("[codes]\ndigits = 4", &["codes.digits: must be from 6 to 10"]),
     ("[codes]\nvalidity = '11m'", &["codes.validity: must be from 1s to 10m"]),
     (

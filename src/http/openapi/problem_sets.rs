@@ -169,3 +169,11 @@ problem_set!(
     /// Of what is done to an inbox.
     InboxProblems = ALWAYS, BODY, [Code::NotFound]
 );
+problem_set!(
+    /// Of what is said to a redrive or a dead letter.
+    LetterProblems = ALWAYS, [Code::NotFound, Code::NotInThisState, Code::UnsupportedEncoding]
+);
+problem_set!(
+    /// Of a new redrive.
+    RedriveProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::NotInThisState]
+);

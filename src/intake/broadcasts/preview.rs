@@ -4,26 +4,20 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_domain::broadcast::{Broadcast, MOST_TOLD, Refused, RowProblem};
-use belfry_domain::caps::{Fate, reservation, takes};
-use belfry_domain::subject::Subject;
-use belfry_domain::{Class, Delivery, Notification, NotificationId, State};
+use belfry_domain::{NotificationId, State};
 
 use super::BroadcastDesk;
 use super::row::{Said, rows_of};
 use super::rows::{Prepared, told};
+use crate::intake::cap_look::first_open;
 use crate::ports::StoreError;
 use crate::ports::broadcasts::{ChunkAt, owner_of};
-use crate::ports::caps::{Room, TakeAsk, TakeEnd, Taken};
 use crate::ports::deliveries::NewNotification;
-use crate::ports::policy::Policy;
 
 /// Chunks that are looked at in one call, at the most.
 const MOST_CHUNKS: u32 = 8;
 /// No further chunk is begun after so long.
 const LOOKING: Duration = Duration::from_millis(700);
-/// For so long a place that is only tried keeps room from others where it cannot be given back.
-const TRIED: Duration = Duration::from_secs(10);
-
 /// What one page of rows would come to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preview {
@@ -114,7 +108,7 @@ impl BroadcastDesk {
         let known = self.known(&batch).await?;
         // Nothing is told of it: it did not happen.
         drop(self.intake.end_unwanted(&mut batch).await);
-        let full = self.full(&batch).await?;
+        let full = self.intake.caps_full(&*self.caps, batch.iter().map(first_open).collect()).await?;
         let policy = (self.intake.ports.policy)();
         for (new, ((zone, send_at), full)) in batch.iter().zip(whom.into_iter().zip(full)) {
             if known.contains(&new.notification.id) {
@@ -140,46 +134,6 @@ impl BroadcastDesk {
         let found = self.intake.ports.deliveries.load(ids).await?;
         Ok(found.into_iter().map(|one| one.notification).collect())
     }
-
-    /// Whether some cap has no room for it now: a place is taken, and given back.
-    async fn full(&self, batch: &[NewNotification]) -> Result<Vec<bool>, StoreError> {
-        let policy = (self.intake.ports.policy)();
-        let mut full = vec![false; batch.len()];
-        let (mut places, mut asks) = (Vec::new(), Vec::new());
-        for (at, new) in batch.iter().enumerate() {
-            let Some(class) = policy.classes.get(&new.notification.class) else { continue };
-            let open = new.deliveries.iter().find(|one| one.state != State::Suppressed);
-            let ask = open.and_then(|one| ask_for(one, &new.notification, class, &policy));
-            if let Some(ask) = ask {
-                places.push(at);
-                asks.push(ask);
-            }
-        }
-        if asks.is_empty() {
-            return Ok(full);
-        }
-        let taken = self.caps.take(asks.clone()).await?;
-        let mut ends = Vec::new();
-        for ((at, ask), taken) in places.into_iter().zip(asks).zip(taken) {
-            full[at] = matches!(taken, Taken::Full { .. });
-            if taken != Taken::All {
-                continue;
-            }
-            let ledgers = ask.rooms.iter().map(|room| room.ledger).collect();
-            ends.push(TakeEnd { ledgers, reservation: ask.reservation, fate: Fate::GivenBack });
-        }
-        if !ends.is_empty() {
-            self.caps.end(ends).await?;
-        }
-        Ok(full)
-    }
-}
-
-fn ask_for(one: &Delivery, of: &Notification, class: &Class, policy: &Policy) -> Option<TakeAsk> {
-    let subject = Subject::of(one, of, class);
-    let rooms: Vec<Room> = takes(policy.caps.get(&class.name)?, &subject).iter().map(Room::of).collect();
-    // A fence that no claim has.
-    (!rooms.is_empty()).then(|| TakeAsk { rooms, reservation: reservation(one, 0), longest: TRIED })
 }
 
 fn gone() -> StoreError {

@@ -102,8 +102,14 @@ impl Intake {
         submission.inputs = submission.inputs.with_code(None).ok_or_else(gathers)?;
         submission.inputs.code = Some(self.ports.vault.token(id.0, &code.digits));
         submission.expires_at = Some(code.expires_at);
-        let new = plan(submission, id, arrival, print, Setting { policy: &policy, secret: self.secret(), caller, now });
-        let answer = self.accept(caller, vec![Candidate::of(new)]).await?.pop();
+        let new = plan(
+            submission,
+            id,
+            arrival,
+            print.clone(),
+            Setting { policy: &policy, secret: self.secret(), caller, now },
+        );
+        let answer = self.accept(caller, vec![Candidate::derived(id, arrival.via, print, Ok(new))]).await?.pop();
         Ok(answer.ok_or_else(|| StoreError::Corrupt("an accept had no answer".into()))?)
     }
 

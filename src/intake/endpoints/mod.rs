@@ -140,11 +140,7 @@ impl Intake {
         after: Option<Key>,
         limit: u16,
     ) -> Result<(Vec<Endpoint>, Option<Key>)> {
-        let mut keys = self.ports.vault.documents.list_page(list(owner), after, limit + 1).await?;
-        let more = keys.len() > usize::from(limit);
-        keys.truncate(limit.into());
-        let next = keys.last().copied().filter(|_| more);
-        Ok((self.ports.vault.get_all(keys).await?.into_iter().flatten().collect(), next))
+        self.ports.vault.page(list(owner), after, limit).await
     }
 
     /// As it is then, where there is one.

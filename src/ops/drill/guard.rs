@@ -9,6 +9,8 @@ pub enum Guard {
     Unique,
     SharedRecord,
     DurableFirst,
+    CarriedId,
+    AcceptFirst,
     LeaseLapses,
     LeaseGate,
     Fence,
@@ -22,11 +24,13 @@ pub enum Guard {
 }
 
 impl Guard {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::IdempotencyKey,
         Self::Unique,
         Self::SharedRecord,
         Self::DurableFirst,
+        Self::CarriedId,
+        Self::AcceptFirst,
         Self::LeaseLapses,
         Self::LeaseGate,
         Self::Fence,
@@ -46,6 +50,8 @@ impl Guard {
             Self::Unique => "unique",
             Self::SharedRecord => "the record is the key table",
             Self::DurableFirst => "durable before 202",
+            Self::CarriedId => "the event's own id",
+            Self::AcceptFirst => "durable before the ack",
             Self::LeaseLapses => "leases lapse",
             Self::LeaseGate => "no call without a lease",
             Self::Fence => "fence",
@@ -67,6 +73,8 @@ impl Guard {
             Self::Unique => "nothing but the key says what the intent is",
             Self::SharedRecord => "every node remembers keys by itself",
             Self::DurableFirst => "202 first, written a little later",
+            Self::CarriedId => "an event is known by the broker's number",
+            Self::AcceptFirst => "acknowledged as it is received",
             Self::LeaseLapses => "a claim is its worker's for good",
             Self::LeaseGate => "the call is made whatever the lease",
             Self::Fence => "who writes last wins",

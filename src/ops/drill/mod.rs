@@ -11,6 +11,7 @@ mod line;
 mod node;
 mod promises;
 mod provider;
+mod queue;
 mod scene;
 mod stage;
 
@@ -34,7 +35,7 @@ use crate::ports::suppressions::Suppressions;
 use crate::ports::vault::Vault;
 
 pub use guard::Guard;
-pub use scene::{Class, Fault, Hop, LATER, SCENES, Scene};
+pub use scene::{Class, Fault, Hop, SCENES, Scene};
 
 /// A store that nothing is in yet, as two nodes see it, and what makes messages.
 pub struct Place {

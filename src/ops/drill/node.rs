@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, watch};
 use super::life::Life;
 use super::line::Line;
 use super::provider::{DrillChannel, Mailbox};
+use super::queue::{self, Queue};
 use super::scene::{Class, Way};
 use super::{Guard, Place};
 use crate::engine::{Deps, Duties, Engine, Settings};
@@ -32,6 +33,7 @@ use crate::ports::clock::Dice;
 use crate::ports::links::LinkPolicy;
 use crate::ports::pauses::Board;
 use crate::ports::policy::{OUTBOX, Policy, Provider, Route};
+use crate::queues::consumer::Consumer;
 
 /// Short, so that a drill is: of every class.
 pub const LEASE: Duration = Duration::from_millis(500);
@@ -51,7 +53,7 @@ pub struct Node {
     name: &'static str,
     pub life: Arc<Life>,
     tasks: Arc<MachineTasks>,
-    intake: Intake,
+    intake: Arc<Intake>,
     off: Option<Guard>,
     deps: Deps,
     engine: Mutex<Option<Engine>>,
@@ -78,7 +80,7 @@ impl Node {
             tasks: tasks.clone(),
         });
         let channel = DrillChannel { mailbox: scenery.mailbox.clone(), life: life.clone(), off: scenery.off };
-        let policy = Arc::new(policy(Provider { channel: Arc::new(channel), concurrency: 4, pace: None }));
+        let policy = Arc::new(policy(Provider { channel: Arc::new(channel), concurrency: 4, pace: None }, scenery.off));
         let now = policy.clone();
         let ports = IntakePorts {
             vault: scenery.place.vault.clone(),
@@ -112,7 +114,7 @@ impl Node {
             policy: watch::Sender::new(policy.clone()).subscribe(),
         };
         let name = ["a", "b"][which];
-        let (intake, off) = (Intake::new(ports, &[7; 32]), scenery.off);
+        let (intake, off) = (Arc::new(Intake::new(ports, &[7; 32])), scenery.off);
         Self { name, life, tasks, intake, off, deps, engine: Mutex::default() }
     }
 
@@ -138,6 +140,19 @@ impl Node {
     pub async fn kill(&self) {
         self.life.kill();
         self.tasks.end().await;
+    }
+
+    /// Takes one event, where there is one.
+    pub async fn consume(&self, queue: &mut Queue) {
+        let Deps { deliveries, clock, facts, policy, .. } = self.deps.clone();
+        let policy = Arc::new(move || policy.borrow().clone());
+        let consumer =
+            Consumer { name: queue::SOURCE.into(), intake: self.intake.clone(), deliveries, policy, clock, facts };
+        queue.life = self.life.clone();
+        if queue.copies > 0 {
+            // The check of the promises says so where it failed.
+            consumer.round(1, queue).await.ok();
+        }
     }
 
     /// The provider says what became of the message of its call of that number.
@@ -172,7 +187,7 @@ pub const TENANT: &str = "drill";
 pub const ENVIRONMENT: &str = "live";
 const KEY: &str = "key_000000000000";
 
-fn policy(provider: Provider) -> Policy {
+fn policy(provider: Provider, off: Option<Guard>) -> Policy {
     Policy {
         rules: BTreeMap::new(),
         classes: Class::ALL.iter().map(|class| (class.name().to_owned(), class.config())).collect(),
@@ -183,6 +198,7 @@ fn policy(provider: Provider) -> Policy {
         links: LinkPolicy::default(),
         codes: Default::default(),
         inbox_origins: Vec::new(),
+        sources: [(queue::SOURCE.into(), queue::rules(off))].into(),
         keep_record: DAY * 15,
     }
 }

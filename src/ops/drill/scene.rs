@@ -42,6 +42,7 @@ named!(
         App = "app",
         Balancer = "balancer",
         Api = "api",
+        Queue = "queue",
         Worker = "worker",
         Provider = "provider",
         Device = "device",
@@ -66,6 +67,9 @@ named!(
         ProxyRepeats = "the proxy repeats it to another node",
         KilledBeforeReply = "killed after the commit, before the reply",
         KilledAfterReply = "killed right after the reply",
+        PublishedTwice = "a relay publishes it twice",
+        KilledBeforeAccept = "killed between receive and commit",
+        KilledBeforeAck = "killed after the commit, before the ack",
         KilledBeforeCall = "killed between claim and call",
         KilledInCall = "killed in the call, the provider has it",
         KilledBeforeSettle = "killed after the call, before the settle",
@@ -114,7 +118,7 @@ const fn scene(hop: Hop, fault: Fault, class: Class, guard: Guard) -> Scene {
 use Class::{RecordThenSend, SendThenRecord};
 
 /// All of them, along the path.
-pub const SCENES: [Scene; 27] = [
+pub const SCENES: [Scene; 33] = [
     scene(Hop::App, Fault::DoubleTap, SendThenRecord, Guard::IdempotencyKey),
     scene(Hop::App, Fault::DoubleTap, RecordThenSend, Guard::IdempotencyKey),
     scene(Hop::App, Fault::LostReply, SendThenRecord, Guard::IdempotencyKey),
@@ -127,6 +131,12 @@ pub const SCENES: [Scene; 27] = [
     scene(Hop::Api, Fault::KilledBeforeReply, RecordThenSend, Guard::SharedRecord),
     scene(Hop::Api, Fault::KilledAfterReply, SendThenRecord, Guard::DurableFirst),
     scene(Hop::Api, Fault::KilledAfterReply, RecordThenSend, Guard::DurableFirst),
+    scene(Hop::Queue, Fault::PublishedTwice, SendThenRecord, Guard::CarriedId),
+    scene(Hop::Queue, Fault::PublishedTwice, RecordThenSend, Guard::CarriedId),
+    scene(Hop::Queue, Fault::KilledBeforeAccept, SendThenRecord, Guard::AcceptFirst),
+    scene(Hop::Queue, Fault::KilledBeforeAccept, RecordThenSend, Guard::AcceptFirst),
+    scene(Hop::Queue, Fault::KilledBeforeAck, SendThenRecord, Guard::CarriedId),
+    scene(Hop::Queue, Fault::KilledBeforeAck, RecordThenSend, Guard::CarriedId),
     scene(Hop::Worker, Fault::KilledBeforeCall, SendThenRecord, Guard::LeaseLapses),
     scene(Hop::Worker, Fault::KilledBeforeCall, RecordThenSend, Guard::LeaseLapses),
     scene(Hop::Worker, Fault::KilledInCall, SendThenRecord, Guard::StableKey),
@@ -145,6 +155,3 @@ pub const SCENES: [Scene; 27] = [
     scene(Hop::Callback, Fault::CallbackRepeats, SendThenRecord, Guard::ReceiptsKept),
     scene(Hop::Callback, Fault::CallbackFirst, SendThenRecord, Guard::EarlyReceiptHeld),
 ];
-
-/// Hops that are not walked yet, and with what they join.
-pub const LATER: [(&str, &str); 1] = [("queue", "queues")];

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::life::{Life, Point, Stop};
 use super::node::{ENVIRONMENT, LEASE, Node, Recognised, Scenery, SeededDice, TENANT, Try};
 use super::provider::Mailbox;
+use super::queue::Queue;
 use super::scene::{Class, Fault, Scene};
 use super::{DrillError, Guard, Place, Played, promises};
 use crate::machine::MachineClock;
@@ -65,8 +66,8 @@ pub async fn play(place: Place, scene: &Scene, off: Option<Guard>, seed: u64) ->
 fn strikes(scene: &Scene) -> Option<(Point, Stop)> {
     Some(match (scene.fault, scene.class) {
         (Fault::ProxyRepeats, _) => (Point::Committed, Stop::Asleep),
-        (Fault::KilledBeforeReply, _) => (Point::Committed, Stop::Killed),
-        (Fault::KilledBeforeCall, _) => (Point::Claimed, Stop::Killed),
+        (Fault::KilledBeforeReply | Fault::KilledBeforeAck, _) => (Point::Committed, Stop::Killed),
+        (Fault::KilledBeforeCall | Fault::KilledBeforeAccept, _) => (Point::Claimed, Stop::Killed),
         (Fault::KilledInCall | Fault::CallbackFirst, _) => (Point::Taken, Stop::Killed),
         (Fault::KilledBeforeSettle, _) => (Point::BeforeSettle, Stop::Killed),
         (Fault::SleptBeforeCall, _) | (Fault::SleptAndReports, Class::SendThenRecord) => {
@@ -79,7 +80,8 @@ fn strikes(scene: &Scene) -> Option<(Point, Stop)> {
             | Fault::FreshKeys
             | Fault::KilledAfterReply
             | Fault::TimedOut
-            | Fault::CallbackRepeats,
+            | Fault::CallbackRepeats
+            | Fault::PublishedTwice,
             _,
         ) => {
             return None;
@@ -90,6 +92,9 @@ fn strikes(scene: &Scene) -> Option<(Point, Stop)> {
 impl Stage<'_> {
     async fn play(&mut self) -> Result<(), DrillError> {
         match self.scene.fault {
+            Fault::PublishedTwice | Fault::KilledBeforeAccept | Fault::KilledBeforeAck => {
+                self.through_a_queue().await?
+            }
             Fault::DoubleTap => self.taps().await,
             Fault::LostReply | Fault::FreshKeys => self.tries().await,
             Fault::ProxyRepeats => self.proxy_repeats().await?,
@@ -185,6 +190,21 @@ impl Stage<'_> {
         }
         self.a.kill().await;
         self.ask(false, 0).await;
+        Ok(())
+    }
+
+    async fn through_a_queue(&mut self) -> Result<(), DrillError> {
+        let copies = if self.scene.fault == Fault::PublishedTwice { 2 } else { 1 };
+        let mut queue =
+            Queue { copies, class: self.scene.class, off: self.off, life: self.a.life.clone(), given: Vec::new() };
+        tokio::select! {
+            biased;
+            struck = self.struck("the event was never taken") => struck?,
+            () = self.a.consume(&mut queue) => {}
+        }
+        self.a.kill().await;
+        self.b.consume(&mut queue).await;
+        queue.given.into_iter().for_each(|id| self.told(Some(id)));
         Ok(())
     }
 

@@ -103,13 +103,14 @@ pub fn worker_name(name: &str) -> Result<[u8; WORKER]> {
 
 /// A delivery's state and times as its script needs them: `put.lua`.
 pub fn fixed(delivery: &Delivery) -> Vec<u8> {
-    let mut out = Vec::with_capacity(32);
+    let mut out = Vec::with_capacity(38);
     out.extend([state_code(delivery.state.name()), flags(delivery)]);
     out.extend(at(delivery.ended_at));
     out.extend(six(delivery.rev));
     out.extend(six(lease_ms(delivery)));
     out.extend(at(Some(delivery.due_at)));
     out.extend(at(receipt(delivery)));
+    out.extend(at(delivery.timeline.latest()));
     out
 }
 

@@ -17,6 +17,7 @@ mod documents;
 mod gatherings;
 mod health;
 mod hold;
+mod journal;
 pub mod keys;
 pub mod link;
 mod memory;

@@ -60,6 +60,7 @@ scripts! {
     hold finishing: COMMON INDEX;
     standing new: COMMON;
     held_back new: COMMON;
+    journal finishing: COMMON;
     admin new: ;
     present new: ;
     share finishing: ;

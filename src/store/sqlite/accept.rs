@@ -130,6 +130,7 @@ impl Core {
             columns.receipt_until,
             body,
         ])?;
+        self.journal(place.seq, None, delivery)?;
         self.count_state(lane, columns.state, 1);
         self.due = self.due.max(columns.due_at.map(|_| Urgency::of(&delivery.lane)));
         Ok(())

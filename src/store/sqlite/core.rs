@@ -16,7 +16,7 @@ use crate::ports::deliveries::{Owner, Urgency};
 pub type Result<T, E = StoreError> = std::result::Result<T, E>;
 
 /// Prepared statements kept per connection: all of them.
-const STATEMENTS: usize = 128;
+const STATEMENTS: usize = 256;
 
 /// 16 MiB stay in the file for what comes next.
 const FREE_PAGES_KEPT: i64 = 4096;

@@ -23,7 +23,7 @@ use crate::ports::search::{NamedRecipient, Query};
 use crate::ports::suppressions::{Put, Suppressed, Suppressions};
 
 /// What each layout brought, taken away again.
-const BROUGHT: [(i64, &str); 11] = [
+const BROUGHT: [(i64, &str); 12] = [
     (3, "DROP TABLE profiles; DROP TABLE devices; DROP TABLE dead_tokens;"),
     (4, "DROP INDEX by_recipient; ALTER TABLE notifications DROP COLUMN recipient;"),
     (5, "DROP TABLE suppressions;"),
@@ -35,6 +35,7 @@ const BROUGHT: [(i64, &str); 11] = [
     (11, "DROP TABLE gathered; DROP TABLE gather_slots;"),
     (12, "DROP TABLE broadcasts; DROP TABLE said; DROP TABLE audience_rows;"),
     (13, "DROP TABLE documents;"),
+    (14, "DROP TABLE sinks; DROP TABLE journal;"),
 ];
 
 /// Makes a closed store one of an older layout.

@@ -18,6 +18,7 @@ mod file;
 mod gatherings;
 mod hold;
 mod inline;
+mod journal;
 mod keys;
 #[cfg(test)]
 mod layouts;

@@ -216,6 +216,16 @@ statements! {
     LISTED_DOCUMENTS = "SELECT id FROM documents WHERE list = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
     DROP_GONE_DOCUMENTS = "DELETE FROM documents WHERE seq IN
         (SELECT seq FROM documents WHERE gone_at <= ?1 ORDER BY gone_at LIMIT ?2)";
+    // The journal.
+    NAME_SINK = "INSERT INTO sinks (name, named_at) VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET named_at = ?2";
+    DROP_SINKS = "DELETE FROM sinks WHERE name > '' AND named_at < ?1 RETURNING name";
+    DROP_JOURNAL = "DELETE FROM journal WHERE sink = ?1";
+    COUNT_ADDED = "UPDATE sinks SET added = added + 1 WHERE name > ''";
+    ADD_CHANGE = "INSERT INTO journal SELECT name, added, ?1, ?2, ?3, ?4, ?5 FROM sinks WHERE name > ''";
+    CHANGES = "SELECT seq, notification, delivery, rev, state, at FROM journal WHERE sink = ?1 ORDER BY seq LIMIT 128";
+    DROP_CHANGE = "DELETE FROM journal WHERE sink = ?1 AND seq = ?2";
+    COUNT_DROPPED = "UPDATE sinks SET dropped = dropped + 1 WHERE name = ?1";
+    SINK_LAG = "SELECT added - dropped FROM sinks WHERE name = ?1";
     // Pauses.
     PUT_PAUSE = "INSERT INTO pauses (id, body) VALUES (?1, ?2) ON CONFLICT (id) DO UPDATE SET body = excluded.body";
     PAUSE = "SELECT body FROM pauses WHERE id = ?1";

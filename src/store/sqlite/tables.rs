@@ -14,6 +14,7 @@ pub const ALL: &[&str] = &[
     GATHERINGS,
     BROADCASTS,
     DOCUMENTS,
+    JOURNAL,
 ];
 
 /// What a database of an older layout lacks.
@@ -37,6 +38,7 @@ pub const UPGRADES: &[Upgrade] = &[
     Upgrade { to: 11, changes: &[GATHERINGS] },
     Upgrade { to: 12, changes: &[BROADCASTS] },
     Upgrade { to: 13, changes: &[DOCUMENTS] },
+    Upgrade { to: 14, changes: &[JOURNAL] },
 ];
 
 const TABLES: &str = "
@@ -339,6 +341,26 @@ CREATE TABLE audience_rows (
   body TEXT NOT NULL
 );
 CREATE UNIQUE INDEX audience_chunks ON audience_rows (broadcast, upload, chunk);
+";
+
+/// What sinks have still to be told. `added` numbers their changes; less `dropped` it is how many wait.
+const JOURNAL: &str = "
+CREATE TABLE sinks (
+  name TEXT PRIMARY KEY,
+  named_at INTEGER NOT NULL,
+  added INTEGER NOT NULL DEFAULT 0,
+  dropped INTEGER NOT NULL DEFAULT 0
+) WITHOUT ROWID;
+CREATE TABLE journal (
+  sink TEXT NOT NULL,
+  seq INTEGER NOT NULL,
+  notification INTEGER NOT NULL,
+  delivery BLOB NOT NULL,
+  rev INTEGER NOT NULL,
+  state TEXT NOT NULL,
+  at INTEGER,
+  PRIMARY KEY (sink, seq)
+) WITHOUT ROWID;
 ";
 
 /// Login codes, endpoints and inboxes, sealed.

@@ -241,6 +241,7 @@ impl Core {
             columns.receipt_until,
             new.body,
         ])?;
+        self.journal(row.seq, Some(row.state), next)?;
         self.count_state(row.lane, row.state, -1);
         self.count_state(lane, columns.state, 1);
         self.due = self.due.max(columns.due_at.map(|_| Urgency::of(&next.lane)));

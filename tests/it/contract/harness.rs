@@ -14,6 +14,7 @@ use belfry::ports::deliveries::Deliveries;
 use belfry::ports::documents::Documents;
 use belfry::ports::gatherings::Gatherings;
 use belfry::ports::holds::Holds;
+use belfry::ports::journal::Journal;
 use belfry::ports::outbox::OutboxMessages;
 use belfry::ports::paces::Paces;
 use belfry::ports::pauses::Pauses;
@@ -76,6 +77,7 @@ pub trait Ports:
     + PreferenceBook
     + Schedules
     + Documents
+    + Journal
     + Gatherings
 {
 }
@@ -95,6 +97,7 @@ impl<S> Ports for S where
         + PreferenceBook
         + Schedules
         + Documents
+        + Journal
         + Gatherings
 {
 }

@@ -12,6 +12,7 @@ mod gatherings;
 pub(crate) mod harness;
 mod holds;
 mod installation;
+mod journal;
 pub(crate) mod outbox_messages;
 mod paces;
 pub(crate) mod pauses;

@@ -49,7 +49,7 @@ fn with_all_guards_on_everybody_gets_one_copy_whatever_goes_wrong() {
         assert_eq!((&row["with"]["received"], &row["with"]["broken"]), (&1.into(), &Value::Array(Vec::new())), "{row}");
     }
     let hops: BTreeSet<&str> = rows(whole()).iter().map(|row| row["hop"].as_str().unwrap()).collect();
-    assert_eq!(hops, BTreeSet::from(["api", "app", "balancer", "callback", "device", "provider", "worker"]));
+    assert_eq!(hops, BTreeSet::from(["api", "app", "balancer", "callback", "device", "provider", "queue", "worker"]));
 }
 
 #[test]
@@ -77,6 +77,8 @@ fn without_a_guard_the_damage_shows_that_it_prevents() {
         ("the record is the key table", "the proxy repeats it to another node", alo, 2, "P2"),
         ("durable before 202", "killed right after the reply", alo, 0, "P1"),
         ("durable before 202", "killed right after the reply", amo, 0, "P1"),
+        ("durable before the ack", "killed between receive and commit", alo, 0, "P1"),
+        ("the event's own id", "killed after the commit, before the ack", amo, 2, "P2"),
         ("leases lapse", "killed between claim and call", alo, 0, "P3"),
         ("no call without a lease", "stopped at the call for longer than its lease", alo, 2, ""),
         ("fence", "stopped, and reports when another has sent", alo, 2, ""),
@@ -94,7 +96,7 @@ fn without_a_guard_the_damage_shows_that_it_prevents() {
 #[test]
 fn the_report_has_the_members_that_programs_go_by() {
     let report = whole();
-    assert_eq!(keys(report), ["guards", "later", "ok", "rows", "seed", "store", "took_ms"]);
+    assert_eq!(keys(report), ["guards", "ok", "rows", "seed", "store", "took_ms"]);
     assert_eq!((&report["ok"], &report["seed"], &report["store"]), (&true.into(), &7.into(), &"redis".into()));
     assert!(report["took_ms"].as_u64().unwrap() < 60_000, "{}", report["took_ms"]);
     for row in rows(report) {
@@ -106,8 +108,6 @@ fn the_report_has_the_members_that_programs_go_by() {
     for guard in report["guards"].as_array().unwrap() {
         assert_eq!(keys(guard), ["guard", "off", "shows_damage"]);
     }
-    let later: Vec<&Value> = report["later"].as_array().unwrap().iter().map(|one| &one["hop"]).collect();
-    assert_eq!(later, ["queue"]);
 }
 
 #[test]
@@ -123,8 +123,7 @@ fn one_hop_on_files_needs_no_redis() {
     assert_eq!(again()["rows"], again()["rows"], "a seed plays the same again");
     let table = belfry(&["--store", "sqlite", "--hop", "api", "--seed", "3"]).output().unwrap();
     let table = String::from_utf8(table.stdout).unwrap();
-    for part in ["Seed 3.", "killed right after the reply", "P1: it was acknowledged and is gone", "joins with queues"]
-    {
+    for part in ["Seed 3.", "killed right after the reply", "P1: it was acknowledged and is gone"] {
         assert!(table.contains(part), "{part} in {table}");
     }
 }
@@ -172,9 +171,12 @@ fn without_a_redis_it_says_how_to_get_one() {
     assert_eq!(output.status.code(), Some(1), "{err}");
     assert!(["apt install redis-server", "--redis URL", "--store sqlite"].iter().all(|way| err.contains(way)), "{err}");
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "nothing is left behind");
-    let wrong = belfry(&["--hop", "queue"]).output().unwrap();
+    let wrong = belfry(&["--hop", "pigeon"]).output().unwrap();
     let err = String::from_utf8(wrong.stderr).unwrap();
-    assert!(wrong.status.code() == Some(2) && err.contains("app, balancer, api, worker, provider, device"), "{err}");
+    assert!(
+        wrong.status.code() == Some(2) && err.contains("app, balancer, api, queue, worker, provider, device"),
+        "{err}"
+    );
 }
 
 /// The guards' switches are in `src/ops/drill`; the only file that names it is the command's own.

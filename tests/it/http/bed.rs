@@ -1,7 +1,7 @@
 //! A whole server on a port of its own, over the store in memory, and a client to ask it.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Once};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use belfry::content::Content;
@@ -132,11 +132,8 @@ impl Bed {
     }
 
     pub async fn planned(plan: Plan) -> Self {
-        static PROVIDER: Once = Once::new();
-        PROVIDER.call_once(|| {
-            // Whoever else installs it in this binary installs the same one.
-            drop(rustls::crypto::ring::default_provider().install_default());
-        });
+        // Whoever else installs it in this binary installs the same one.
+        drop(rustls::crypto::ring::default_provider().install_default());
         let clock = Arc::new(if plan.still { ShiftedClock::still() } else { ShiftedClock::default() });
         let store = InlineStore::open(clock.clone());
         let facts = Arc::new(Recorded::default());
@@ -171,6 +168,7 @@ impl Bed {
             facts: facts.clone(),
             metrics: Arc::new(|| "# EOF\n".into()),
             circuits: plan.circuits,
+            flows: Arc::new(Default::default),
             bootstrap: plan
                 .bootstrap
                 .map(|key| ApiKey { operator: true, ..stored_key(&key, "default", "live", "main", ALL) }),

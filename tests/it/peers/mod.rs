@@ -1,6 +1,7 @@
 //! Peers that tests talk to.
 
 pub mod apns_sim;
+pub mod broker;
 pub mod fcm_sim;
 pub mod guarantees;
 pub mod http_stub;

@@ -13,6 +13,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("machine", &["ports"]),
     ("content", &["ports", "text_file"]),
     ("store", &["ports"]),
+    ("transport", &["ports"]),
+    ("queues", &["ports", "facts", "intake"]),
     ("channel", &["ports", "text_file"]),
     ("intake", &["ports", "content", "facts"]),
     ("engine", &["ports", "content", "facts"]),
@@ -24,7 +26,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     // The lanes' depths, the clock their age is told by, and how lines should look.
     ("telemetry", &["facts", "ports", "config"]),
     // Each channel owns the type of its `[providers.<name>]`, the Redis store that of its section.
-    ("config", &["ports", "channel", "store", "text_file"]),
+    ("config", &["ports", "channel", "transport", "store", "text_file"]),
     // The only one that names concrete stores and channels.
     (
         "app",
@@ -40,13 +42,15 @@ const ARROWS: &[(&str, &[&str])] = &[
             "machine",
             "ports",
             "schedules",
+            "queues",
+            "transport",
             "store",
             "telemetry",
             "walker",
         ],
     ),
     // Reached from a command alone: what it can switch off must be nothing to those who serve.
-    ("ops", &["ports", "facts", "intake", "engine", "machine"]),
+    ("ops", &["ports", "facts", "intake", "engine", "machine", "queues"]),
     // `http` for the form of API keys alone.
     ("cli", &["app", "config", "content", "http", "machine", "ops", "ports", "telemetry", "text_file"]),
     // `main.rs` and `lib.rs` themselves.
@@ -57,6 +61,10 @@ const ARROWS: &[(&str, &[&str])] = &[
 const LIBRARIES: &[(&str, &[&str])] = &[
     ("rusqlite", &["src/store/sqlite/"]),
     ("lettre", &["src/channel/smtp/"]),
+    ("async_nats", &["src/transport/"]),
+    ("lapin", &["src/transport/"]),
+    ("rdkafka", &["src/transport/"]),
+    ("tokio_postgres", &["src/transport/"]),
     ("axum", &["src/http/"]),
     ("clap", &["src/cli/", "src/main.rs"]),
     ("minijinja", &["src/content/"]),

@@ -24,6 +24,7 @@ mod quiet;
 mod readdressed;
 mod reasons;
 mod receipts;
+mod redrive;
 mod reports;
 mod schedule;
 mod table;

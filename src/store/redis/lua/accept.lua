@@ -48,6 +48,7 @@ local function deliver(pos, from)
   local raw = pos .. value
   write(root .. 'd' .. id, raw)
   made[root .. 'd' .. id] = raw
+  if sinks then journal(id .. sub(raw, 24, 24) .. sub(raw, 32, 37) .. pack('>I6', 0)) end
   if lane == '' then return count_state(byte(raw, 24), '', 1) end
   enqueue(lane, ARGV[from + 3], place(raw, id), tonumber(ARGV[from + 4]))
   count('w' .. sub(lane, 2), 1)

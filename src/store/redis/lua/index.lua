@@ -70,6 +70,12 @@ local function append(name, value)
   list[#list + 1] = value
 end
 
+-- For each sink, of which there is mostly none: a delivery's id, state, rev, and since when it is so.
+local sinks = stood[9]
+local function journal(change)
+  for sink in string.gmatch(sinks, '%S+') do append('j:' .. sink, change) end
+end
+
 -- Few enough at a time for Lua's stack.
 local function variadic(command, key, list)
   for i = 1, #list, 1000 do

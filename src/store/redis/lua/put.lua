@@ -1,5 +1,5 @@
 -- Writes a delivery over what is stored (`raw`), with everything that follows from it. `fixed` is what the
--- next record says of state, flags, ended, rev, lease, due and until when a receipt is waited for; the
+-- next record says of state, flags, ended, rev, lease, due, until when a receipt is waited for, and now; the
 -- claim stays where the next state is still sending. `done`: of the last settle, as it is to stand.
 local NO_CLAIM = string.rep('\0', 38)
 
@@ -27,6 +27,9 @@ local function put(key, id, raw, fixed, lane, body, done)
   if state == UNKNOWN then call('ZADD', root .. 'unknown', int(six(fixed, 3)), id) end
   count_state(old, old_lane, -1)
   count_state(state, lane, 1)
+  if sinks and state ~= old and (state > SENDING or old > SENDING) then
+    journal(id .. char(state) .. sub(fixed, 9, 14) .. sub(fixed, 33, 38))
+  end
 end
 
 -- Brings the notification to what its deliveries come to after one was written as `fixed`.

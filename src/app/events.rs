@@ -1,0 +1,144 @@
+//! Sources, sinks and redrives of a server, and an event tried out without one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+
+use super::parts::{self, Parts};
+use super::providers::Providers;
+use super::render::Templates;
+use super::{Stores, Surroundings, load_content, names};
+use crate::config::{Config, Problem, SinkConfig};
+use crate::content::expression;
+use crate::facts::{Fact, FactSink};
+use crate::intake::accept::{Intake, IntakePorts};
+pub use crate::intake::events::{Fate, Routed, routed};
+use crate::machine::{MachineClock, MachineDice};
+use crate::ports::clock::{Clock, Tasks};
+use crate::ports::deliveries::Owner;
+use crate::ports::events::Received;
+use crate::ports::routes::SourceRules;
+use crate::ports::store_news::Unwatched;
+use crate::queues::consumer::Consumer;
+use crate::queues::publisher::Publisher;
+use crate::queues::redriver::Redriver;
+use crate::telemetry::Recorder;
+use crate::transport::{Inlet, Outlet};
+
+/// A sink that no node has had in its configuration for so long is forgotten.
+const UNNAMED: Duration = Duration::from_secs(7 * 24 * 3_600);
+const NAMED_EVERY: Duration = Duration::from_secs(3_600);
+
+impl Parts {
+    /// Before this node changes any delivery. A part of the store that is away learns it when it is first asked for changes.
+    pub(super) async fn name_sinks(&self, config: &Config) {
+        let (journal, facts, sinks) =
+            (self.stores.journal.clone(), self.recorder.clone(), Vec::from_iter(config.sinks.keys().cloned()));
+        let told = move |named| {
+            if let Err(why) = named {
+                facts.record(&Fact::StoreUnavailable { verb: "journal", why });
+            }
+        };
+        if !sinks.is_empty() {
+            told(journal.follow(sinks.clone(), UNNAMED).await);
+        }
+        let again = async move {
+            loop {
+                MachineClock.sleep_until(MachineClock.boot() + NAMED_EVERY).await;
+                told(journal.follow(sinks.clone(), UNNAMED).await);
+            }
+        };
+        self.tasks.start("sinks", Box::pin(again));
+    }
+
+    pub(super) fn work_on_queues(&self, config: &Config, intake: &Arc<Intake>) {
+        let Self { stores: Stores { deliveries, journal, caps, holds, .. }, node, clock, recorder, tasks, .. } = self;
+        for (name, source) in &config.sources {
+            let policy = self.policy.subscribe();
+            let consumer = Arc::new(Consumer {
+                name: name.clone(),
+                intake: intake.clone(),
+                deliveries: deliveries.clone(),
+                policy: Arc::new(move || policy.borrow().clone()),
+                clock: clock.clone(),
+                facts: recorder.clone(),
+            });
+            let (transport, subscription) = (config.transports[&source.transport].clone(), source.subscription());
+            let inlet = Arc::new(Inlet { transport, subscription, node: node.clone(), clock: clock.clone() });
+            for number in 1..=source.readers {
+                tasks.start(
+                    "consumer",
+                    Box::pin(consumer.clone().read(number, inlet.clone(), self.stopping.subscribe())),
+                );
+            }
+            tasks.start("lag", Box::pin(consumer.measure(inlet)));
+        }
+        for (name, SinkConfig { transport, to, tenant, environment, states }) in config.sinks.clone() {
+            let sink = Box::new(Outlet { transport: config.transports[&transport].clone(), to, clock: clock.clone() });
+            let publisher = Publisher {
+                name,
+                node: node.clone(),
+                owner: Owner { tenant, environment },
+                states,
+                sink,
+                journal: journal.clone(),
+                deliveries: deliveries.clone(),
+                clock: clock.clone(),
+                facts: recorder.clone(),
+            };
+            tasks.start("publisher", Box::pin(publisher.run()));
+        }
+        let redriver = Redriver {
+            intake: intake.clone(),
+            caps: caps.clone(),
+            holds: holds.clone(),
+            clock: clock.clone(),
+            facts: recorder.clone(),
+        };
+        tasks.start("redriver", Box::pin(redriver.run()));
+    }
+}
+
+pub(super) fn wrong_expressions(config: &Config) -> Vec<Problem> {
+    let mut found = Vec::new();
+    for (name, route) in &config.routes {
+        let to = route.to.iter().map(|(key, text)| (format!("to.{key}"), text.as_str()));
+        for (key, text) in to.chain(route.names().map(|(key, text)| (key.to_owned(), text))) {
+            let key = format!("routes.{name}.{key}");
+            found.extend(expression::wrong(text).map(|what| Problem { origin: config.origin(&key), key, what }));
+        }
+    }
+    found
+}
+
+/// What the door makes of `event` over an empty store in memory, from which nothing sends.
+///
+/// # Errors
+/// The templates or providers do not hold together.
+pub async fn tried(config: &Config, source: &str, rules: &SourceRules, event: Received) -> anyhow::Result<Fate> {
+    let clock = Arc::new(MachineClock);
+    let around = Surroundings { clock: clock.clone(), watch: Arc::new(Unwatched), patient: false, begins: true };
+    let stores = Stores::open(config, true, around).await?;
+    let vault = parts::vault(config, &stores).await?;
+    let Stores { deliveries, recipients, suppressions, preferences, gatherings, installation, outbox, .. } = stores;
+    let providers = Providers::new(config, outbox, vault.clone(), clock.clone(), mpsc::channel(1).0);
+    let policy = Arc::new(providers.policy(config, config.http.listen)?);
+    let content =
+        Arc::new(Templates::new(watch::channel(Arc::new(load_content(config)?)).1, installation, deliveries.clone()));
+    let facts = Arc::new(Recorder::new(names(config), clock.clone()));
+    let ports = IntakePorts {
+        deliveries,
+        content,
+        recipients,
+        suppressions,
+        preferences,
+        gatherings,
+        vault,
+        clock,
+        dice: Arc::new(MachineDice),
+        facts,
+        policy: Arc::new(move || policy.clone()),
+    };
+    Ok(Intake::new(ports, &[0; 32]).take_events(source, rules, &[event]).await?.remove(0))
+}

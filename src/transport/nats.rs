@@ -1,0 +1,169 @@
+//! A durable pull consumer of NATS JetStream.
+
+use async_nats::jetstream::consumer::{AckPolicy, PullConsumer, pull};
+use async_nats::jetstream::{self, AckKind, Context, Message};
+use async_nats::{ConnectOptions, HeaderMap, ServerAddr};
+use async_trait::async_trait;
+use futures::TryStreamExt;
+use percent_encoding::percent_decode_str;
+
+use super::config::{Target, TransportConfig, Wrong};
+use super::{Inlet, Outlet, Subscription, away, confirm, moment};
+use crate::ports::events::{Away, IDLE, Measure, Published, Received, Sink, Source};
+
+pub(super) fn options(config: &TransportConfig) -> Result<(ConnectOptions, Vec<ServerAddr>), Wrong> {
+    let Target { tls, user, hosts, .. } = config.target()?;
+    let servers = hosts
+        .split(',')
+        .map(str::parse)
+        .collect::<Result<_, _>>()
+        .map_err(|_| ("url", "must be nats://[user@]host:port[,host:port…]"))?;
+    let options = ConnectOptions::new().name("belfry").require_tls(tls).max_reconnects(1);
+    let options = match (config.credentials(), user, config.password()) {
+        (Some(text), ..) => options
+            .credentials(&format!("{text}\n"))
+            .map_err(|_| ("credentials_file", "must be a .creds file of NATS"))?,
+        (None, Some(user), Some(password)) => options.user_and_password(user, password.into()),
+        (None, None, Some(token)) => options.token(token.into()),
+        (None, Some(_), None) => return Err(("password_file", "is needed beside a user; a token belongs there too")),
+        (None, None, None) => options,
+    };
+    Ok((options, servers))
+}
+
+async fn connect(config: &TransportConfig) -> Result<Context, Away> {
+    let (options, servers) = options(config)?;
+    let options = if config.target()?.tls { options.tls_client_config(config.tls()?) } else { options };
+    Ok(jetstream::new(options.connect(servers).await.map_err(away)?))
+}
+
+pub(super) struct Reader {
+    consumer: PullConsumer,
+    batch: u16,
+    held: Vec<Message>,
+}
+
+impl Reader {
+    pub async fn dial(inlet: &Inlet) -> Result<Self, Away> {
+        let Subscription { from, group, subject, batch, ack_wait, .. } = inlet.subscription.clone();
+        let stream = connect(&inlet.transport).await?.get_stream(from).await.map_err(away)?;
+        let wanted = pull::Config {
+            durable_name: Some(group.clone()),
+            filter_subject: subject.clone().unwrap_or_default(),
+            ack_policy: AckPolicy::Explicit,
+            ack_wait,
+            // After its own last try the server would drop an event; after ours it is a dead letter.
+            max_deliver: -1,
+            // The readers' batches bound it.
+            max_ack_pending: -1,
+            ..pull::Config::default()
+        };
+        let consumer = stream.get_or_create_consumer(&group, wanted).await.map_err(away)?;
+        let found = &consumer.cached_info().config;
+        if found.ack_policy != AckPolicy::Explicit || found.headers_only {
+            return Err(Away(format!(
+                "the consumer {group} would lose events: it needs ack_policy explicit, and not headers_only"
+            )));
+        }
+        if subject.is_some_and(|subject| subject != found.filter_subject) {
+            return Err(Away(format!(
+                "the consumer {group} has another subject: change it there, or name a new group"
+            )));
+        }
+        let batch = u16::try_from(found.max_batch).ok().filter(|most| *most > 0).map_or(batch, |most| most.min(batch));
+        Ok(Self { consumer, batch, held: Vec::new() })
+    }
+
+    async fn answer(&self, kind: AckKind) -> Result<(), Away> {
+        for message in &self.held {
+            message.ack_with(kind).await.map_err(|error| away(&*error))?;
+        }
+        Ok(())
+    }
+}
+
+fn received(message: &mut Message) -> Result<Received, Away> {
+    let body = std::mem::take(&mut message.message.payload).into();
+    let info = message.info().map_err(|error| away(&*error))?;
+    let mut it = Received {
+        position: info.stream_sequence.to_string(),
+        enqueued_at: moment(info.published.unix_timestamp() * 1_000),
+        given_before: (info.delivered - 1).try_into().unwrap_or(0),
+        body,
+        ..Received::default()
+    };
+    for (name, values) in message.headers.iter().flat_map(HeaderMap::iter) {
+        // This binding encodes values as that for HTTP does.
+        let value: Vec<u8> = values.iter().take(1).flat_map(|value| percent_decode_str(value.as_str())).collect();
+        it.header(&["ce-"], name.as_ref(), &value);
+    }
+    Ok(it)
+}
+
+#[async_trait]
+impl Source for Reader {
+    async fn receive(&mut self) -> Result<Vec<Received>, Away> {
+        let asked = self.consumer.fetch().max_messages(self.batch.into()).expires(IDLE);
+        self.held = asked.messages().await.map_err(away)?.try_collect().await.map_err(|error| away(&*error))?;
+        if self.held.is_empty() {
+            // A consumer that was deleted may be silent, and is made anew by the next dial.
+            self.consumer.info().await.map_err(away)?;
+        }
+        self.held.iter_mut().map(received).collect()
+    }
+
+    async fn extend(&mut self) -> Result<(), Away> {
+        self.answer(AckKind::Progress).await
+    }
+
+    async fn acknowledge(&mut self) -> Result<(), Away> {
+        let Some(last) = self.held.pop() else { return Ok(()) };
+        self.answer(AckKind::Ack).await?;
+        last.double_ack().await.map_err(|error| away(&*error))
+    }
+
+    async fn measure(&mut self) -> Result<Measure, Away> {
+        let info = self.consumer.info().await.map_err(away)?;
+        let (held, most, tries) = (info.num_ack_pending as u64, info.config.max_ack_pending, info.config.max_deliver);
+        let full = (1..=held.cast_signed())
+            .contains(&most)
+            .then(|| format!("max_ack_pending ({most}) is full: nothing new is given out"));
+        let drops = (tries > 0)
+            .then(|| format!("max_deliver is {tries} at the server, which then drops an event: set it to -1 there"));
+        Ok(Measure {
+            lag: Some(info.num_pending + held),
+            warning: full.into_iter().chain(drops).reduce(|one, other| one + "; " + &other),
+        })
+    }
+}
+
+pub(super) struct Writer {
+    context: Context,
+    subject: String,
+}
+
+impl Writer {
+    pub async fn dial(outlet: &Outlet) -> Result<Self, Away> {
+        Ok(Self { context: connect(&outlet.transport).await?, subject: outlet.to.clone() })
+    }
+}
+
+#[async_trait]
+impl Sink for Writer {
+    async fn publish(&mut self, events: &[Published], confirmed: &mut Vec<usize>) -> Result<(), Away> {
+        let mut sent = Vec::new();
+        for it in events {
+            let mut headers = HeaderMap::new();
+            // With the subject: two sinks may lead to one stream.
+            headers.insert("Nats-Msg-Id", format!("{}/{}", self.subject, it.id));
+            it.headers.iter().for_each(|(name, value)| headers.insert(name.as_str(), value.as_str()));
+            let stored = self
+                .context
+                .publish_with_headers(self.subject.clone(), headers, it.body.clone().into())
+                .await
+                .map_err(away)?;
+            sent.push(async { stored.await.map(drop).map_err(away) });
+        }
+        confirm(sent, confirmed).await
+    }
+}

@@ -1,0 +1,181 @@
+//! What holds for every transport.
+
+use std::collections::BTreeSet;
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{fs, io, thread};
+
+use belfry::config::SourceConfig;
+use belfry::machine::MachineClock;
+use belfry::ports::events::Dial;
+use belfry::transport::{Inlet, TransportConfig};
+use serde_json::{Value, json};
+
+use super::{ROUTE, counted, event, metric, node, notifications, publish, publish_with, says, soon, source};
+use crate::kill::server::{self, Site};
+use crate::kill::sink::Sink;
+use crate::peers::broker::Broker;
+
+const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+const DISTINCT: usize = 8_000;
+
+macro_rules! on_every_broker {
+    ($($(#[$only:meta])* $kind:ident $prefix:literal),+) => {$($(#[$only])* mod $kind {
+        #[test]
+        fn both_modes_are_one_event_and_what_becomes_of_it_is_published() {
+            super::there_and_back(stringify!($kind), $prefix);
+        }
+
+        #[test]
+        fn ten_thousand_events_with_repeats_kills_cuts_and_a_replay_are_one_message_each() {
+            super::storm(stringify!($kind));
+        }
+    })+};
+}
+
+on_every_broker!(redis "ce-", nats "ce-", amqp "cloudEvents:", postgres "ce_", #[cfg(feature = "kafka")] kafka "ce_");
+
+/// As a node would read it.
+pub(super) fn inlet(url: &str, from: &str) -> Inlet {
+    let mut subscription = SourceConfig { from: from.into(), ..SourceConfig::default() }.subscription();
+    subscription.ack_wait = Duration::from_secs(3);
+    Inlet {
+        transport: TransportConfig { url: url.into(), ..TransportConfig::default() },
+        subscription,
+        node: "test".into(),
+        clock: Arc::new(MachineClock),
+    }
+}
+
+fn there_and_back(kind: &'static str, prefix: &str) {
+    let broker = Broker::start(kind, |port| port);
+    let url = broker.url();
+    let live = node(&(source(&url, "readers = 1") + ROUTE + "reference = '/id'\n[sinks.o]\ntransport = 't'\nto = 'o'"));
+    let attributes = [
+        ("specversion", "1.0"),
+        ("source", if kind == "nats" { "%2Fshop" } else { "/shop" }),
+        ("id", "1"),
+        ("type", "shop.login"),
+    ];
+    let headers = |name: &str, value: &str| {
+        attributes
+            .map(|(name, value)| (format!("{prefix}{name}"), value.into()))
+            .into_iter()
+            .chain([(name.into(), value.into())])
+            .collect()
+    };
+    publish_with(&url, [event(1)["data"].take()], headers("traceparent", TRACE));
+    soon("it is accepted", || counted(&live, "accepted") == 1);
+    publish_with(
+        &url,
+        [event(1), json!("no event")],
+        headers("content-type", "application/cloudevents+json; charset=utf-8"),
+    );
+    soon("the same is a repeat", || counted(&live, "repeat") > 0 && counted(&live, "dead_letter") > 0);
+    says(&live, "\"s: lag 0\"");
+    assert_eq!(notifications(&live), 1);
+
+    let (mut told, mut reader) = (BTreeSet::new(), live.runtime.block_on(inlet(&url, "o").dial()).unwrap());
+    soon("both changes are published", || {
+        let batch = live.runtime.block_on(reader.receive()).unwrap();
+        for one in &batch {
+            let it: Value = serde_json::from_slice(&one.body).unwrap();
+            assert_eq!(
+                json!([it["traceparent"], it["data"]["reference"], one.attributes["content-type"]]),
+                json!([TRACE, "1", "application/cloudevents+json"])
+            );
+            told.insert(it["type"].as_str().unwrap().to_owned());
+        }
+        if !batch.is_empty() {
+            live.runtime.block_on(reader.acknowledge()).unwrap();
+        }
+        told.iter().eq(["belfry.delivery.accepted", "belfry.delivery.queued"])
+    });
+    says(&live, "\"o: lag 0\"");
+    live.runtime.block_on(async { drop(reader) });
+}
+
+/// Stands before a port, and keeps all connections where they can be cut.
+fn wire(to: u16, open: Arc<Mutex<Vec<TcpStream>>>) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let pass = |from: &TcpStream, to: &TcpStream| {
+        let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+        thread::spawn(move || (to.set_nodelay(true), io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+    };
+    thread::spawn(move || {
+        for near in listener.incoming().map_while(Result::ok) {
+            let Ok(far) = TcpStream::connect(("127.0.0.1", to)) else { continue };
+            pass(&near, &far);
+            pass(&far, &near);
+            open.lock().unwrap().push(near);
+        }
+    });
+    port
+}
+
+fn storm(kind: &'static str) {
+    let (mails, open) = (Sink::start(), Arc::default());
+    let mut broker = Broker::start(kind, |port| wire(port, Arc::clone(&open)));
+    let url = broker.url();
+    let site = Site::new(mails.address, &(source(&url, "max_deliver = 100\nbatch = 50") + ROUTE));
+    let template = site.folder().join("templates/login_code");
+    fs::create_dir_all(&template).unwrap();
+    for (name, text) in [
+        ("meta.toml", "description = 'Small.'\nlocale = 'en'\nchannels = ['email']"),
+        ("subject.txt", "{{ code }}"),
+        ("text.txt", "Hello."),
+    ] {
+        fs::write(template.join(name), text).unwrap();
+    }
+    let of = |node: &server::Server, name, fate| metric(&node.client().get("/metrics").unwrap().body, name, fate);
+    let fifth = |nth| {
+        (nth * DISTINCT / 5..(nth + 1) * DISTINCT / 5)
+            .flat_map(|number| vec![event(number); 1 + usize::from(number % 4 == 0)])
+    };
+    let mut node = site.start();
+    for nth in 0..5 {
+        let before = of(&node, "events_total", Some("accepted"));
+        publish(&url, fifth(nth));
+        soon("it is at work", || of(&node, "events_total", Some("accepted")) > before + 100);
+        match nth {
+            0 | 4 => {
+                node.kill();
+                node = site.start();
+            }
+            1 | 3 => open.lock().unwrap().drain(..).for_each(|stream| drop(stream.shutdown(Shutdown::Both))),
+            _ => {
+                broker.kill();
+                soon("it says so", || of(&node, "healthy", None) == 0);
+                broker.start_again();
+                // It has no disk: its log is written again as it was.
+                (0..=nth).filter(|_| kind == "kafka").for_each(|nth| publish(&url, fifth(nth)));
+            }
+        }
+    }
+    soon("everybody has got it", || {
+        mails.total() >= DISTINCT && (0..DISTINCT).all(|number| mails.effects_of(&number.to_string()) > 0)
+    });
+    drop(node);
+    match kind {
+        "postgres" => drop(broker.run("control", &["UPDATE e SET acknowledged_at = NULL"])),
+        // A queue keeps nothing that was acknowledged.
+        "amqp" => publish(&url, (0..5).flat_map(fifth)),
+        _ => {
+            let file = site.folder().join("belfry.toml");
+            fs::write(&file, fs::read_to_string(&file).unwrap().replace("batch = 50", "group = 'replay'")).unwrap();
+        }
+    }
+    let node = site.start();
+    soon("all come again", || of(&node, "events_total", Some("repeat")) >= 10_000);
+    assert_eq!(["accepted", "dead_letter"].map(|fate| of(&node, "events_total", Some(fate))), [0, 0]);
+    for number in 0..DISTINCT {
+        // A mail that was on its way at a kill is sent again, as the same message.
+        assert_eq!(
+            BTreeSet::from_iter(mails.effects(&number.to_string()).into_iter().map(|it| it.message_id)).len(),
+            1,
+            "{number}"
+        );
+    }
+}

@@ -1,0 +1,114 @@
+//! The traps of NATS, RabbitMQ and Postgres.
+
+use std::time::Duration;
+
+use belfry::ports::events::Dial;
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+use super::brokers::inlet;
+use super::{ROUTE, counted, event, metric, node, notifications, publish, redis, says, soon, source};
+use crate::peers::broker::Broker;
+use crate::peers::until::pass;
+use crate::push::live::{Live, on_two_nodes};
+use crate::redis::Server;
+
+/// A node with one reader, which holds event 1 and cannot have it stored.
+fn stuck(url: &str, store: &Server) -> Live {
+    let live = Live::start_over(Runtime::new().unwrap(), &redis(store), &(source(url, "readers = 1") + ROUTE));
+    publish(url, [event(0)]);
+    soon("it reads", || counted(&live, "accepted") == 1);
+    store.ask::<()>(&["CONFIG", "SET", "maxmemory", "1"]);
+    publish(url, [event(1)]);
+    soon("it holds it", || live.metrics().contains("verb=\"accept\""));
+    live
+}
+
+#[test]
+fn case_65_what_is_still_worked_on_is_not_given_to_another() {
+    for kind in ["nats", "redis", "postgres"] {
+        let (broker, store) = (Broker::start(kind, |port| port), Server::plain());
+        let live = stuck(&broker.url(), &store);
+        pass(Duration::from_secs(4));
+        let taken = live.runtime.block_on(async { inlet(&broker.url(), "e").dial().await?.receive().await });
+        assert_eq!(taken.unwrap().len(), 0, "{kind}");
+        store.ask::<()>(&["CONFIG", "SET", "maxmemory", "0"]);
+        says(&live, "\"s: lag 0\"");
+        assert_eq!(notifications(&live), 2, "{kind}");
+    }
+}
+
+#[test]
+fn case_71_a_channel_that_the_broker_closes_is_opened_again() {
+    let (broker, store) = (Broker::start("amqp", |port| port), Server::plain());
+    broker.run(
+        "control",
+        &["eval", "[application:set_env(rabbit, K, 500) || K <- [consumer_timeout, channel_tick_interval]]."],
+    );
+    let live = stuck(&broker.url(), &store);
+    // Its consumer_timeout has put it back.
+    soon("the last event ages", || metric(&live.metrics(), "last_event_age_seconds", None) >= 2);
+    says(&live, "s: lag 1");
+    store.ask::<()>(&["CONFIG", "SET", "maxmemory", "0"]);
+    soon("it goes on", || notifications(&live) == 2);
+    broker.run("control", &["close_all_connections", "by hand"]);
+    publish(&broker.url(), [event(2)]);
+    soon("it goes on again", || notifications(&live) == 3);
+
+    let unbound =
+        node(&format!("[transports.t]\nurl = '{}'\n[sinks.o]\ntransport = 't'\nto = 'amq.direct'", broker.url()));
+    unbound.send("k", &super::dead_letters::mail("ann"));
+    says(&unbound, "o: lag 2: no queue took");
+}
+
+#[test]
+fn case_73_an_event_that_five_readers_died_of_is_a_dead_letter_and_the_rest_flows() {
+    let broker = Broker::start("nats", |port| port);
+    let (runtime, mut dying) = (Runtime::new().unwrap(), inlet(&broker.url(), "e"));
+    dying.subscription.ack_wait = Duration::from_secs(1);
+    publish(&broker.url(), [event(1)]);
+    let mut reader = runtime.block_on(dying.dial()).unwrap();
+    for _ in 0..5 {
+        soon("it is given out", || !runtime.block_on(reader.receive()).unwrap().is_empty());
+    }
+    publish(&broker.url(), [event(2)]);
+    let live = node(&(source(&broker.url(), "") + ROUTE));
+    says(&live, "\"s: lag 0\"");
+    assert!(live.get("/v1/dead-letters").to_string().contains("given out 5 times"));
+    assert_eq!((notifications(&live), counted(&live, "dead_letter") > 0), (1, true));
+    // Made anew, it begins with the oldest.
+    broker.run("control", &["CONSUMER.DELETE.e.belfry", ""]);
+    soon("a replay", || notifications(&live) == 2);
+}
+
+#[test]
+fn case_73_the_limits_of_somebody_elses_consumer_are_told() {
+    let broker = Broker::start("nats", |port| port);
+    let config = json!({"durable_name": "belfry", "ack_policy": "explicit", "max_deliver": 5, "max_ack_pending": 1});
+    broker.run(
+        "control",
+        &["CONSUMER.DURABLE.CREATE.e.belfry", &json!({"stream_name": "e", "config": config}).to_string()],
+    );
+    says(&stuck(&broker.url(), &Server::plain()), "s: lag 1");
+    says(
+        &node(&(source(&broker.url(), "") + ROUTE)),
+        "max_ack_pending (1) is full: nothing new is given out; max_deliver is 5",
+    );
+}
+
+#[test]
+fn a_table_is_checked_and_a_row_that_commits_late_is_not_passed_over() {
+    let broker = Broker::start("postgres", |port| port);
+    let sql = |text: &str| broker.run("control", &[text]);
+    sql("ALTER TABLE e RENAME headers TO other");
+    on_two_nodes(&(source(&broker.url(), "batch = 3") + ROUTE), |one, other| {
+        says(&one, "needs a column headers of the type jsonb");
+        sql("ALTER TABLE e RENAME other TO headers");
+        sql(&format!("BEGIN; INSERT INTO e (event) VALUES ('{}'); ROLLBACK", event(99)));
+        publish(&broker.url(), (1..60).map(event));
+        soon("all are taken", || notifications(&other) == 59);
+        sql(&format!("INSERT INTO e (id, event) OVERRIDING SYSTEM VALUE VALUES (1, '{}')", event(0)));
+        soon("all are marked", || sql("SELECT count(acknowledged_at) FROM e") == "60");
+        assert_eq!(notifications(&one), 60);
+    });
+}
