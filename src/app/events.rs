@@ -1,8 +1,10 @@
 //! Sources, sinks and redrives of a server, and an event tried out without one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use tokio::sync::{mpsc, watch};
 
 use super::parts::{self, Parts};
@@ -17,18 +19,46 @@ pub use crate::intake::events::{Fate, Routed, routed};
 use crate::machine::{MachineClock, MachineDice};
 use crate::ports::clock::{Clock, Tasks};
 use crate::ports::deliveries::Owner;
-use crate::ports::events::Received;
+use crate::ports::events::{Away, Dial, Received};
 use crate::ports::routes::SourceRules;
 use crate::ports::store_news::Unwatched;
 use crate::queues::consumer::Consumer;
 use crate::queues::publisher::Publisher;
 use crate::queues::redriver::Redriver;
 use crate::telemetry::Recorder;
-use crate::transport::{Inlet, Outlet};
+use crate::transport::{Inlet, Outlet, TransportConfig};
 
 /// A sink that no node has had in its configuration for so long is forgotten.
 const UNNAMED: Duration = Duration::from_secs(7 * 24 * 3_600);
 const NAMED_EVERY: Duration = Duration::from_secs(3_600);
+
+/// What a server tells the loops over its queues.
+pub(super) struct Queues {
+    /// Each reader hears it, until it has acknowledged its last batch.
+    pub stopping: watch::Sender<bool>,
+    pub transports: watch::Sender<BTreeMap<String, TransportConfig>>,
+}
+
+/// Dials with the secrets of the latest reload.
+struct Latest<F>(F);
+
+#[async_trait]
+impl<T: ?Sized + 'static, D: Dial<T>, F: Fn() -> D + Send + Sync + 'static> Dial<T> for Latest<F> {
+    async fn dial(&self) -> Result<Box<T>, Away> {
+        self.0().dial().await
+    }
+}
+
+impl Queues {
+    pub fn new(config: &Config) -> Self {
+        Self { stopping: watch::Sender::new(false), transports: watch::Sender::new(config.transports.clone()) }
+    }
+
+    fn latest<D, F: Fn(TransportConfig) -> D>(&self, name: String, make: F) -> Latest<impl Fn() -> D + use<D, F>> {
+        let all = self.transports.subscribe();
+        Latest(move || make(all.borrow()[&name].clone()))
+    }
+}
 
 impl Parts {
     /// Before this node changes any delivery. A part of the store that is away learns it when it is first asked for changes.
@@ -64,18 +94,25 @@ impl Parts {
                 clock: clock.clone(),
                 facts: recorder.clone(),
             });
-            let (transport, subscription) = (config.transports[&source.transport].clone(), source.subscription());
-            let inlet = Arc::new(Inlet { transport, subscription, node: node.clone(), clock: clock.clone() });
+            let (subscription, node) = (source.subscription(), node.clone());
+            let inlet = move |transport| Inlet {
+                transport,
+                subscription: subscription.clone(),
+                node: node.clone(),
+                clock: Arc::new(MachineClock),
+            };
+            let inlet = Arc::new(self.queues.latest(source.transport.clone(), inlet));
             for number in 1..=source.readers {
                 tasks.start(
                     "consumer",
-                    Box::pin(consumer.clone().read(number, inlet.clone(), self.stopping.subscribe())),
+                    Box::pin(consumer.clone().read(number, inlet.clone(), self.queues.stopping.subscribe())),
                 );
             }
             tasks.start("lag", Box::pin(consumer.measure(inlet)));
         }
         for (name, SinkConfig { transport, to, tenant, environment, states }) in config.sinks.clone() {
-            let sink = Box::new(Outlet { transport: config.transports[&transport].clone(), to, clock: clock.clone() });
+            let outlet = move |transport| Outlet { transport, to: to.clone(), clock: Arc::new(MachineClock) };
+            let sink = Box::new(self.queues.latest(transport, outlet));
             let publisher = Publisher {
                 name,
                 node: node.clone(),

@@ -76,7 +76,7 @@ pub struct RunningApp {
     policy: watch::Sender<Arc<Policy>>,
     content: watch::Sender<Arc<Content>>,
     limit: watch::Sender<Option<Pace>>,
-    stopping: watch::Sender<bool>,
+    queues: events::Queues,
     drain: Drain,
     serving: JoinSet<()>,
     grace: Duration,
@@ -127,7 +127,7 @@ pub async fn start_telling(
         content: watch::Sender::new(Arc::new(content)),
         limit: watch::Sender::new(config.limit()),
         tasks: Arc::default(),
-        stopping: watch::Sender::new(false),
+        queues: events::Queues::new(&config),
         vault,
         clock,
         recorder,
@@ -141,7 +141,7 @@ pub async fn start_telling(
     let deps = parts.api(&config, &providers, &front.drain, address).await?;
     let (engine, walker) = parts.work(&config, inbox, &deps.intake).await?;
     front.current.replace(if roles.has(Role::Api) { http::router(deps) } else { http::operations(deps) });
-    let Parts { node, tasks, recorder, stores, policy, content, limit, stopping, .. } = parts;
+    let Parts { node, tasks, recorder, stores, policy, content, limit, queues, .. } = parts;
     Ok(RunningApp {
         grace: config.engine.shutdown_grace.0,
         address,
@@ -158,7 +158,7 @@ pub async fn start_telling(
         policy,
         content,
         limit,
-        stopping,
+        queues,
         drain: front.drain,
         serving: front.serving,
     })
@@ -265,6 +265,7 @@ impl RunningApp {
         providers::tell_certificates(&policy, &*self.recorder);
         self.content.send_replace(Arc::new(content));
         self.policy.send_replace(Arc::new(policy));
+        self.queues.transports.send_replace(next.transports.clone());
         self.limit.send_replace(next.limit());
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = next;
         self.engine.reset_circuits();
@@ -315,7 +316,7 @@ impl RunningApp {
         let began = MachineClock.boot();
         self.recorder.record(&Fact::Draining { calls: self.engine.in_flight(), grace: self.grace });
         self.drain.begin();
-        self.stopping.send_replace(true);
+        self.queues.stopping.send_replace(true);
         self.walker.iter().for_each(Walker::stop);
         self.stores.leave(&self.node).await;
         tokio::join!(self.engine.drain(self.grace, SETTLE_GRACE), async {
@@ -323,7 +324,7 @@ impl RunningApp {
             while self.serving.join_next().await.is_some() {}
         });
         // What is left unacknowledged comes again, but only after its `ack_wait`.
-        tokio::time::timeout(SETTLE_GRACE, self.stopping.closed()).await.ok();
+        tokio::time::timeout(SETTLE_GRACE, self.queues.stopping.closed()).await.ok();
         let broken_off = self.engine.in_flight();
         self.tasks.end().await;
         self.stores.close().await;

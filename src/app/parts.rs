@@ -50,8 +50,7 @@ pub(super) struct Parts {
     pub(super) pauses: Arc<Board>,
     pub(super) policy: watch::Sender<Arc<Policy>>,
     pub(super) content: watch::Sender<Arc<Content>>,
-    /// Each reader of a source hears it, until it has acknowledged its last batch.
-    pub(super) stopping: watch::Sender<bool>,
+    pub(super) queues: super::events::Queues,
     /// How often each API key may call.
     pub(super) limit: watch::Sender<Option<Pace>>,
 }

@@ -11,7 +11,7 @@ use crate::ports::deliveries::Owner;
 use crate::ports::moment::Moment;
 use crate::ports::routes::{EventRoute, Plain, SourceRules};
 use crate::ports::span::Span;
-use crate::transport::{Kind, Subscription};
+use crate::transport::{Kind, Subscription, TransportConfig};
 
 const TO: [&str; 7] = ["recipient", "email", "phone", "webhook", "chat", "locale", "time_zone"];
 const NO_POINTER: &str = "must be a JSON pointer such as \"/data/id\"";
@@ -110,6 +110,7 @@ impl Config {
                     owner: Owner { tenant, environment },
                     start_at: start_at.map(|at| at.0),
                     max_deliver,
+                    takes_expired: false,
                     id_from,
                     plain,
                     routes,
@@ -123,7 +124,9 @@ impl Config {
     pub(super) fn same_queues(&self, next: &Self) -> bool {
         let [before, after] = [self, next]
             .map(|it| it.sources.iter().map(|(name, it)| (name, &it.transport, it.readers, it.subscription())));
-        let is_kept = |(name, it)| next.transports.get(name).is_some_and(|next| next.is_same(it));
+        let is_kept = |(name, it): (_, &TransportConfig)| {
+            next.transports.get(name).is_some_and(|next| next.url == it.url && next.properties == it.properties)
+        };
         before.eq(after) && self.sinks == next.sinks && self.transports.iter().all(is_kept)
     }
 
@@ -190,6 +193,11 @@ impl Config {
         let is_named = kind.is_none_or(|kind| is_name(&it.to) != (kind == Kind::Webhook));
         rules.extend([
             (is_named, "to", "must name a stream, a subject, an exchange, a topic or a table; a webhook has none"),
+            (
+                !self.sources.values().any(|read| read.transport == it.transport && read.from == it.to),
+                "to",
+                "is read by a source: Belfry would hear itself",
+            ),
             (!it.states.contains(&StateName::Sending), "states", "cannot have sending: attempts are not told"),
         ]);
         rules

@@ -50,13 +50,13 @@ impl Names {
     }
 }
 
-/// A filter would make the word "none" of one.
+/// A filter would make the word "none" of one, and `~` a whole key of an empty text.
 fn without_nulls(json: Json) -> Json {
     match json {
         Json::Object(members) => Json::Object(
             members
                 .into_iter()
-                .filter(|(_, it)| !matches!(it, Json::Null))
+                .filter(|(_, it)| !matches!(it, Json::Null) && !matches!(it, Json::Text(text) if text.is_empty()))
                 .map(|(name, it)| (name, without_nulls(it)))
                 .collect(),
         ),

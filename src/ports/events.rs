@@ -33,15 +33,18 @@ pub struct Received {
 }
 
 impl Received {
-    /// Keeps what CloudEvents gives a meaning. `prefixes`: those of the transport's binding, in lower case.
-    pub fn header(&mut self, prefixes: &[&str], name: &str, value: &[u8]) {
+    /// Keeps what CloudEvents gives a meaning; whether it is such. `prefixes`: those of the transport's binding, in lower case.
+    pub fn header(&mut self, prefixes: &[&str], name: &str, value: &[u8]) -> bool {
         // Not made text by force: two ids might become one.
-        let (name, Ok(value)) = (name.to_ascii_lowercase(), std::str::from_utf8(value)) else { return };
+        let (name, Ok(value)) = (name.to_ascii_lowercase(), std::str::from_utf8(value)) else { return false };
         if let Some(name) = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix)) {
             self.attributes.insert(name.into(), value.into());
         } else if ["content-type", "traceparent"].contains(&name.as_str()) {
             self.attributes.entry(name).or_insert_with(|| value.into());
+        } else {
+            return false;
         }
+        true
     }
 }
 
@@ -55,6 +58,8 @@ pub struct Published {
     pub subject: String,
     pub headers: Vec<(String, String)>,
     pub body: String,
+    /// The same without the caller's metadata, where it has some: for a sink that cannot keep every JSON.
+    pub plainer: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

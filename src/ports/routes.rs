@@ -14,6 +14,8 @@ pub struct SourceRules {
     pub start_at: Option<UnixMs>,
     /// Tries of one event; an outage of the store costs none.
     pub max_deliver: u16,
+    /// Also what is older than its class's expiry: a person has said so.
+    pub takes_expired: bool,
     /// Where the id is that the first publisher gave it: a JSON pointer into the event.
     pub id_from: Option<String>,
     /// Absent: only CloudEvents are taken.

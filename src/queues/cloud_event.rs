@@ -31,7 +31,14 @@ pub(super) fn of(change: &Change, delivery: &Delivery, of: &Notification) -> Pub
         "recipient": of.recipient, "reference": of.reference, "group": of.group, "scope": of.scope,
     });
     // As text: the caller's numbers keep every digit.
-    let (metadata, told, event) = (of.metadata.as_deref().unwrap_or("null"), told.to_string(), event.to_string());
-    let body = format!(r#"{{"data":{{"metadata":{metadata},{},{}"#, &told[1..], &event[1..]);
-    Published { id, kind, subject, headers, body }
+    let (told, event) = (told.to_string(), event.to_string());
+    let with = |metadata| format!(r#"{{"data":{{"metadata":{metadata},{},{}"#, &told[1..], &event[1..]);
+    Published {
+        id,
+        kind,
+        subject,
+        headers,
+        body: with(of.metadata.as_deref().unwrap_or("null")),
+        plainer: of.metadata.as_ref().map(|_| with("null")),
+    }
 }

@@ -50,8 +50,13 @@ impl Publisher {
 
     /// `done`: how many changes have left the journal.
     async fn round(&self, kept: &mut Option<Box<dyn Sink>>, done: &mut usize) -> Result<(), Away> {
-        let Changes { oldest, lag } = self.journal.changes(&self.name, &self.node).await?;
+        let Changes { mut oldest, lag } = self.journal.changes(&self.name, &self.node).await?;
         self.tell(FlowNews::Measured(Measure { lag: Some(lag), warning: None }));
+        // Where not all get their turn, it must not always be the same who do.
+        if kept.is_none() || oldest.len() > MOST_PUBLISHED {
+            let by = self.clock.boot().subsec_micros() as usize % oldest.len().max(1);
+            oldest.rotate_left(by);
+        }
         let (mut over, mut told, mut events, mut lost) = (Vec::new(), Vec::new(), Vec::new(), 0);
         for (change, record) in oldest.into_iter().take(MOST_PUBLISHED) {
             let is_wanted = self.states.is_empty() || self.states.contains(&change.state);

@@ -6,7 +6,6 @@ use async_trait::async_trait;
 use futures::StreamExt;
 use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicPublishOptions, QueueDeclareOptions};
-use lapin::tcp::OwnedTLSConfig;
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::uri::AMQPUri;
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ConnectionProperties, Consumer};
@@ -29,31 +28,36 @@ pub(super) fn address(config: &TransportConfig) -> Result<AMQPUri, Wrong> {
     }
     // Else a connection that is silently gone looks like an empty queue for minutes.
     uri.query.heartbeat.get_or_insert(10);
-    uri.query.connection_timeout.get_or_insert(10_000);
+
     Ok(uri)
 }
 
 /// The connection ends with it.
-async fn connect(config: &TransportConfig) -> Result<Channel, Away> {
-    let named = ConnectionProperties::default().with_connection_name("belfry".into());
-    let (tls, runtime) = (
-        OwnedTLSConfig { identity: None, cert_chain: config.ca.clone() },
-        lapin::runtime::default_runtime().map_err(away)?,
-    );
-    let connection = Connection::connect_uri_with_config(address(config)?, named, tls, runtime).await.map_err(away)?;
-    connection.create_channel().await.map_err(away)
+type Relay = tokio::task::JoinSet<std::io::Result<()>>;
+
+async fn connect(config: &TransportConfig) -> Result<(Channel, Relay), Away> {
+    let (mut uri, tls) = (address(config)?, config.target()?.tls.then(|| config.tls()).transpose()?);
+    let (port, relay) = super::amqp_relay::open(&uri.authority.host, uri.authority.port, tls).await.map_err(away)?;
+    (uri.scheme, uri.authority.host, uri.authority.port) = (lapin::uri::AMQPScheme::AMQP, "127.0.0.1".into(), port);
+    let connection =
+        Connection::connect_uri(uri, ConnectionProperties::default().with_connection_name("belfry".into()))
+            .await
+            .map_err(away)?;
+    Ok((connection.create_channel().await.map_err(away)?, relay))
 }
 
 pub(super) struct Reader {
     inlet: Inlet,
     channel: Channel,
+    _relay: Relay,
     consumer: Option<Consumer>,
     last_tag: u64,
 }
 
 impl Reader {
     pub async fn dial(inlet: &Inlet) -> Result<Self, Away> {
-        Ok(Self { channel: connect(&inlet.transport).await?, inlet: inlet.clone(), consumer: None, last_tag: 0 })
+        let (channel, _relay) = connect(&inlet.transport).await?;
+        Ok(Self { channel, _relay, inlet: inlet.clone(), consumer: None, last_tag: 0 })
     }
 
     async fn subscribe(&self) -> lapin::Result<Consumer> {
@@ -76,7 +80,14 @@ fn received(delivery: Delivery) -> Received {
     };
     it.attributes.extend(properties.content_type().iter().map(|kind| ("content-type".into(), kind.to_string())));
     for (name, value) in properties.headers().iter().flat_map(FieldTable::inner) {
-        it.header(&["cloudevents_", "cloudevents:"], name.as_str(), &text(value).unwrap_or_default());
+        it.header(&["cloudevents_", "cloudevents:", "ce-", "ce_"], name.as_str(), &text(value).unwrap_or_default());
+    }
+    // AMQP 1.0 counts milliseconds, and 0-9-1 seconds.
+    if let Some(time) = it.attributes.get_mut("time")
+        && let Ok(number) = time.parse()
+        && let Some(at) = moment(number).or(moment(number.saturating_mul(1_000)))
+    {
+        *time = jiff::Timestamp::from_millisecond(at.0).unwrap_or_default().to_string();
     }
     it
 }
@@ -92,7 +103,7 @@ fn text(value: &AMQPValue) -> Option<Vec<u8>> {
         AMQPValue::LongInt(number) => number.to_string().into(),
         AMQPValue::LongLongInt(number) => number.to_string().into(),
         AMQPValue::Boolean(truth) => truth.to_string().into(),
-        AMQPValue::Timestamp(seconds) => jiff::Timestamp::from_second(seconds.cast_signed()).ok()?.to_string().into(),
+        AMQPValue::Timestamp(number) => number.to_string().into(),
         _ => return None,
     })
 }
@@ -138,14 +149,15 @@ impl Source for Reader {
 
 pub(super) struct Writer {
     channel: Channel,
+    _relay: Relay,
     exchange: String,
 }
 
 impl Writer {
     pub async fn dial(outlet: &Outlet) -> Result<Self, Away> {
-        let channel = connect(&outlet.transport).await?;
+        let (channel, _relay) = connect(&outlet.transport).await?;
         channel.confirm_select(Default::default()).await.map_err(away)?;
-        Ok(Self { channel, exchange: outlet.to.clone() })
+        Ok(Self { channel, _relay, exchange: outlet.to.clone() })
     }
 }
 

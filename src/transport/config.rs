@@ -117,13 +117,6 @@ impl TransportConfig {
         self.credentials.as_ref().map(ExposeSecret::expose_secret)
     }
 
-    /// Its secrets too.
-    #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
-        let [one, other] = [self, other].map(|it| (&it.url, it.password(), it.credentials(), &it.ca, &it.properties));
-        one == other
-    }
-
     fn roots(&self) -> impl Iterator<Item = CertificateDer<'static>> {
         CertificateDer::pem_slice_iter(self.ca.as_deref().unwrap_or_default().as_bytes()).flatten()
     }

@@ -1,10 +1,12 @@
 //! Transports of events. Each receives, acknowledges and publishes, and knows no route and no store.
 
 mod amqp;
+mod amqp_relay;
 mod config;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod nats;
+mod nats_stored;
 mod postgres;
 mod redis_stream;
 mod webhook;

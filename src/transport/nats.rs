@@ -1,5 +1,7 @@
 //! A durable pull consumer of NATS JetStream.
 
+use std::sync::atomic::Ordering;
+
 use async_nats::jetstream::consumer::{AckPolicy, PullConsumer, pull};
 use async_nats::jetstream::{self, AckKind, Context, Message};
 use async_nats::{ConnectOptions, HeaderMap, ServerAddr};
@@ -8,6 +10,7 @@ use futures::TryStreamExt;
 use percent_encoding::percent_decode_str;
 
 use super::config::{Target, TransportConfig, Wrong};
+use super::nats_stored::Unacknowledged;
 use super::{Inlet, Outlet, Subscription, away, confirm, moment};
 use crate::ports::events::{Away, IDLE, Measure, Published, Received, Sink, Source};
 
@@ -40,13 +43,19 @@ async fn connect(config: &TransportConfig) -> Result<Context, Away> {
 pub(super) struct Reader {
     consumer: PullConsumer,
     batch: u16,
-    held: Vec<Message>,
+    context: Context,
+    subscription: Subscription,
+    /// The subjects that acknowledge them.
+    held: Vec<String>,
+    /// After a fetch that broke off.
+    missed: Option<Unacknowledged>,
 }
 
 impl Reader {
     pub async fn dial(inlet: &Inlet) -> Result<Self, Away> {
         let Subscription { from, group, subject, batch, ack_wait, .. } = inlet.subscription.clone();
-        let stream = connect(&inlet.transport).await?.get_stream(from).await.map_err(away)?;
+        let context = connect(&inlet.transport).await?;
+        let stream = context.get_stream(from).await.map_err(away)?;
         let wanted = pull::Config {
             durable_name: Some(group.clone()),
             filter_subject: subject.clone().unwrap_or_default(),
@@ -71,15 +80,41 @@ impl Reader {
             )));
         }
         let batch = u16::try_from(found.max_batch).ok().filter(|most| *most > 0).map_or(batch, |most| most.min(batch));
-        Ok(Self { consumer, batch, held: Vec::new() })
+        Ok(Self { consumer, batch, context, subscription: inlet.subscription.clone(), held: Vec::new(), missed: None })
+    }
+
+    async fn fetch(&mut self) -> Result<Vec<(Received, String)>, Away> {
+        let counts = self.context.client().statistics();
+        let (connects, asked) = (
+            counts.connects.load(Ordering::Relaxed),
+            self.consumer.fetch().max_messages(self.batch.into()).expires(IDLE),
+        );
+        // Its error may quote a publisher.
+        let fetched = asked.messages().await.map_err(away)?.try_collect::<Vec<_>>().await.ok();
+        let Some(mut messages) = fetched.filter(|_| counts.connects.load(Ordering::Relaxed) == connects) else {
+            let broke =
+                || Away("a fetch broke off: the consumer is gone or at a limit, or a header cannot be read".into());
+            self.missed = Some(Unacknowledged::of(&self.context, &self.subscription).await?.ok_or_else(broke)?);
+            return Ok(Vec::new());
+        };
+        if messages.is_empty() {
+            // A consumer that was deleted may be silent, and is made anew by the next dial.
+            self.consumer.info().await.map_err(away)?;
+        }
+        messages.iter_mut().map(|it| Ok((received(it)?, it.reply.as_deref().unwrap_or_default().to_owned()))).collect()
     }
 
     async fn answer(&self, kind: AckKind) -> Result<(), Away> {
-        for message in &self.held {
-            message.ack_with(kind).await.map_err(|error| away(&*error))?;
+        for subject in &self.held {
+            self.context.client().publish(subject.clone(), kind.into()).await.map_err(away)?;
         }
         Ok(())
     }
+}
+
+/// This binding encodes values as that for HTTP does.
+pub(super) fn header(of: &mut Received, name: &str, value: &str) {
+    of.header(&["ce-"], name, &Vec::from_iter(percent_decode_str(value)));
 }
 
 fn received(message: &mut Message) -> Result<Received, Away> {
@@ -93,9 +128,7 @@ fn received(message: &mut Message) -> Result<Received, Away> {
         ..Received::default()
     };
     for (name, values) in message.headers.iter().flat_map(HeaderMap::iter) {
-        // This binding encodes values as that for HTTP does.
-        let value: Vec<u8> = values.iter().take(1).flat_map(|value| percent_decode_str(value.as_str())).collect();
-        it.header(&["ce-"], name.as_ref(), &value);
+        header(&mut it, name.as_ref(), values.first().map_or("", |value| value.as_str()));
     }
     Ok(it)
 }
@@ -103,13 +136,16 @@ fn received(message: &mut Message) -> Result<Received, Away> {
 #[async_trait]
 impl Source for Reader {
     async fn receive(&mut self) -> Result<Vec<Received>, Away> {
-        let asked = self.consumer.fetch().max_messages(self.batch.into()).expires(IDLE);
-        self.held = asked.messages().await.map_err(away)?.try_collect().await.map_err(|error| away(&*error))?;
-        if self.held.is_empty() {
-            // A consumer that was deleted may be silent, and is made anew by the next dial.
-            self.consumer.info().await.map_err(away)?;
+        let mut stored = Vec::new();
+        while let Some(missed) = self.missed.as_mut().filter(|_| stored.len() < self.batch.into()) {
+            match missed.next(&self.context, &self.subscription).await? {
+                Some(one) => stored.push(one),
+                None => self.missed = None,
+            }
         }
-        self.held.iter_mut().map(received).collect()
+        let events;
+        (events, self.held) = if stored.is_empty() { self.fetch().await? } else { stored }.into_iter().unzip();
+        Ok(events)
     }
 
     async fn extend(&mut self) -> Result<(), Away> {
@@ -119,7 +155,7 @@ impl Source for Reader {
     async fn acknowledge(&mut self) -> Result<(), Away> {
         let Some(last) = self.held.pop() else { return Ok(()) };
         self.answer(AckKind::Ack).await?;
-        last.double_ack().await.map_err(|error| away(&*error))
+        self.context.client().request(last, AckKind::Ack.into()).await.map(drop).map_err(away)
     }
 
     async fn measure(&mut self) -> Result<Measure, Away> {

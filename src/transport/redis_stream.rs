@@ -91,14 +91,17 @@ impl Reader {
         let (position, fields): (String, Vec<Vec<u8>>) = read(entry)?;
         let enqueued_at = position.split('-').next().and_then(|ms| moment(ms.parse().ok()?));
         let mut it = Received { position, enqueued_at, ..Received::default() };
-        let mut fields = fields.into_iter();
-        while let (Some(name), Some(value)) = (fields.next(), fields.next()) {
-            if name == self.inlet.subscription.field.as_bytes() {
-                it.body = value;
-            } else {
-                it.header(&["ce-", "ce_"], &String::from_utf8_lossy(&name), &value);
+        let (mut body, mut rest) = (None, serde_json::Map::new());
+        for [name, value] in fields.as_chunks().0 {
+            let name = String::from_utf8_lossy(name);
+            if name == self.inlet.subscription.field {
+                body = Some(value.clone());
+            } else if !it.header(&["ce-", "ce_"], &name, value) {
+                rest.insert(name.into(), str::from_utf8(value).ok().into());
             }
         }
+        // Many publishers write flat entries; and where the field is misnamed, the dead letter shows that.
+        it.body = body.unwrap_or_else(|| serde_json::Value::Object(rest).to_string().into());
         Ok(it)
     }
 }

@@ -27,32 +27,34 @@ pub(super) fn keys(config: &TransportConfig) -> Result<Vec<SigningKey>, Wrong> {
 
 pub(super) struct Writer {
     client: Client,
-    url: String,
+    url: Url,
     keys: Vec<SigningKey>,
     clock: Arc<dyn Clock>,
 }
 
 impl Writer {
     pub fn dial(Outlet { transport, clock, .. }: &Outlet) -> Result<Self, Away> {
+        let mut url = Url::parse(&transport.url).map_err(away)?;
+        // The client makes a header of it.
+        let password = transport
+            .password()
+            .map(|it| percent_encoding::utf8_percent_encode(it, percent_encoding::NON_ALPHANUMERIC).to_string());
+        url.set_password(password.as_deref()).map_err(|()| Away("its url can have no login".into()))?;
         let client = Client::builder()
             .tls_backend_preconfigured(transport.tls()?)
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .timeout(PATIENCE);
-        Ok(Self {
-            client: client.build().map_err(away)?,
-            url: transport.url.clone(),
-            keys: keys(transport)?,
-            clock: clock.clone(),
-        })
+        Ok(Self { client: client.build().map_err(away)?, url, keys: keys(transport)?, clock: clock.clone() })
     }
 
     async fn post(&self, Published { id, headers, body, .. }: &Published) -> Result<(), Away> {
         let timestamp = self.clock.now().0 / 1_000;
         let signed = format!("{id}.{timestamp}.{body}");
         let signatures: Vec<_> = self.keys.iter().map(|key| key.sign(signed.as_bytes())).collect();
-        let request =
-            headers.iter().fold(self.client.post(&self.url), |request, (name, value)| request.header(name, value));
+        let request = headers
+            .iter()
+            .fold(self.client.post(self.url.clone()), |request, (name, value)| request.header(name, value));
         let request = request
             .header("webhook-id", id)
             .header("webhook-timestamp", timestamp)

@@ -24,7 +24,7 @@ pub(super) async fn of_the_store(config: &Config) -> Check {
         Ok((_, answer)) if holds(&answer) => Check::new("server", Verdict::Finding, HELD),
         Ok((client, answer)) if answer.status.is_success() => {
             let what = format!("ready at {}{}: it made a real write and read", client.base(), roles(&answer));
-            Check::new("server", Verdict::Good, what)
+            ready(&answer, what)
         }
         Ok((client, answer)) => not_ready(&client, &answer),
         Err(failure) => {
@@ -38,10 +38,20 @@ pub(super) async fn of_the_store(config: &Config) -> Check {
 pub(super) async fn one_of_several(config: &Config) -> Check {
     match asked(config).await {
         Ok((client, answer)) if answer.status.is_success() => {
-            Check::new("server", Verdict::Good, format!("ready at {}{}", client.base(), roles(&answer)))
+            ready(&answer, format!("ready at {}{}", client.base(), roles(&answer)))
         }
         Ok((client, answer)) => not_ready(&client, &answer),
         Err(_) => Check::new("server", Verdict::Note, "no node of this store answers on this machine"),
+    }
+}
+
+/// A server stays ready while its sources and sinks are away.
+fn ready(answer: &Answer, what: String) -> Check {
+    let checks = answer.body["checks"].as_array().into_iter().flatten();
+    let troubled = checks.filter(|it| it["ok"] == false && (it["name"] == "source" || it["name"] == "sink"));
+    match Vec::from_iter(troubled.filter_map(|it| it["detail"].as_str())).as_slice() {
+        [] => Check::new("server", Verdict::Good, what),
+        all => Check::new("server", Verdict::Finding, format!("ready, but events may not flow: {}", all.join("; "))),
     }
 }
 

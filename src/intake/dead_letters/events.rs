@@ -136,6 +136,12 @@ impl Intake {
             body: body.into_bytes(),
             ..Received::default()
         });
-        Ok(event.zip((self.ports.policy)().sources.get(&letter.source).filter(|rules| rules.owner == *owner).cloned()))
+        Ok(event.zip(
+            (self.ports.policy)()
+                .sources
+                .get(&letter.source)
+                .filter(|rules| rules.owner == *owner)
+                .map(|rules| SourceRules { takes_expired: true, ..rules.clone() }),
+        ))
     }
 }

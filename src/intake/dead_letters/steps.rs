@@ -137,10 +137,13 @@ impl Intake {
         };
         let now: Vec<_> = frozen.iter().skip(it.next.1 as usize).take(it.course.room() as usize).copied().collect();
         for few in now.chunks(AT_ONCE) {
-            try_join_all(few.iter().map(|one| self.redrive_one(caps, caller, it, *one)))
-                .await?
-                .iter()
-                .for_each(|one| counts.add(one));
+            for (one, (id, _)) in
+                try_join_all(few.iter().map(|one| self.redrive_one(caps, caller, it, *one))).await?.into_iter().zip(few)
+            {
+                // Another redrive has taken it while this one looked.
+                let is_gone = one.left > 0 && self.dead_letter(&owner, *id).await?.is_none();
+                counts.add(&if is_gone { Counts { already: 1, ..Counts::default() } } else { one });
+            }
         }
         it.next.1 += counts.done();
         if it.next.1 as usize >= frozen.len() {

@@ -12,6 +12,7 @@ use futures::future::try_join_all;
 use super::{DeadEvent, Letter, Result};
 use crate::content::inputs::Inputs;
 use crate::intake::accept::Intake;
+use crate::intake::events::is_expired;
 use crate::ports::StoreError;
 use crate::ports::caps::Caps;
 use crate::ports::deliveries::Owner;
@@ -80,7 +81,9 @@ impl Intake {
         let (mut verdicts, mut calls) = if all.is_empty() { only(Verdict::Already) } else { Looked::default() };
         for (new, time) in all {
             let of = new.notification;
-            let is_late = of.created_at.since(time.unwrap_or(letter.at)) >= of.expires_at.since(of.created_at);
+            let due = time.or(Some(letter.at)).max(of.send_at);
+            let is_late =
+                (self.ports.policy)().classes.get(&of.class).is_some_and(|class| is_expired(class, due, of.created_at));
             verdicts.extend(is_late.then_some(Verdict::Expired));
             calls.extend(new.deliveries.into_iter().map(|one| (one, of.clone())));
         }

@@ -4,8 +4,8 @@ mod cloud_event;
 mod pauses;
 mod route;
 
-use belfry_domain::UnixMs;
 use belfry_domain::timeline::Hop;
+use belfry_domain::{Class, UnixMs};
 
 pub use self::pauses::SourcePause;
 pub use self::route::{Routed, routed};
@@ -90,7 +90,7 @@ impl Intake {
         }
         let caller = caller(&rules.owner, source);
         for part in all.chunks(MOST_ITEMS) {
-            let candidates = self.candidates(&caller, part.iter().map(|(_, one)| one).collect()).await?;
+            let candidates = self.candidates(&caller, rules, part.iter().map(|(_, one)| one).collect()).await?;
             for ((at, one), answer) in part.iter().zip(self.accept(&caller, candidates).await?) {
                 fates[*at] = Fate::of(one, answer).max(fates[*at].clone());
             }
@@ -107,7 +107,7 @@ impl Intake {
     ) -> Result<Option<Vec<(NewNotification, Option<UnixMs>)>>> {
         let Ok(all) = routed(event, source, rules, self.ports.clock.now()) else { return Ok(None) };
         let (caller, mut new) = (caller(&rules.owner, source), Vec::new());
-        for (it, candidate) in all.iter().zip(self.candidates(&caller, all.iter().collect()).await?) {
+        for (it, candidate) in all.iter().zip(self.candidates(&caller, rules, all.iter().collect()).await?) {
             match (self.is_as_before(&caller, &candidate).await?, candidate.planned()) {
                 (Some(same), _) if same || it.hop == Hop::Unique => {}
                 (None, Ok(planned)) => new.push((planned, it.time)),
@@ -117,12 +117,12 @@ impl Intake {
         Ok(Some(new))
     }
 
-    async fn candidates(&self, caller: &Caller, all: Vec<&Routed>) -> Result<Vec<Candidate>> {
+    async fn candidates(&self, caller: &Caller, rules: &SourceRules, all: Vec<&Routed>) -> Result<Vec<Candidate>> {
         let stored = self.stored(caller, all.iter().filter_map(|one| one.recipient.clone()).collect()).await?;
         let mut candidates = Vec::with_capacity(all.len());
         for few in all.chunks(8) {
             for one in few {
-                candidates.push(self.prepare_routed(Asker { caller, stored: &stored }, one)?);
+                candidates.push(self.prepare_routed(Asker { caller, stored: &stored }, rules, one)?);
             }
             // Each renders its template: a code must not wait for a hundred of them.
             tokio::task::yield_now().await;
@@ -130,7 +130,7 @@ impl Intake {
         Ok(candidates)
     }
 
-    fn prepare_routed(&self, asker: Asker<'_>, it: &Routed) -> Result<Candidate> {
+    fn prepare_routed(&self, asker: Asker<'_>, rules: &SourceRules, it: &Routed) -> Result<Candidate> {
         // It is a part of what was read a moment ago, and no deeper.
         let essence = json::parse(it.essence.as_bytes()).map_err(|_| StoreError::Corrupt("an event".into()))?;
         let print = fingerprint(self.secret(), &essence, None);
@@ -140,6 +140,10 @@ impl Intake {
             let node =
                 json::parse(text.as_bytes()).map_err(|_| refused(FieldProblem::new("/data", "is nested too deep")))?;
             let submission = read(&node, None, self.against(&policy, asker, now))?;
+            // Else an outage or a pause would end with yesterday's login codes.
+            if !rules.takes_expired && is_expired(&submission.class, it.time.max(submission.send_at), now) {
+                return Err(refused(FieldProblem::new("/time", "is longer ago than its class's expiry: expired")));
+            }
             let arrival = Arrival { key: String::new(), via: Hop::Queue, traceparent: it.traceparent.clone() };
             Ok(plan(
                 submission,
@@ -157,4 +161,9 @@ impl Intake {
 pub(super) fn caller(owner: &Owner, name: &str) -> Caller {
     let Owner { tenant, environment } = owner.clone();
     Caller { tenant, environment, namespace: String::new(), key: name.to_owned() }
+}
+
+/// `due`: when it would have gone, had it come at once.
+pub(super) fn is_expired(class: &Class, due: Option<UnixMs>, now: UnixMs) -> bool {
+    due.is_some_and(|due| due.plus(class.expiry) <= now)
 }

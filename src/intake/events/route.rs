@@ -94,7 +94,20 @@ pub fn routed(received: &Received, source: &str, rules: &SourceRules, now: UnixM
             request,
         }
     };
-    Ok(routes.into_iter().map(one).collect())
+    apart(routes.into_iter().map(one).collect())
+}
+
+/// Else the second would pass for a repeat of the first, and nobody would know.
+fn apart(all: Vec<Routed>) -> Result<Vec<Routed>, Fate> {
+    match all
+        .iter()
+        .find_map(|one| Some((&one.route, &all.iter().find(|it| it.id == one.id && it.route != one.route)?.route)))
+    {
+        Some((one, other)) => Err(Fate::Dead(format!(
+            "the routes {one} and {other} make one intent of it: give each a `unique` of its own"
+        ))),
+        None => Ok(all),
+    }
 }
 
 fn is_early(at: Option<UnixMs>, rules: &SourceRules) -> bool {

@@ -39,6 +39,7 @@ pub fn rules(off: Option<Guard>) -> SourceRules {
         owner: Owner { tenant: TENANT.into(), environment: ENVIRONMENT.into() },
         start_at: None,
         max_deliver: 5,
+        takes_expired: false,
         id_from: (off == Some(Guard::CarriedId)).then(|| "/tag".into()),
         plain: None,
         routes: Class::ALL.iter().map(|class| (class.name().into(), route(class.name()))).collect(),

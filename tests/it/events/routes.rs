@@ -78,7 +78,7 @@ fn what_can_never_be_accepted_is_one_dead_letter_and_the_flow_goes_on() {
 fn what_an_event_lacks_is_never_a_word_in_a_key() {
     let (broker, more) = (
         Server::plain(),
-        "unique = 'u-{{ data.order | lower }}'\nreference = '{{ data.order }}/{{ data.shop or source }}'",
+        "unique = '{{ 0 ~ data.order | lower }}'\nreference = '{{ data.order }}/{{ data.shop or source }}'",
     );
     let live = node(&(source(&broker.url(), "") + ROUTE + more));
     let ordered = |(number, order)| {
@@ -118,4 +118,27 @@ fn the_command_shows_what_an_event_would_become() {
         let done = command.args(["routes", "test", "e", "--config", "c"]).current_dir(&dir).output().unwrap();
         assert!(done.status.code() == Some(code) && String::from_utf8_lossy(&done.stdout).contains(said), "{done:?}");
     }
+}
+
+#[test]
+fn two_routes_that_make_one_intent_and_a_stale_event_are_dead_letters_and_a_flat_entry_is_plain_json() {
+    let broker = Server::plain();
+    let twin = |name| ROUTE.replace("routes.r", name).replace("shop.*", "twin") + "unique = '/id'\n";
+    let live = node(
+        &(source(&broker.url(), "plain = { id = '/code', type = '/kind' }")
+            + ROUTE
+            + &twin("routes.a")
+            + &twin("routes.b")),
+    );
+    let stale = json!((jiff::Timestamp::now() - jiff::SignedDuration::from_hours(240)).to_string());
+    publish(&broker.url(), [with(1, "type", json!("twin")), with(2, "time", stale)]);
+    broker.ask::<()>(&Vec::from_iter(
+        "XADD e * kind shop.login code 3 email ann@example.com valid_until noon".split(' '),
+    ));
+    drained(&broker);
+    let letters = live.get("/v1/dead-letters").to_string();
+    assert!(
+        letters.contains("a and b make one intent") && letters.contains("expired") && notifications(&live) == 1,
+        "{letters}"
+    );
 }

@@ -71,3 +71,15 @@ fn case_35_servers_that_forget_their_scripts_cost_no_event() {
     drained(&both);
     assert_eq!(notifications(&live), 20);
 }
+
+#[test]
+fn a_reload_brings_a_new_password() {
+    let broker = Server::plain();
+    publish(&broker.url(), [event(1)]);
+    broker.ask::<()>(&["CONFIG", "SET", "requirepass", "new"]);
+    let config = |file: &str| source(&format!("{}'\npassword_file = '{{dir}}/{file}", broker.url()), "") + ROUTE;
+    let live = Live::start(Runtime::new().unwrap(), &config("old"), &[("old", "old"), ("new", "new")]);
+    says(&live, "s: lag not known: ");
+    live.reload(&config("new"));
+    soon("it reads", || notifications(&live) == 1);
+}

@@ -1,5 +1,6 @@
 //! The traps of NATS, RabbitMQ and Postgres.
 
+use std::io::Write;
 use std::time::Duration;
 
 use belfry::ports::events::Dial;
@@ -9,6 +10,7 @@ use tokio::runtime::Runtime;
 use super::brokers::inlet;
 use super::{ROUTE, counted, event, metric, node, notifications, publish, redis, says, soon, source};
 use crate::peers::broker::Broker;
+use crate::peers::programs::{printed, python};
 use crate::peers::until::pass;
 use crate::push::live::{Live, on_two_nodes};
 use crate::redis::Server;
@@ -110,5 +112,65 @@ fn a_table_is_checked_and_a_row_that_commits_late_is_not_passed_over() {
         sql(&format!("INSERT INTO e (id, event) OVERRIDING SYSTEM VALUE VALUES (1, '{}')", event(0)));
         soon("all are marked", || sql("SELECT count(acknowledged_at) FROM e") == "60");
         assert_eq!(notifications(&one), 60);
+    });
+}
+
+#[test]
+fn headers_that_the_client_of_nats_cannot_read_hold_up_nothing() {
+    let broker = Broker::start("nats", |port| port);
+    let mut wire = std::net::TcpStream::connect(("127.0.0.1", broker.ports[0])).unwrap();
+    wire.write_all(b"CONNECT {\"headers\":true}\r\n").unwrap();
+    let live = node(&(source(&broker.url(), "readers = 1") + ROUTE));
+    for (nth, headers) in
+        [&b"NATS/1.0\r\nX-Name: J\xf6rg\r\n\r\n"[..], b"NATS/1.0 503 secret\r\n\r\n"].into_iter().enumerate()
+    {
+        let body = event(nth * 10).to_string();
+        wire.write_all(
+            &[
+                format!("HPUB e {} {}\r\n", headers.len(), headers.len() + body.len()).as_bytes(),
+                headers,
+                body.as_bytes(),
+                b"\r\n",
+            ]
+            .concat(),
+        )
+        .unwrap();
+        publish(&broker.url(), (nth * 10 + 1..nth * 10 + 10).map(event));
+        soon("all are accepted", || notifications(&live) == nth * 10 + 10);
+        soon("and acknowledged", || {
+            broker.run("control", &["CONSUMER.INFO.e.belfry", ""]).replace(' ', "").contains("\"num_ack_pending\":0")
+        });
+    }
+}
+
+#[test]
+fn properties_that_lapin_cannot_read_hold_up_nothing() {
+    const PUBLISH: &str = r"
+import functools, pika, sys, time
+channel = pika.BlockingConnection(pika.URLParameters(sys.argv[1])).channel()
+channel.confirm_delivery()
+headers = {b'\xff': 1, 'deep': functools.reduce(lambda inner, _: {'a': inner}, range(200), {}), 'none': None,
+    'ce-specversion': '1.0', 'ce-id': '1', 'ce-source': '/', 'ce-type': 'shop.login', 'cloudEvents_time': int(time.time() * 1000)}
+channel.basic_publish('e', b'\xff', sys.argv[2], pika.BasicProperties(headers=headers, correlation_id=b'\xff\xfe', priority=1))";
+    let broker = Broker::start("amqp", |port| port);
+    printed(python(PUBLISH).args([broker.url(), event(1)["data"].to_string()]));
+    let live = node(&(source(&broker.url(), "") + ROUTE));
+    soon("it is accepted", || notifications(&live) == 1);
+}
+
+#[test]
+fn metadata_that_is_no_jsonb_holds_up_no_sink() {
+    let broker = Broker::start("postgres", |port| port);
+    let live = node(&format!("[transports.t]\nurl = '{}'\n[sinks.o]\ntransport = 't'\nto = 'o'", broker.url()));
+    for number in ["1e999999", "1"] {
+        let body = format!(r#"{{"metadata":{{"a":{number}}},{}"#, &super::dead_letters::mail("ann").to_string()[1..]);
+        let request = live
+            .request("POST", "/v1/notifications")
+            .header("idempotency-key", number)
+            .header("content-type", "application/json");
+        assert_eq!(live.runtime.block_on(async { request.body(body).send().await }).unwrap().status(), 202);
+    }
+    soon("all are told", || {
+        broker.run("control", &["SELECT count(*), count(event #>> '{data,metadata}') FROM o"]) == "4|2"
     });
 }

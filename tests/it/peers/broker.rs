@@ -96,6 +96,7 @@ pub async fn publish(url: &str, bodies: Vec<String>, headers: Vec<(String, Strin
         subject: at.to_string(),
         headers: headers.clone(),
         body: body.clone(),
+        plainer: None,
     };
     for part in bodies.chunks(1_000) {
         sink.publish(&Vec::from_iter(part.iter().enumerate().map(one)), &mut Vec::new()).await?;
