@@ -2,6 +2,7 @@
 //!
 //! `docs/ARCHITECTURE.md` is the map of this crate.
 
+pub mod admin;
 pub mod app;
 pub mod channel;
 pub mod cli;

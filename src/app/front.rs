@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use super::{Roles, server_limits};
+use super::{Role, Roles, server_limits};
+use crate::admin::Admin;
 use crate::config::Config;
 use crate::facts::{Fact, FactSink};
+use crate::http;
 use crate::http::Drain;
 use crate::http::server::{Current, Server};
 use crate::http::waiting::{self, Awaited, Waits};
@@ -92,6 +94,15 @@ impl Front {
             server.serve_current(listener, router).await;
         });
         Self { current, drain, serving }
+    }
+
+    /// The start is over.
+    pub fn answer(&self, roles: Roles, deps: http::Deps, admin: &Arc<Admin>) {
+        self.current.replace(if roles.has(Role::Api) {
+            http::with_dashboard(deps, admin.clone())
+        } else {
+            http::operations(deps)
+        });
     }
 }
 

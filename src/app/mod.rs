@@ -1,5 +1,6 @@
 //! The composition: the only place that names concrete stores and channels.
 
+mod dashboard;
 pub mod events;
 mod front;
 mod keys;
@@ -22,12 +23,13 @@ use belfry_domain::Pace;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
+use crate::admin::Admin;
 use crate::config::{Config, ConfigErrors, Note, Problem, StoreKind};
 use crate::content::{Content, TemplateProblem};
 use crate::engine::Engine;
 use crate::facts::{Fact, FactSink, Start};
+use crate::http::Drain;
 use crate::http::server::ServerLimits;
-use crate::http::{self, Drain};
 use crate::machine::{MachineClock, MachineDice, MachineTasks};
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::pauses::Board;
@@ -65,7 +67,7 @@ pub struct RunningApp {
     /// The first API key, where this start made one: shown once, stored hashed.
     pub first_key: Option<String>,
     pub roles: Roles,
-    node: String,
+    pub admin: Arc<Admin>,
     config: Mutex<Config>,
     stores: Stores,
     providers: Providers,
@@ -105,8 +107,7 @@ pub async fn start_telling(
     let address = SocketAddr::new(config.http.listen.ip(), options.port.unwrap_or(config.http.listen.port()));
     // First of all: an address that is taken must not cost a look into the store.
     let listener = listener::bind(&config, options, address).await?;
-    let address = listener.local_addr()?;
-    let clock = Arc::new(MachineClock);
+    let (address, clock) = (listener.local_addr()?, Arc::new(MachineClock));
     let recorder = Arc::new(Recorder::new(names(&config), clock.clone()));
     let watch = Arc::new(Watch::new(recorder.clone(), clock.clone()));
     let front = Front::open(&config, listener, address, roles, &watch);
@@ -140,14 +141,15 @@ pub async fn start_telling(
     parts.take_part().await;
     let deps = parts.api(&config, &providers, &front.drain, address).await?;
     let (engine, walker) = parts.work(&config, inbox, &deps.intake).await?;
-    front.current.replace(if roles.has(Role::Api) { http::router(deps) } else { http::operations(deps) });
-    let Parts { node, tasks, recorder, stores, policy, content, limit, queues, .. } = parts;
+    let admin = parts.admin(&config);
+    front.answer(roles, deps, &admin);
+    let Parts { tasks, recorder, stores, policy, content, limit, queues, .. } = parts;
     Ok(RunningApp {
         grace: config.engine.shutdown_grace.0,
         address,
         first_key,
         roles,
-        node,
+        admin,
         config: Mutex::new(config),
         stores,
         providers,
@@ -318,7 +320,7 @@ impl RunningApp {
         self.drain.begin();
         self.queues.stopping.send_replace(true);
         self.walker.iter().for_each(Walker::stop);
-        self.stores.leave(&self.node).await;
+        self.stores.leave(&self.admin.ports.node).await;
         tokio::join!(self.engine.drain(self.grace, SETTLE_GRACE), async {
             // The listener's task only ends by itself: its end says nothing more.
             while self.serving.join_next().await.is_some() {}
@@ -327,6 +329,7 @@ impl RunningApp {
         tokio::time::timeout(SETTLE_GRACE, self.queues.stopping.closed()).await.ok();
         let broken_off = self.engine.in_flight();
         self.tasks.end().await;
+        self.admin.leave().await;
         self.stores.close().await;
         self.recorder.record(&Fact::Stopped { took: MachineClock.boot().saturating_sub(began), broken_off });
     }

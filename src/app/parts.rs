@@ -206,7 +206,7 @@ impl Parts {
         Arc::new(move || *limit.borrow())
     }
 
-    fn templates(&self) -> Templates {
+    pub(super) fn templates(&self) -> Templates {
         let Stores { installation, deliveries, .. } = &self.stores;
         Templates::new(self.content.subscribe(), installation.clone(), deliveries.clone())
             .opening_codes(self.vault.clone())

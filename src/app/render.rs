@@ -46,7 +46,7 @@ impl Templates {
         Self { vault: Some(vault), ..self }
     }
 
-    fn content(&self) -> Arc<Content> {
+    pub(super) fn content(&self) -> Arc<Content> {
         self.current.borrow().clone()
     }
 }

@@ -33,6 +33,7 @@ use crate::store::redis::{Clocks, PrepareError, RedisStore, StoreClock, wipe};
 use crate::store::sqlite::{InlineStore, SqliteStore};
 
 /// One store, as each room sees it.
+#[derive(Clone)]
 pub struct Stores {
     pub deliveries: Arc<dyn Deliveries>,
     pub holds: Arc<dyn Holds>,
@@ -58,6 +59,7 @@ pub struct Stores {
 /// Between two tries at servers that are away.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
 
+#[derive(Clone)]
 enum Place {
     Memory,
     File(Arc<SqliteStore>),

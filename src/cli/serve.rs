@@ -2,12 +2,13 @@
 
 use std::io::{IsTerminal, stdout};
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::Notify;
 
 use super::Shell;
 use super::exit::{Exit, Failure};
@@ -66,7 +67,8 @@ pub async fn run(shell: &Shell, args: &ServeArgs) -> anyhow::Result<Exit> {
         }
         left.leave(dir, running.address);
     }
-    announce(shell, &config, &running, dir.as_ref())?;
+    announce(shell, &config, &running, dir.as_ref()).await?;
+    signals.reload_asked = running.admin.reload_asked.clone();
     let signal = until_asked_to_end(shell, &running, &mut signals).await;
     running.tell_end_asked(signal);
     tokio::select! {
@@ -144,6 +146,8 @@ struct Signals {
     terminate: Signal,
     interrupt: Signal,
     hang_up: Signal,
+    /// On the dashboard.
+    reload_asked: Arc<Notify>,
 }
 
 impl Signals {
@@ -152,6 +156,7 @@ impl Signals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             hang_up: signal(SignalKind::hangup())?,
+            reload_asked: Arc::default(),
         })
     }
 
@@ -161,6 +166,7 @@ impl Signals {
             _ = self.terminate.recv() => Asked::End("SIGTERM"),
             _ = self.interrupt.recv() => Asked::End("SIGINT"),
             _ = self.hang_up.recv() => Asked::Reload,
+            () = self.reload_asked.notified() => Asked::Reload,
         }
     }
 
@@ -170,7 +176,7 @@ impl Signals {
 }
 
 /// Says how to reach the server.
-fn announce(shell: &Shell, config: &Config, running: &RunningApp, dir: Option<&LocalDir>) -> anyhow::Result<()> {
+async fn announce(shell: &Shell, config: &Config, running: &RunningApp, dir: Option<&LocalDir>) -> anyhow::Result<()> {
     let url = format!("http://{}", running.address);
     let left = dir.filter(|dir| dir.key().is_some()).map(LocalDir::key_path);
     let just_left = left.as_deref().filter(|_| running.first_key.is_some());
@@ -182,6 +188,7 @@ fn announce(shell: &Shell, config: &Config, running: &RunningApp, dir: Option<&L
         url: &url,
         first: running.first_key.is_some(),
         key: told_key,
+        first_login: if stdout().is_terminal() { running.admin.first_token().await.unwrap_or_default() } else { None },
         file: left.map(|path| path.display().to_string()),
         bootstrap: config.bootstrap_key.is_some(),
         roles: running.roles,
@@ -204,6 +211,8 @@ struct Told<'a> {
     first: bool,
     /// The first key, where it may be shown.
     key: Option<&'a str>,
+    /// What makes the dashboard's first admin.
+    first_login: Option<String>,
     /// The file with the first key, where there is one.
     file: Option<String>,
     /// There is a key in the environment.
@@ -220,7 +229,8 @@ impl Told<'_> {
             "address": running.address.to_string(),
             "roles": self.roles.names(),
             "api": format!("{}/v1", self.url),
-            "outbox": format!("{}/admin", self.url),
+            "dashboard": format!("{}/admin", self.url),
+            "outbox": format!("{}/admin/outbox", self.url),
             "api_key": self.key,
             "api_key_file": self.file,
         })
@@ -236,6 +246,7 @@ impl Told<'_> {
         if !self.roles.has(Role::Api) {
             return format!("{}\n\n  Operations {url}/readyz?verbose and {url}/metrics\n\n", strong(&up));
         }
+        let first = self.first_login.as_ref().map(|token| format!("#first/{token}")).unwrap_or_default();
         let key_line = match (self.key, &self.file) {
             (Some(key), Some(path)) => format!(
                 "  API key    {}\n             shown once; commands on this machine find it in {path}\n",
@@ -254,7 +265,7 @@ impl Told<'_> {
             (None, None) => (" (with your key in BELFRY_API_KEY)", "$BELFRY_API_KEY".to_owned()),
         };
         format!(
-            "{}\n\n  Outbox     {url}/admin\n  API        {url}/v1   (described at {url}/docs)\n{key_line}\n\
+            "{}\n\n  Dashboard  {url}/admin{first}\n  Outbox     {url}/admin/outbox\n  API        {url}/v1   (described at {url}/docs)\n{key_line}\n\
              Send something, as often as you like; it goes out once{before}:\n\n{}\n\n",
             strong(&up),
             curl(url, &bearer),
@@ -282,7 +293,7 @@ mod tests {
         let url = "http://127.0.0.1:8090";
         let told = |key, first, file: Option<&str>, bootstrap| {
             let file = file.map(str::to_owned);
-            Told { url, first, key, file, bootstrap, roles: Roles::ALL }.banner(&PLAIN)
+            Told { url, first, key, first_login: None, file, bootstrap, roles: Roles::ALL }.banner(&PLAIN)
         };
         let first = told(Some("blf_live_x"), true, Some(".belfry/api-key"), false);
         assert!(first.contains("Bearer blf_live_x\"") && first.contains(".belfry/api-key"), "{first}");

@@ -131,6 +131,12 @@ impl Content {
         self.by_name.get(name).map(|template| &template.meta)
     }
 
+    #[must_use]
+    pub fn locales(&self, name: &str) -> Vec<String> {
+        let template = self.freeze(name, None).ok().and_then(|frozen| self.version(&frozen.version));
+        template.map(|it| it.locales().into_iter().map(str::to_owned).collect()).unwrap_or_default()
+    }
+
     /// The sample data of a template, in the nearest language there is.
     #[must_use]
     pub fn sample(&self, name: &str, locale: Option<&str>) -> Option<&str> {

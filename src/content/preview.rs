@@ -115,6 +115,25 @@ pub fn preview(content: &Content, name: &str, trial: &Trial, out: Option<&Path>)
     Ok(built)
 }
 
+/// Its sample in one of its languages, for each of its channels; nothing where it has no sample.
+#[must_use]
+pub fn samples(
+    content: &Content,
+    name: &str,
+    locale: &str,
+) -> Option<Vec<(ChannelKind, Result<Rendered, RenderProblem>)>> {
+    let trial = Trial { locale: Some(locale.into()), time_zone: None, filling: None };
+    let inputs = trial.inputs(content, &content.freeze(name, Some(locale)).ok()?)?;
+    Some(
+        content
+            .meta(name)?
+            .channels
+            .iter()
+            .map(|channel| (*channel, content.render(&inputs, *channel, slot(*channel))))
+            .collect(),
+    )
+}
+
 /// The files that a preview may write.
 const WRITTEN: [&str; 5] = [SUBJECT, TEXT, HTML, SMS, PUSH];
 

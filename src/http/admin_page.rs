@@ -1,4 +1,4 @@
-//! Pages served from the binary: the outbox at `/admin`, the API's documentation at `/docs`. One
+//! Pages served from the binary: the outbox at `/admin/outbox`, the API's documentation at `/docs`. One
 //! self-contained file each, under a policy that runs that file's own script and nothing else, and
 //! reaches no other host.
 
@@ -19,13 +19,21 @@ const DOCS: &str = include_str!("../../dashboard/docs.html");
 
 /// What there is here, for whoever opens the address by itself.
 pub async fn index() -> Json<Index> {
-    Json(Index { name: "Belfry", outbox: "/admin", docs: "/docs", openapi: "/openapi.json", ready: "/readyz?verbose" })
+    Json(Index {
+        name: "Belfry",
+        dashboard: "/admin",
+        outbox: "/admin/outbox",
+        docs: "/docs",
+        openapi: "/openapi.json",
+        ready: "/readyz?verbose",
+    })
 }
 
 /// Where to go on.
 #[derive(Serialize)]
 pub struct Index {
     name: &'static str,
+    dashboard: &'static str,
     outbox: &'static str,
     docs: &'static str,
     openapi: &'static str,
@@ -34,7 +42,7 @@ pub struct Index {
 
 /// The outbox page. It holds no messages itself: its script asks the API for them with the key that
 /// the developer types in.
-pub async fn admin() -> Response {
+pub async fn outbox() -> Response {
     page(OUTBOX.to_owned())
 }
 

@@ -57,6 +57,10 @@ impl KeyCache {
 
 impl Api {
     async fn key(&self, parts: &Parts) -> Result<ApiKey, Problem> {
+        // Of a session, which the dashboard's gate has let through to this call.
+        if let Some(key) = parts.extensions.get::<ApiKey>() {
+            return Ok(key.clone());
+        }
         let token = bearer(parts).ok_or_else(|| unauthenticated("Send `Authorization: Bearer <key>`."))?;
         let hash = keys::hash(token);
         if let Some(bootstrap) = self.deps.bootstrap.as_ref().filter(|key| key.hash == hash) {

@@ -9,6 +9,7 @@ pub mod broadcasts;
 pub mod cancellations;
 pub mod closed_sets;
 pub mod codes;
+mod dashboard;
 mod dead_letters;
 pub mod dead_tokens;
 pub mod decoding;
@@ -48,6 +49,7 @@ pub mod timeline;
 pub mod view;
 pub mod waiting;
 
+use crate::admin::Admin;
 use std::sync::Arc;
 
 use axum::http::header;
@@ -65,6 +67,16 @@ use self::problem::{Code, Problem};
 
 /// The whole API.
 pub fn router(deps: Deps) -> Router {
+    answered(api_routes(), Arc::new(Api::new(deps)))
+}
+
+/// The same, and the dashboard.
+pub fn with_dashboard(deps: Deps, admin: Arc<Admin>) -> Router {
+    let api = Arc::new(Api::new(deps));
+    answered(dashboard::around(api_routes(), &api, admin), api)
+}
+
+fn api_routes() -> Router<Shared> {
     let (routes, mut document) = collected().split_for_parts();
     openapi::close(&mut document);
     let document: Arc<str> = document.to_json().unwrap_or_default().into();
@@ -72,25 +84,23 @@ pub fn router(deps: Deps) -> Router {
         let document = Arc::clone(&document);
         async move { ([(header::CONTENT_TYPE, "application/json")], document.to_string()).into_response() }
     };
-    let routes = routes
+    routes
         .route("/", get(admin_page::index))
         .route("/openapi.json", get(openapi))
         .route("/inbox.js", get(inbox::script))
         .route("/docs", get(admin_page::docs))
         .route("/docs/problems", get(admin_page::problems))
-        .route("/admin", get(admin_page::admin));
-    answered(routes, deps)
+        .route("/admin/outbox", get(admin_page::outbox))
 }
 
 /// What a node without the API answers: whether it lives, is ready, and what it counts.
 pub fn operations(deps: Deps) -> Router {
     let routes =
         OpenApiRouter::new().routes(routes!(ops::livez)).routes(routes!(ops::readyz)).routes(routes!(ops::metrics));
-    answered(routes.split_for_parts().0, deps)
+    answered(routes.split_for_parts().0, Arc::new(Api::new(deps)))
 }
 
-fn answered(routes: Router<Shared>, deps: Deps) -> Router {
-    let api: Shared = Arc::new(Api::new(deps));
+fn answered(routes: Router<Shared>, api: Shared) -> Router {
     routes
         .fallback(|| async { Problem::new(Code::NotFound, "There is nothing at this path.") })
         .method_not_allowed_fallback(|| async {

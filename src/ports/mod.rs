@@ -43,6 +43,7 @@ pub mod sms;
 pub mod span;
 pub mod store_news;
 pub mod suppressions;
+pub mod tally;
 pub mod vault;
 pub mod wishes;
 

@@ -14,6 +14,7 @@ use crate::ports::circuits::OpenCircuit;
 use crate::ports::clock::Clock;
 use crate::ports::flows::Flows;
 use crate::ports::store_news::{StoreNews, StoreWatch};
+use crate::ports::tally::Tally;
 
 mod circuits;
 mod depth;
@@ -25,6 +26,7 @@ mod metrics;
 mod outages;
 mod pace;
 mod schedules;
+mod tally;
 #[cfg(test)]
 mod tests;
 
@@ -41,6 +43,7 @@ pub struct Recorder {
     metrics: Metrics,
     outages: Outages,
     circuits: Circuits,
+    tallies: tally::Tallies,
     clock: Arc<dyn Clock>,
 }
 
@@ -49,7 +52,13 @@ impl Recorder {
     #[must_use]
     pub fn new(names: Names, clock: Arc<dyn Clock>) -> Self {
         let circuits = Circuits::new(clock.clone());
-        Self { metrics: Metrics::new(names), outages: Outages::new(clock.clone()), circuits, clock }
+        Self {
+            metrics: Metrics::new(names),
+            outages: Outages::new(clock.clone()),
+            circuits,
+            tallies: Default::default(),
+            clock,
+        }
     }
 
     /// After a reload.
@@ -70,6 +79,12 @@ impl Recorder {
         self.metrics.flows.flows()
     }
 
+    /// Begins a new one.
+    #[must_use]
+    pub fn take_tally(&self) -> Tally {
+        self.tallies.take()
+    }
+
     /// Every metric, as [`EXPOSITION_TYPE`].
     #[must_use]
     pub fn exposition(&self) -> String {
@@ -84,6 +99,7 @@ impl FactSink for Recorder {
         }
         self.metrics.count(fact);
         self.circuits.hear(fact);
+        self.tallies.hear(fact);
         if let Fact::Flow(side, name, news) = fact {
             self.metrics.flows.hear(*side, name, news, self.clock.boot());
         }

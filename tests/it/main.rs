@@ -11,6 +11,7 @@ mod chat;
 mod cli;
 mod codes;
 mod contract;
+mod dashboard;
 mod drill;
 mod due;
 mod escalation;

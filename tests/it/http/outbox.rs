@@ -114,7 +114,7 @@ async fn misbehaves_as_told() {
 async fn pages_run_their_own_script_and_nothing_else() {
     let bed = Bed::new().await;
     keep(&bed, "acme", "<script>alert(1)</script>@example.com").await;
-    for path in ["/admin", "/docs", "/docs/problems"] {
+    for path in ["/admin/outbox", "/docs", "/docs/problems"] {
         let told = bed.client.get(format!("http://{}{path}", bed.addr)).send().await.unwrap();
         assert_eq!(told.status(), 200);
         let policy = told.headers()["content-security-policy"].to_str().unwrap().to_owned();

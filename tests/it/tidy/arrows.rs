@@ -22,7 +22,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     // It has what it sends accepted through the one door.
     ("schedules", &["ports", "facts", "intake"]),
     ("walker", &["ports", "facts", "intake"]),
-    ("http", &["ports", "facts", "intake", "content"]),
+    ("admin", &["ports", "content"]),
+    ("http", &["admin", "ports", "facts", "intake", "content"]),
     // The lanes' depths, the clock their age is told by, and how lines should look.
     ("telemetry", &["facts", "ports", "config"]),
     // Each channel owns the type of its `[providers.<name>]`, the Redis store that of its section.
@@ -31,6 +32,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "app",
         &[
+            "admin",
             "channel",
             "config",
             "content",

@@ -1,0 +1,216 @@
+<script>
+  import { app, call, follow, link, may, signedIn } from "./app.svelte.js";
+  import { troubles } from "./health.js";
+  import Act from "./parts/Act.svelte";
+  import Dialog from "./parts/Dialog.svelte";
+  import Badge from "./parts/Badge.svelte";
+  import Access from "./screens/Access.svelte";
+  import Audit from "./screens/Audit.svelte";
+  import Codes from "./screens/Codes.svelte";
+  import DeadLetters from "./screens/DeadLetters.svelte";
+  import Find from "./screens/Find.svelte";
+  import Guarantees from "./screens/Guarantees.svelte";
+  import Login from "./screens/Login.svelte";
+  import Nodes from "./screens/Nodes.svelte";
+  import Notification from "./screens/Notification.svelte";
+  import Notifications from "./screens/Notifications.svelte";
+  import Overview from "./screens/Overview.svelte";
+  import Planned from "./screens/Planned.svelte";
+  import Providers from "./screens/Providers.svelte";
+  import Recipients from "./screens/Recipients.svelte";
+  import Repeats from "./screens/Repeats.svelte";
+  import Stop from "./screens/Stop.svelte";
+  import Templates from "./screens/Templates.svelte";
+
+  const MENU = {
+    Now: [
+      ["overview", "Overview", Overview],
+      ["providers", "Providers and lanes", Providers],
+      ["dead-letters", "Dead letters", DeadLetters],
+      ["stop", "Stop and pauses", Stop],
+    ],
+    People: [
+      ["find", "Find", Find],
+      ["notifications", "Notifications", Notifications],
+      ["codes", "Code desk", Codes, "help"],
+      ["recipients", "Recipients", Recipients, "help"],
+    ],
+    Sending: [
+      ["planned", "Broadcasts and schedules", Planned],
+      ["templates", "Templates", Templates],
+      ["repeats", "Repeats", Repeats],
+      ["guarantees", "Guarantees", Guarantees],
+    ],
+    System: [
+      ["nodes", "Nodes and store", Nodes],
+      ["access", "Users and keys", Access, "administer"],
+      ["audit", "Audit", Audit, "administer"],
+    ],
+  };
+  const ALL = [...Object.values(MENU).flat(), ["notification", "Notification", Notification]];
+  const [name, title, Screen] = $derived(ALL.find(([name]) => name === app.route[0]) ?? ALL[0]);
+  const wrong = $derived(app.live ? troubles(app.live) : []);
+  let box = $state(),
+    help = $state(),
+    menu = $state(false),
+    stale = $state(false),
+    unheard = $state("");
+
+  follow();
+  signedIn().catch((error) => {
+    app.user = null;
+    if (error.status !== 401) unheard = error.message;
+  });
+
+  const isIn = $derived(!!app.user);
+  $effect(() => {
+    if (!isIn) return;
+    let stream,
+      heard = Date.now();
+    const listen = () => {
+      stream?.close();
+      stream = new EventSource("/admin/api/live");
+      stream.onmessage = (event) => ([app.live, heard, stale] = [JSON.parse(event.data), Date.now(), false]);
+    };
+    listen();
+    // A browser has six connections for all its tabs, so a hidden one gives its own back.
+    document.onvisibilitychange = () => (document.hidden ? stream.close() : listen());
+    // Old figures must not pass for calm. And a browser gives up for good after one refusal.
+    const watch = setInterval(() => {
+      stale = Date.now() - heard > 8_000;
+      if (stale && !document.hidden) signedIn().then(listen, () => {});
+    }, 5_000);
+    return () => {
+      clearInterval(watch);
+      stream.close();
+      document.onvisibilitychange = null;
+    };
+  });
+
+  function onkeydown(event) {
+    if (event.key === "Escape") box?.blur();
+    if (!isIn || event.target.closest("input, select, dialog") || event.ctrlKey || event.metaKey || event.altKey)
+      return;
+    const rows = [...document.querySelectorAll("main :is(tbody tr, .troubles li)")].flatMap(
+      (row) => row.querySelector("a, button") ?? [],
+    );
+    const move = (by) => rows[rows.indexOf(document.activeElement) + by]?.focus();
+    const action = { "/": () => box.select(), "?": () => help.showModal(), j: () => move(1), k: () => move(-1) }[
+      event.key
+    ];
+    if (action) {
+      event.preventDefault();
+      action();
+    }
+  }
+
+  function find(event) {
+    event.preventDefault();
+    app.searched = box.value.trim();
+    app.version++;
+    location.hash = /^(ntf|dlv)_[0-9a-f]{24}$/.test(app.searched) ? link("notification", app.searched) : link("find");
+    box.blur();
+  }
+
+  function changeTheme() {
+    document.documentElement.style.colorScheme = localStorage.theme = (
+      localStorage.theme ? localStorage.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches
+    )
+      ? "light"
+      : "dark";
+  }
+  document.documentElement.style.colorScheme = localStorage.theme ?? "";
+  const signOut = () =>
+    call("DELETE", "/admin/api/session").then(
+      () => location.reload(),
+      (error) => (app.said = error.message),
+    );
+</script>
+
+<svelte:window
+  {onkeydown}
+  onhashchange={() => {
+    follow();
+    [menu, app.said, app.asking] = [false, "", null];
+    scrollTo(0, 0);
+  }}
+/>
+<svelte:head><title>{title} · Belfry</title></svelte:head>
+
+{#if app.user}
+  <header>
+    <a class="brand" href={link("overview")}>Belfry</a>
+    <form role="search" onsubmit={find}>
+      <input
+        bind:this={box}
+        aria-label="Find"
+        autocomplete="off"
+        placeholder="Find an address, recipient, reference or id   /"
+      />
+    </form>
+    <a href={link("overview")}>
+      {#if stale || !app.live}<Badge tone="warn" text="Not live" />{:else}<Badge
+          tone={wrong[0]?.tone ?? "good"}
+          text={wrong.length ? `${wrong.length} to look at` : "All is well"}
+        />{/if}
+    </a>
+    <select
+      aria-label="Tenant and environment"
+      value={app.owner}
+      onchange={(event) =>
+        (location.hash = `${event.target.value}/${name === "notification" ? "notifications" : name}`)}
+    >
+      {#each new Set([...app.owners, app.owner]) as owner}<option>{owner}</option>{/each}
+    </select>
+    <button class="narrow" aria-expanded={menu} onclick={() => (menu = !menu)}>Menu</button>
+  </header>
+  <nav class={{ open: menu }} aria-label="Screens">
+    {#each Object.entries(MENU) as [group, screens]}
+      <p>{group}</p>
+      {#each screens.filter((it) => may(it[3] ?? "look")) as [to, label]}<a
+          href={link(to)}
+          aria-current={to === name ? "page" : null}
+        >
+          {label}
+        </a>{/each}
+    {/each}
+    <a href="/admin/outbox">Outbox ↗</a>
+    <p>{app.user.name} · {app.user.role}</p>
+    <button onclick={changeTheme}>Dark or light</button>
+    <Act
+      label="Change password"
+      right="look"
+      reason="my own password"
+      says="You will be signed out everywhere."
+      fields={[
+        { name: "old", label: "Old password", type: "password" },
+        { name: "password", label: "New password", type: "password" },
+      ]}
+      run={(asked) => call("POST", "/admin/api/password", asked).then(() => location.reload())}
+    />
+    <button onclick={signOut}>Sign out</button>
+  </nav>
+  <main>
+    <h1>{title}</h1>
+    {#if stale}<p class="card bad" role="alert">This node does not answer: what you see is old.</p>{/if}
+    <div role="status">
+      {#if app.said}<p class="card said">{app.said}</p>{/if}
+    </div>
+    {#if app.live}{#key app.owner + app.route}<Screen />{/key}{/if}
+  </main>
+  {#if app.asking}<Dialog asking={app.asking} />{/if}
+  <dialog bind:this={help} aria-label="Keys">
+    <h2>Keys</h2>
+    <dl>
+      <dt>/</dt>
+      <dd>Find</dd>
+      <dt>j, k</dt>
+      <dd>The next row, the one before</dd>
+      <dt>Enter</dt>
+      <dd>Open it</dd>
+      <dt>Esc</dt>
+      <dd>Close</dd>
+    </dl>
+    <button onclick={() => help.close()}>Close</button>
+  </dialog>
+{:else if app.user === null}<Login problem={unheard} />{/if}

@@ -1,0 +1,6 @@
+<script>
+  import Lines from "../parts/Lines.svelte";
+</script>
+
+<p class="faint">All that was done on the dashboard, for 400 days.</p>
+<Lines of="audit" empty="Nothing yet." />

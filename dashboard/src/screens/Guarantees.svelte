@@ -1,0 +1,29 @@
+<!-- The page that the fault-injection tests write. -->
+<script>
+  import Load from "../parts/Load.svelte";
+  import Table from "../parts/Table.svelte";
+  import { get } from "../app.svelte.js";
+  const blocks = (page) =>
+    page
+      .replace(/<!--.*?-->|[*`]|^# .*?\n/gs, "")
+      .replace(/\[(.*?)\]\(.*?\)/g, "$1")
+      .split(/\n\n+|\n(?=- )/)
+      .map((it) => it.trim());
+  const cells = (block) =>
+    block.split("\n").map((line) =>
+      line
+        .split("|")
+        .slice(1, -1)
+        .map((it) => it.trim() || "–"),
+    );
+</script>
+
+<Load from={() => get("/admin/api/guarantees")}>
+  {#snippet children(page)}{#each blocks(page) as block}
+      {#if block.startsWith("|")}<Table heads={cells(block)[0]} rows={cells(block).slice(2)}>
+          {#snippet row(all)}{#each all as cell}<td>{cell}</td>{/each}{/snippet}
+        </Table>
+      {:else if block.startsWith("#")}<h2>{block.replace(/^#+/, "")}</h2>{:else}<p>
+          {block.replace(/^- /, "")}
+        </p>{/if}{/each}{/snippet}
+</Load>

@@ -1,0 +1,61 @@
+<script>
+  import { app, get, link } from "../app.svelte.js";
+  import Act from "../parts/Act.svelte";
+  import Badge from "../parts/Badge.svelte";
+  import Load from "../parts/Load.svelte";
+  import Message from "../parts/Message.svelte";
+  const [, name, wanted] = app.route;
+</script>
+
+<Load from={() => get("/admin/api/templates")}>
+  {#snippet children(all)}
+    {@const it = all.find((one) => one.name === name) ?? all[0]}
+    <div class="tabs">
+      {#each all as one}<a href={link("templates", one.name)} aria-current={one === it}>{one.name}</a>{/each}
+    </div>
+    {#if it}{@const locale = wanted ?? it.locale}
+      <p>{it.description}</p>
+      {#each it.lint as finding}<p>
+          <Badge state={finding.level} /> <code>{finding.file}:{finding.line}</code>
+          {finding.message}
+        </p>{:else}<p><Badge tone="good" text="Lint finds nothing" /></p>{/each}
+      <Load from={() => get(`/admin/api/templates/${it.name}`)}>
+        {#snippet children(samples)}
+          {@const { email, ...others } = samples[locale] ?? {}}
+          <div class="row spread">
+            <div class="tabs">
+              {#each Object.keys(samples) as one}<a
+                  href={link("templates", it.name, one)}
+                  aria-current={one === locale}
+                >
+                  {one}
+                </a>{/each}
+            </div>
+            {#if email && app.user.name.includes("@")}<Act
+                label="Send me a test"
+                right="edit"
+                reason="a test"
+                to="POST /admin/api/templates/{it.name}"
+                body={() => ({ locale })}
+                says="The sample goes to {app.user.name}."
+                then={({ id }) => void (location.hash = link("notification", id))}
+              />{/if}
+          </div>
+          {#if !Object.keys(samples[locale] ?? {}).length}<p class="empty">
+              Give it a sample.json to see it here.
+            </p>{/if}
+          <div class="split">
+            {#if email}<section class="card">
+                <h2>email</h2>
+                <Message it={email} />
+              </section>{/if}
+            <div>
+              {#each Object.entries(others) as [channel, message]}<section class="card">
+                  <h2>{channel}</h2>
+                  <Message it={message} />
+                </section>{/each}
+            </div>
+          </div>
+        {/snippet}
+      </Load>{:else}<p class="empty">The folder of templates.path has none.</p>{/if}{/snippet}
+</Load>

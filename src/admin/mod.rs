@@ -1,0 +1,101 @@
+//! What the dashboard needs besides the API: its users, what they did, and the installation as a whole. Every verb that can fail
+//! does so with a [`StoreError`].
+
+pub mod history;
+pub mod logs;
+pub mod overview;
+pub mod pulse;
+pub mod users;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use async_trait::async_trait;
+use belfry_domain::key::{KeyKind, child_key};
+use belfry_domain::{Delivery, Key};
+use serde::Serialize;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::content::Content;
+use crate::ports::StoreError;
+use crate::ports::circuits::OpenCircuit;
+use crate::ports::clock::{Clock, Dice};
+use crate::ports::deliveries::Deliveries;
+use crate::ports::flows::Flows;
+use crate::ports::message::Rendered;
+use crate::ports::tally::Tally;
+use crate::ports::vault::Vault;
+
+type Result<T> = std::result::Result<T, StoreError>;
+
+/// What only the composition knows of a node.
+#[async_trait]
+pub trait Surroundings: Send + Sync + 'static {
+    fn take_tally(&self) -> Tally;
+    fn circuits(&self) -> Vec<OpenCircuit>;
+    fn flows(&self) -> Flows;
+    fn content(&self) -> Arc<Content>;
+    /// What is wrong with the store's servers, and what they have lost, in words.
+    async fn findings(&self) -> Result<Vec<String>>;
+    /// Made again of its frozen inputs; nothing where that cannot be done.
+    async fn message(&self, delivery: &Delivery, inputs: &str) -> Result<Option<Rendered>>;
+}
+
+#[derive(Clone, Serialize)]
+pub struct StorePlace {
+    pub at: String,
+    pub durability: String,
+    /// Other nodes may have it too.
+    pub shared: bool,
+}
+
+pub struct AdminPorts {
+    pub node: String,
+    pub roles: String,
+    pub store: StorePlace,
+    pub around: Arc<dyn Surroundings>,
+    pub deliveries: Arc<dyn Deliveries>,
+    pub vault: Arc<Vault>,
+    pub clock: Arc<dyn Clock>,
+    pub dice: Arc<dyn Dice>,
+}
+
+pub struct Admin {
+    pub ports: AdminPorts,
+    /// Somebody has asked all nodes to read their configuration again.
+    pub reload_asked: Arc<Notify>,
+    /// Each takes 19 MiB and a processor. By [`users::Asker`].
+    hashing: [Arc<Semaphore>; 2],
+    users: Mutex<users::Seen>,
+    own: Mutex<pulse::Own>,
+    overview: tokio::sync::Mutex<overview::Overview>,
+}
+
+impl Admin {
+    #[must_use]
+    pub fn new(ports: AdminPorts) -> Arc<Self> {
+        Arc::new(Self {
+            ports,
+            reload_asked: Arc::default(),
+            hashing: [(); 2].map(|()| Arc::new(Semaphore::new(1))),
+            users: Mutex::default(),
+            own: Mutex::default(),
+            overview: Default::default(),
+        })
+    }
+}
+
+/// Of a document of the whole installation.
+fn key(kind: &str, name: &str) -> Key {
+    child_key(KeyKind::Document, &["admin", kind, name, ""].map(str::as_bytes))
+}
+
+fn locked<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
+    it.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A store that hangs is away.
+async fn in_time<T>(call: impl Future<Output = Result<T>>) -> Result<T> {
+    tokio::time::timeout(std::time::Duration::from_millis(1_500), call)
+        .await
+        .unwrap_or_else(|_| Err(StoreError::Unavailable("no answer in time".into())))
+}

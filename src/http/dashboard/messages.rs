@@ -1,0 +1,148 @@
+//! What people are sent, and who they are.
+
+use axum::Json;
+use axum::extract::{Extension, Request, State};
+use belfry_domain::DeliveryId;
+use belfry_domain::timeline::Hop;
+use serde_json::{Value, json};
+
+use super::{Answer, Desk};
+use crate::admin::users::Session;
+use crate::content::inputs::Inputs;
+use crate::content::lint::{Finding, lint_content};
+use crate::content::preview;
+use crate::http::api::Shared;
+use crate::http::auth::ToSee;
+use crate::http::auth::{Allowed, ToRead, ToSend};
+use crate::http::headers::idempotency_key;
+use crate::http::notifications::Id;
+use crate::http::problem::{Code, Problem};
+use crate::http::recipients::Named;
+use crate::http::{preferences, recipients};
+use crate::intake::answer::Answer as Taken;
+use crate::intake::fields::line;
+use crate::intake::plan::Arrival;
+use crate::intake::stored::{Asker, Stored};
+use crate::ports::message::Rendered;
+use crate::ports::sms::sms_segments;
+
+fn shown(mut message: Rendered) -> Value {
+    let segments = if let Rendered::Sms { text } = &message { Some(sms_segments(text)) } else { None };
+    if let Rendered::Email(mail) = &mut message {
+        mail.attachments.iter_mut().for_each(|it| it.base64.clear());
+    }
+    let mut shown = json!(message);
+    shown["segments"] = json!(segments);
+    shown
+}
+
+pub(super) async fn reveal(
+    State(api): State<Shared>,
+    admin: Desk,
+    allowed: Allowed<ToRead>,
+    Id(id): Id<DeliveryId>,
+) -> Answer {
+    let record = api
+        .stored("read", api.deps.deliveries.read_by_delivery(&allowed.caller.owner(), id))
+        .await?
+        .ok_or_else(Problem::not_found)?;
+    let (of, delivery) =
+        (&record.notification, record.deliveries.iter().find(|it| it.id == id).ok_or_else(Problem::not_found)?);
+    let purged = || Problem::new(Code::ContentPurged, "Its content is no longer kept.");
+    let inputs = api.stored("read", api.deps.deliveries.inputs(of.id)).await?;
+    // Also the codes that callers make themselves, as far as they can be told.
+    let is_code =
+        of.class == "code" || of.keep_content_ms == 0 || of.template.as_ref().is_some_and(|it| it.name == "login_code");
+    if is_code || inputs.as_deref().is_some_and(Inputs::hold_code) {
+        return Err(Problem::new(Code::Forbidden, "Login codes are shown to nobody."));
+    }
+    api.stored("read", admin.ports.around.message(delivery, &inputs.ok_or_else(purged)?))
+        .await?
+        .map(shown)
+        .map(Json)
+        .ok_or_else(purged)
+}
+
+/// As `/v1` tells of it, but with its name in a body: that may be an address.
+pub(super) async fn recipient(
+    api: State<Shared>,
+    one: Allowed<ToSee>,
+    other: Allowed<ToSee>,
+    request: Request,
+) -> Answer {
+    let name =
+        api.fields(request, &["recipient"], |it, problems| it.required("recipient", line(255), problems)).await?;
+    let stored = match recipients::read(api.clone(), one, Named(name.clone())).await {
+        Err(problem) if problem.code == Code::NotFound => None,
+        found => Some(found?.0),
+    };
+    Ok(Json(json!({"stored": stored, "preferences": preferences::read(api, other, Named(name)).await?.0})))
+}
+
+/// Rendering all of a template takes a while.
+async fn beside(work: impl FnOnce() -> Value + Send + 'static) -> Answer {
+    tokio::task::spawn_blocking(work).await.map(Json).map_err(|_| Problem::new(Code::Internal, "Rendering broke off."))
+}
+
+pub(super) async fn templates(State(api): State<Shared>, admin: Desk) -> Answer {
+    let content = admin.ports.around.content();
+    let classes =
+        (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.unsubscribe)).collect();
+    beside(move || {
+let findings = lint_content(&content, &classes);
+let told = |it: &Finding| json!({"level": it.level.to_string(), "file": it.file, "line": it.line, "message": it.message});
+let one = |name: &str| {
+let (meta, lint) = (content.meta(name)?, Value::from_iter(findings.iter().filter(|it| it.template == name).map(told)));
+Some(json!({"name": name, "description": meta.description, "channels": meta.channels, "locale": meta.locale, "lint": lint}))
+};
+content.names().filter_map(one).collect()
+}).await
+}
+
+/// By locale and channel.
+pub(super) async fn samples(admin: Desk, Id(name): Id<String>) -> Answer {
+    let content = admin.ports.around.content();
+    beside(move || {
+        let of = |locale: String| {
+            let all = preview::samples(&content, &name, &locale).into_iter().flatten();
+            (
+                locale,
+                Value::from_iter(all.map(|(channel, made)| {
+                    (channel.name(), made.map_or_else(|why| json!({"problem": why.to_string()}), shown))
+                })),
+            )
+        };
+        content.locales(&name).into_iter().map(of).collect()
+    })
+    .await
+}
+
+/// Its sample, to the address that is the user's name and to no other.
+pub(super) async fn test_send(
+    State(api): State<Shared>,
+    admin: Desk,
+    Extension(own): Extension<Session>,
+    allowed: Allowed<ToSend>,
+    Id(name): Id<String>,
+    request: Request,
+) -> Answer {
+    let arrival = Arrival {
+        key: format!("test send {}", idempotency_key(request.headers())?),
+        via: Hop::Http,
+        traceparent: None,
+    };
+    let locale = api.fields(request, &["locale"], |it, problems| it.required("locale", line(35), problems)).await?;
+    let (content, intake) = (admin.ports.around.content(), &api.deps.intake);
+    let sample = content.sample(&name, Some(&locale)).ok_or_else(Problem::not_found)?;
+    let class = content.meta(&name).and_then(|it| it.class.as_deref()).unwrap_or("transactional");
+    let rest =
+        json!({"class": class, "template": name, "channels": ["email"], "to": {"email": own.name, "locale": locale}});
+    let text = format!("{{\"data\":{sample},{}", &rest.to_string()[1..]);
+    let asker = Asker { caller: &allowed.caller, stored: &Stored::default() };
+    let candidate = intake.prepare(asker, &arrival, &crate::http::body::json(text.as_bytes())?, None);
+    match api.stored("accept", intake.accept(&allowed.caller, vec![candidate])).await?.pop() {
+        Some(Taken::Created(it) | Taken::Replayed(it)) => Ok(Json(json!({"id": it.id}))),
+        Some(Taken::Refused(refusal)) => Err(Problem::invalid(refusal.errors)),
+        _ => Err(Problem::new(Code::KeyReused, "This key was used for another.")),
+    }
+}

@@ -1,0 +1,86 @@
+const assert = require("node:assert/strict");
+
+require("./stage.cjs")(
+  async ({ page, api, send, apns, broker, redis, pushes, until, sees, click, open, find, enter, act, picture }) => {
+    // She got it twice: a search, and the first row.
+    for (const [address, mask, verdict] of [
+      ["ann@example.com", "a…@", "Two requests"],
+      ["bob+sim-unknown@example.com", "b…@", "Resent after an unknown outcome"],
+      ["di+sim-delivered@example.com", "d…@", "We sent one"],
+    ]) {
+      await find(address);
+      await page.locator("tbody").getByText(mask).first().waitFor();
+      await page.keyboard.press("j");
+      await page.keyboard.press("Enter");
+      await sees(verdict);
+      // Case 50: only a receipt says delivered.
+      await sees(address.includes("delivered") ? "Delivered: yes" : "Delivered: not known");
+    }
+    await find("ann+shop@example.com");
+    await sees("Spelled a little otherwise");
+    // Case 92: what was refused is on record too.
+    await sees("/to/email");
+
+    // He never got the code: a search says why, and the desk the rest.
+    await find("+12025550142");
+    await sees("asked by phone");
+    await click("Code desk");
+    await enter("Recipient, number", "+12025550142");
+    await sees("Tries left");
+    await sees("suppressed");
+    await picture("code-desk");
+
+    // The key of APNs is dead. Case 23: what waits cannot be sent again.
+    await open(`notification/${pushes[0]}`);
+    await sees("already in flight");
+    await open("overview");
+    await click("ios is stopped");
+    await sees("our login is refused");
+    apns.mend();
+    await act("Reload credentials");
+    await page.getByText("circuit open").waitFor({ state: "detached" });
+    for (const id of pushes)
+      await until("it drains", async () => (await api("GET", `/v1/notifications/${id}`)).state === "accepted");
+
+    // A blast by mistake: two clicks.
+    await click("Stop and pauses");
+    // It stays this tenant's, though the browser goes to another's page meanwhile.
+    await page.route("**/v1/pauses", async (route) => {
+      if (route.request().method() === "POST")
+        await page
+          .evaluate(() => (location.hash = "other/live/stop"))
+          .then(() => page.locator("dialog[open]").waitFor({ state: "detached" }));
+      await route.continue();
+    });
+    await act("Stop group spring-sale", "wrong prices");
+    await sees("120 cancelled, 0 in flight, 0 already out");
+    await open("audit");
+    await page
+      .getByRole("row", { name: /ada@shop.test.*cancellations.*spring-sale.*wrong prices.*200/ })
+      .first()
+      .waitFor();
+
+    await click("Dead letters");
+    await click("Preview a redrive");
+    await enter("Letters a second", "5");
+    await sees("Redrive of 1 out of 2");
+    await act("Start");
+    await sees("1 redriven");
+    await picture("redrive");
+
+    // Redis is silent, and comes back without its last writes, as a replica that was behind.
+    redis("SAVE");
+    await send({ class: "receipt", to: { email: "late@example.com" }, content: { subject: "s", text: "t" } });
+    await open("overview");
+    broker.kill("SIGSTOP");
+    await page.reload();
+    await sees("The store does not answer. The figures are");
+    await picture("store-away");
+    broker.kill("SIGCONT");
+    redis("DEBUG", "RELOAD", "NOSAVE");
+    await click("possibly lost");
+    await sees(/possibly lost from .* 1 that this node had accepted/);
+    await picture("failover");
+    assert.equal((await api("GET", "/v1/notifications?group=spring-sale&state=scheduled")).data.length, 0);
+  },
+);

@@ -1,0 +1,247 @@
+// A real node with a shop's traffic, an APNs that knows one key, a Redis for events (and for the store), and a browser.
+// Arguments: the program, the store's kind, a folder for pictures.
+const assert = require("node:assert/strict");
+const { execFileSync, spawn } = require("node:child_process");
+const crypto = require("node:crypto");
+const { once } = require("node:events");
+const fs = require("node:fs");
+const { setTimeout: pause } = require("node:timers/promises");
+const { chromium } = require("playwright-core");
+
+const [program, store, pictures] = process.argv.slice(1);
+const [KEY, PASSWORD] = ["an-operators-key-of-0123456789-abcdef", "correct horse battery"];
+const folder = fs.mkdtempSync(`${require("node:os").tmpdir()}/dashboard`);
+const children = [];
+process.on("exit", () => {
+  children.forEach((it) => it.kill("SIGKILL"));
+  fs.rmSync(folder, { recursive: true, maxRetries: 5 });
+});
+
+function start(...command) {
+  children.push(
+    spawn(command[0], command.slice(1), {
+      cwd: folder,
+      env: { PATH: process.env.PATH, BELFRY_BOOTSTRAP_KEY: KEY },
+      stdio: ["pipe", "pipe", "ignore"],
+    }),
+  );
+  return children.at(-1);
+}
+
+async function until(what, so) {
+  for (const end = Date.now() + 60_000; Date.now() < end; await pause(50)) {
+    const found = await so();
+    if (found) return found;
+  }
+  assert.fail(`never: ${what}`);
+}
+
+function said(child, pattern) {
+  let text = "";
+  child.stdout.on("data", (more) => (text += more));
+  return until(`it says ${pattern}`, () => (assert.equal(child.exitCode, null, text), text.match(pattern)));
+}
+
+const listening = (server) => once(server.listen(0, "127.0.0.1"), "listening").then(() => server.address().port);
+
+async function apple() {
+  const [wrong, right] = [0, 1].map(() => crypto.generateKeyPairSync("ec", { namedCurve: "P-256" }));
+  const give = (pair) =>
+    fs.writeFileSync(`${folder}/apns.p8`, pair.privateKey.export({ type: "pkcs8", format: "pem" }));
+  give(wrong);
+  const own = "-subj /CN=apns -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:false";
+  execFileSync("openssl", `req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.pem ${own}`.split(" "), {
+    cwd: folder,
+    stdio: "ignore",
+  });
+  const [key, cert] = ["key", "pem"].map((it) => fs.readFileSync(`${folder}/tls.${it}`));
+  const server = require("node:http2").createSecureServer({ key, cert }, (request, response) => {
+    const [, signed, signature] = request.headers.authorization.match(/ (.*)\.(.*)/);
+    const good = crypto.verify(
+      "sha256",
+      Buffer.from(signed),
+      { key: right.publicKey, dsaEncoding: "ieee-p1363" },
+      Buffer.from(signature, "base64url"),
+    );
+    request
+      .resume()
+      .on("end", () => response.writeHead(good ? 200 : 403).end(good ? "" : '{"reason":"InvalidProviderToken"}'));
+  });
+  return { port: await listening(server), mend: () => give(right) };
+}
+
+async function servers() {
+  const [probe, apns] = [require("node:net").createServer(), await apple()];
+  const port = await listening(probe);
+  await once(probe.close(), "close");
+  const broker = start(
+    "redis-server",
+    "--port",
+    port,
+    "--bind",
+    "127.0.0.1",
+    "--save",
+    "",
+    "--enable-debug-command",
+    "yes",
+  );
+  await said(broker, /Ready to accept/);
+  const [redisAt, apnsAt] = [`redis://127.0.0.1:${port}`, `https://127.0.0.1:${apns.port}`];
+  fs.writeFileSync(
+    `${folder}/belfry.toml`,
+    `store = { kind = "${store}", redis.url = "${redisAt}" }
+    channels.apns.providers = ["ios"]
+    providers.ios = { kind = "apns", topic = "com.example.shop", team_id = "TEAM000001", key_id = "KEY0000001", key_file = "apns.p8", ca_file = "tls.pem", url = "${apnsAt}" }
+    classes.receipt.retry = { base = "50ms", cap = "100ms" }
+    transports.main.url = "${redisAt}"
+    sources.shop = { transport = "main", from = "events" }
+    routes.shipped = { type = "*", class = "receipt", template = "order_shipped", to.email = "/data/email" }`,
+  );
+  // On a terminal, where it prints the first link; it ends with that.
+  const [link, url] = await said(
+    start(
+      "script",
+      "-qfec",
+      `exec setpriv --pdeathsig KILL ${program} serve --port 0 --config belfry.toml`,
+      "/dev/null",
+    ),
+    /(http:\S+)\/admin#first\S+(?=\s)/,
+  );
+  return { link, url, apns, broker, redis: (...words) => execFileSync("redis-cli", ["-e", "-p", port, ...words]) };
+}
+
+async function traffic({ api, send, redis }) {
+  const data = JSON.parse(fs.readFileSync("templates/order_shipped/sample.json"));
+  const shipped = (email, more) => ({
+    class: "receipt",
+    template: "order_shipped",
+    data,
+    to: { email },
+    reference: "order-1042",
+    ...more,
+  });
+  const offer = (email) => ({
+    class: "marketing",
+    to: { email },
+    content: { subject: "Spring sale", text: "Half price." },
+  });
+  await api("POST", "/v1/suppressions", {
+    channel: "sms",
+    address: "+12025550142",
+    kind: "manual",
+    note: "asked by phone",
+  });
+  await api("POST", "/v1/codes", { recipient: "cy", purpose: "login", to: { phone: "+12025550142" } });
+  await api("PUT", "/v1/recipients/ann", { email: "ann@example.com" });
+  await api("PUT", "/v1/schedules/monday", {
+    cron: "0 9 * * 1",
+    time_zone: "Europe/Berlin",
+    notification: offer("ann@example.com"),
+  });
+  for (const number of [1, 1, 1, 2]) await send(shipped("ann@example.com"), `ann-${number}`);
+  const twice = await send(shipped("bob+sim-unknown@example.com"));
+  for (const kind of ["permanent", "delivered", "bounced"]) await send(shipped(`di+sim-${kind}@example.com`));
+  await send(offer("eve+sim-unknown@example.com"));
+  const push = (number) => ({
+    class: "receipt",
+    channels: ["apns"],
+    to: { devices: [{ kind: "apns", token: `${number}`.repeat(64) }] },
+    content: { push: { title: "Shipped" } },
+  });
+  const pushes = await Promise.all([1, 2, 3, 4, 5, 6].map((number) => send(push(number))));
+  const later = { group: "spring-sale", send_at: new Date(Date.now() + 36e5) };
+  await api("POST", "/v1/notifications/batch", {
+    items: Array.from({ length: 120 }, (_, at) => ({ key: `s${at}`, ...offer(`p${at}@example.com`), ...later })),
+  });
+  await send(shipped("no address")).catch(() => {});
+  redis(
+    "XADD",
+    "events",
+    "*",
+    "data",
+    JSON.stringify({ specversion: "1.0", source: "/shop", id: "1", type: "shipped", data: {} }),
+  );
+  return { twice, pushes };
+}
+
+function gestures(page, url) {
+  const sees = (text) => page.locator("main").getByText(text).first().waitFor();
+  const click = (name) => page.getByRole("link", { name }).or(page.getByRole("button", { name })).first().click();
+  const loaded = async () => {
+    await page.locator("main > :nth-child(3)").waitFor({ state: "attached" });
+    await page.locator("[aria-busy]").first().waitFor({ state: "detached" });
+  };
+  const enter = async (label, text) => {
+    await page.getByLabel(label).fill(text);
+    await page.keyboard.press("Enter");
+  };
+  return {
+    sees,
+    click,
+    loaded,
+    enter,
+    open: async (screen) => {
+      await page.goto(`${url}/admin#default/live/${screen}`);
+      await page.evaluate(() => new Promise(requestAnimationFrame));
+      await loaded();
+    },
+    find: async (text) => {
+      await page.keyboard.press("Escape");
+      await page.keyboard.press("/");
+      await page.keyboard.insertText(text);
+      await page.keyboard.press("Enter");
+    },
+    act: async (name, why = "as agreed") => {
+      await page.getByRole("button", { name }).first().click();
+      await enter("Why?", why);
+      await page.locator("dialog[open]").waitFor({ state: "detached" });
+    },
+    picture: (name) => page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true }),
+  };
+}
+
+module.exports = async (play) => {
+  const it = await servers();
+  it.api = async (method, path, body, key = crypto.randomUUID()) => {
+    const answer = await fetch(it.url + path, {
+      method,
+      body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${KEY}`, "content-type": "application/json", "idempotency-key": key },
+    });
+    const text = await answer.text();
+    assert(answer.ok, `${path}: ${text}`);
+    return text && JSON.parse(text);
+  };
+  it.send = async (body, key) => (await it.api("POST", "/v1/notifications", body, key)).id;
+  const browser = await chromium.launch({
+    executablePath: "/usr/bin/chromium",
+    args: ["--no-sandbox", "--no-proxy-server"],
+  });
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+  const wrong = [];
+  page.on("pageerror", (error) => wrong.push(error));
+  page.on(
+    "request",
+    (request) =>
+      /example\.com|2025550/.test(request.url() + page.url()) && wrong.push(`an address in ${request.url()}`),
+  );
+  Object.assign(it, gestures(page, it.url), await traffic(it), { page, until, KEY, PASSWORD });
+  try {
+    await page.goto(it.link);
+    await page.getByLabel("Name").fill("ada@shop.test");
+    await it.enter("Password", PASSWORD);
+    await it.sees("ios is stopped");
+    await play(it);
+    assert.deepEqual(wrong, []);
+  } catch (error) {
+    console.error(
+      error,
+      wrong,
+      (await page.locator("main").innerText()).slice(0, 1500),
+      await page.locator("dialog[open]").allInnerTexts(),
+    );
+    process.exitCode = 1;
+  }
+  await browser.close();
+  process.exit();
+};
