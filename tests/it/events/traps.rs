@@ -3,7 +3,10 @@
 use std::io::Write;
 use std::time::Duration;
 
-use belfry::ports::events::Dial;
+use belfry::config::{Config, Sources};
+use belfry::intake::events::routed;
+use belfry::ports::events::{Dial, Received};
+use belfry_domain::UnixMs;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
@@ -70,13 +73,21 @@ fn case_73_an_event_that_five_readers_died_of_is_a_dead_letter_and_the_rest_flow
     dying.subscription.ack_wait = Duration::from_secs(1);
     publish(&broker.url(), [event(1)]);
     let mut reader = runtime.block_on(dying.dial()).unwrap();
-    for _ in 0..5 {
-        soon("it is given out", || !runtime.block_on(reader.receive()).unwrap().is_empty());
-    }
+    // By the server's count, which may be ahead of what arrives here.
+    soon("it is given out five times", || {
+        runtime.block_on(reader.receive()).unwrap().iter().any(|it| it.given_before >= 4)
+    });
     publish(&broker.url(), [event(2)]);
     let live = node(&(source(&broker.url(), "") + ROUTE));
     says(&live, "\"s: lag 0\"");
-    assert!(live.get("/v1/dead-letters").to_string().contains("given out 5 times"));
+    let reason = live.get("/v1/dead-letters")["data"][0]["reason"].to_string();
+    println!("{reason}");
+    assert!(reason.contains("times and never acknowledged (max_deliver)"));
+    let rules = Config::load(&Sources { file: Some(live.dir.path().join("belfry.toml")), env: Default::default() })
+        .unwrap()
+        .source_rules();
+    let after = |given_before| Received { given_before, body: event(1).to_string().into(), ..Received::default() };
+    assert_eq!([4, 5].map(|tries| routed(&after(tries), "s", &rules["s"], UnixMs(0)).is_ok()), [true, false]);
     assert_eq!((notifications(&live), counted(&live, "dead_letter") > 0), (1, true));
     // Made anew, it begins with the oldest.
     broker.run("control", &["CONSUMER.DELETE.e.belfry", ""]);

@@ -48,14 +48,11 @@ async fn what_is_told_of_a_delivery_names_its_notification() {
     assert_eq!(named.as_deref(), told["id"].as_str());
 }
 
-#[tokio::test]
-async fn the_bare_address_says_where_to_go() {
-    let bed = Bed::new().await;
-    let told = bed.client.get(format!("http://{}/", bed.addr)).send().await.unwrap();
-    let index: Value = told.json().await.unwrap();
-    for (name, path) in index.as_object().unwrap().iter().filter(|(name, _)| *name != "name") {
-        let path = path.as_str().unwrap();
-        assert_eq!(bed.client.get(format!("http://{}{path}", bed.addr)).send().await.unwrap().status(), 200, "{name}");
+#[test]
+fn the_bare_address_says_where_to_go() {
+    let live = crate::push::live::Live::start(tokio::runtime::Runtime::new().unwrap(), "", &[]);
+    for (name, path) in live.get("/").as_object().unwrap().iter().filter(|(name, _)| *name != "name") {
+        assert_eq!(live.asked("GET", path.as_str().unwrap(), None, None).0, 200, "{name}");
     }
 }
 
