@@ -131,7 +131,8 @@ impl Intake {
         let kept = self.kept_event(owner, letter.id).await?;
         let event = kept.map(|KeptEvent { attributes, body, enqueued_at, .. }| Received {
             position: letter.position.clone(),
-            enqueued_at,
+            // One without any time would never be too old to know, and its other routes would send again after their window.
+            enqueued_at: enqueued_at.or(Some(letter.at)),
             attributes,
             body: body.into_bytes(),
             ..Received::default()

@@ -81,7 +81,7 @@ impl Intake {
         let (mut verdicts, mut calls) = if all.is_empty() { only(Verdict::Already) } else { Looked::default() };
         for (new, time) in all {
             let of = new.notification;
-            let due = time.or(Some(letter.at)).max(of.send_at);
+            let due = time.max(of.send_at);
             let is_late =
                 (self.ports.policy)().classes.get(&of.class).is_some_and(|class| is_expired(class, due, of.created_at));
             verdicts.extend(is_late.then_some(Verdict::Expired));

@@ -112,3 +112,18 @@ fn the_commands_send_a_canary_and_the_rest_only_when_told() {
     assert_eq!((notifications(&live), command(&live, "dead-letters list")), (5, "No dead letters.".into()));
     assert!(command(&live, "sources pause s --output json").contains("paused_since"));
 }
+
+#[test]
+fn an_event_without_a_time_is_too_old_to_know_once_its_letter_has_outlived_the_window() {
+    let broker = Server::plain();
+    let brief = "[classes.receipt]\nwindow = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
+        keep_content = '1s'\nretry = { base = '10ms', cap = '100ms' }\n";
+    let mended = source(&broker.url(), "") + ROUTE + brief;
+    let live = node(&mended.replace("/email", "/emial"));
+    broker.ask::<()>(&["XADD", "e", "1-1", "data", &event(1).to_string()]);
+    drained(&broker);
+    live.reload(&mended);
+    crate::peers::until::pass(std::time::Duration::from_secs(3));
+    let found = live.get(&previewed(&live, "k", &json!({"include": ["expired"]})));
+    assert_eq!([&found["preview"]["impossible"], &found["frozen"]], [1, 0]);
+}
