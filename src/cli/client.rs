@@ -352,10 +352,7 @@ impl Answer {
             let place = if place.is_empty() { place } else { format!("{place}: ") };
             text.push_str(&format!("\n  {place}{}", word("detail")));
         }
-        if self.status == StatusCode::UNAUTHORIZED {
-            text.push_str("\nGive a key by --api-key-file or BELFRY_API_KEY; make one with `belfry keys create`.");
-        }
-        text
+        text + &words::advice(self.status, &self.body)
     }
 }
 

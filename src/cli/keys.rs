@@ -10,11 +10,14 @@ use super::terminal::{Colour, Format, print, print_json, table};
 use super::way::{Way, failed};
 use crate::app::Stores;
 use crate::config::{Config, near_match};
-use crate::http::keys::{LIVE, MOST_NAME, NewKey, RANDOM_BYTES, TEST, refused_environment, refused_name};
+use crate::http::keys::{
+    KNOWN, LIVE, MOST_NAME, NO_TWIN, NewKey, RANDOM_BYTES, TEST, random_of, refused_environment, refused_name,
+};
 use crate::http::keys_api::{CreatedKey, KeyList, KeyView};
 use crate::machine::{MachineClock, MachineDice};
 use crate::ports::admin::Can;
 use crate::ports::clock::{Clock, Dice};
+use crate::text_file;
 
 /// Of a key made straight in the store, where there is no key that asks.
 const TENANT: &str = "default";
@@ -57,6 +60,9 @@ pub struct CreateArgs {
     /// that of the key that asks
     #[arg(long)]
     namespace: Option<String>,
+    /// File with a key that was made in another region, to be one here as well
+    #[arg(long, value_name = "FILE")]
+    same_as: Option<std::path::PathBuf>,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -108,7 +114,7 @@ pub async fn run(shell: &Shell, command: KeysCommand) -> anyhow::Result<Exit> {
 async fn over_the_api(shell: &Shell, command: &KeysCommand, client: &Client) -> anyhow::Result<Exit> {
     match command {
         KeysCommand::Create(args) => {
-            let answer = client.post("/v1/keys", None, args.asked().to_string()).await?;
+            let answer = client.post("/v1/keys", None, args.asked()?.to_string()).await?;
             let made: CreatedKey = answer.ok_by_flags(&flag_of)?.read("an API key")?;
             created(shell, &made, None)
         }
@@ -129,7 +135,15 @@ async fn in_the_store(shell: &Shell, command: &KeysCommand, config: &Config, sto
     let keys = stores.api_keys.as_ref();
     match command {
         KeysCommand::Create(args) => {
-            let (secret, key) = args.new_key(config)?.made(random(), MachineClock.now());
+            let wanted = args.new_key(config)?;
+            let random = match args.twin()? {
+                Some(other) => random_of(&other, &wanted.environment).ok_or_else(|| no_twin(NO_TWIN))?,
+                None => random(),
+            };
+            let (secret, key) = wanted.made(random, MachineClock.now());
+            if keys.by_hash(&key.hash).await.map_err(failed)?.is_some() {
+                return Err(no_twin(KNOWN).into());
+            }
             keys.create(key.clone()).await.map_err(failed)?;
             created(shell, &CreatedKey { key: secret, about: KeyView::new(&key) }, Some(config))
         }
@@ -146,6 +160,10 @@ async fn in_the_store(shell: &Shell, command: &KeysCommand, config: &Config, sto
             revoked(shell, &KeyView::new(&now), before.revoked_at.is_some())
         }
     }
+}
+
+fn no_twin(why: &str) -> Failure {
+    Failure::new(Exit::Usage, format!("--same-as: {why}"))
 }
 
 /// It becomes part of a URL.
@@ -169,6 +187,7 @@ fn flag_of(pointer: &str) -> Option<String> {
         "/name" => "--name",
         "/tenant" => "--tenant",
         "/environment" => "--env",
+        "/same_as" => "--same-as",
         "/namespace" => "--namespace",
         _ if pointer.starts_with("/can") => "--can",
         _ => return None,
@@ -196,20 +215,28 @@ impl CreateArgs {
     }
 
     /// The request; what was not given is left to the key that asks.
-    fn asked(&self) -> Value {
+    fn asked(&self) -> Result<Value, Failure> {
         let mut body = json!({ "can": self.can() });
         let given = [
             ("name", &self.name),
             ("tenant", &self.tenant),
             ("environment", &self.environment),
             ("namespace", &self.namespace),
+            ("same_as", &self.twin()?),
         ];
         for (member, value) in given {
             if let Some(value) = value {
                 body[member] = value.as_str().into();
             }
         }
-        body
+        Ok(body)
+    }
+
+    /// The key that it is to be the same as.
+    fn twin(&self) -> Result<Option<String>, Failure> {
+        let Some(path) = &self.same_as else { return Ok(None) };
+        let text = text_file::read(path, text_file::SMALL).map_err(|error| no_twin(&error.to_string()))?;
+        Ok(Some(text.trim().to_owned()))
     }
 
     fn new_key(&self, config: &Config) -> Result<NewKey, Failure> {

@@ -63,6 +63,7 @@ pub async fn run(shell: &Shell, RoutesCommand::Test { file, source }: &RoutesCom
         Fate::Dead(why) | Fate::Failed(why) => Some(why.as_str()),
         Fate::Unrouted => Some("no route takes its type"),
         Fate::Early | Fate::Tombstone => Some("it is from before its source's start_at"),
+        Fate::Elsewhere => Some("it belongs to another region"),
         Fate::Accepted | Fate::Repeat => None,
     };
     let report = Report { fate: fate.name(), reason, routes };

@@ -49,6 +49,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
             checks.refuse(&key, what);
         }
     }
+    for (key, what) in super::regions::contradictions(&config.region) {
+        checks.refuse(&key, what);
+    }
     for (name, environment) in &config.environments {
         checks.environment(name, environment);
     }

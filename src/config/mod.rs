@@ -28,6 +28,7 @@ mod notes;
 mod paces;
 mod problem;
 mod reading;
+mod regions;
 mod routes;
 mod secrets;
 mod sections;
@@ -58,7 +59,7 @@ pub const BOOTSTRAP_KEY: &str = "BELFRY_BOOTSTRAP_KEY";
 pub(crate) const KINDS: [&str; 10] =
     ["smtp", "apns", "fcm", "web_push", "twilio", "http_sms", "chat", "webhook", "inbox", "outbox"];
 
-const SECTIONS: [&str; 19] = [
+const SECTIONS: &[&str] = &[
     "http",
     "store",
     "engine",
@@ -72,6 +73,7 @@ const SECTIONS: [&str; 19] = [
     "channels",
     "providers",
     "environments",
+    "region",
     "classes",
     "caps",
     "transports",
@@ -96,6 +98,7 @@ pub struct Config {
     pub channels: BTreeMap<ChannelKind, ChannelConfig>,
     pub providers: BTreeMap<String, ProviderConfig>,
     pub environments: BTreeMap<String, EnvironmentConfig>,
+    pub region: crate::ports::regions::Regions,
     pub classes: BTreeMap<String, ClassConfig>,
     pub caps: BTreeMap<String, CapConfig>,
     pub transports: BTreeMap<String, TransportConfig>,
@@ -135,7 +138,7 @@ impl Config {
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
         let mut reading = Reading::new(sources);
 
-        reading.refuse_unknown_sections(&SECTIONS);
+        reading.refuse_unknown_sections(SECTIONS);
         let config = Self::typed(&mut reading, sources);
         let Reading { layers, gone, mut problems, .. } = reading;
         if let Some(mut config) = config {
@@ -172,6 +175,7 @@ impl Config {
         let channels = channels(reading);
         let providers = named(reading, "providers", provider);
         let environments = named(reading, "environments", |reading, key| reading.section(key));
+        let region = reading.section("region");
         let classes = named(reading, "classes", |reading, key| reading.section(key));
         let caps = named(reading, "caps", |reading, key| reading.section(key));
         let bootstrap_key = secrets::bootstrap_key(sources, &mut reading.problems);
@@ -193,6 +197,7 @@ impl Config {
             channels,
             providers,
             environments,
+            region: region?,
             classes,
             caps,
             transports,

@@ -119,6 +119,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
         ("remember", keys_of::<RememberConfig>()),
         ("templates", keys_of::<TemplatesConfig>()),
         ("links", keys_of::<LinksConfig>()),
+        ("region", keys_of::<crate::ports::regions::Regions>()),
         ("outbox", keys_of::<OutboxConfig>()),
         ("log", keys_of::<LogConfig>()),
         ("channels.email", keys_of::<ChannelConfig>()),
@@ -164,7 +165,7 @@ fn the_embedded_file_names_every_key_and_no_other() {
         }
         assert_eq!(written, known, "{path}");
     }
-    assert_eq!(tree.keys().map(String::as_str).collect::<BTreeSet<_>>(), SECTIONS.into_iter().collect());
+    assert_eq!(tree.keys().map(String::as_str).collect::<BTreeSet<_>>(), SECTIONS.iter().copied().collect());
 }
 
 const WITH_FILES: [&str; 7] = ["hooks", "ios", "android", "web", "texts", "gateway", "chats"];

@@ -197,6 +197,7 @@ mod tests {
             links: LinkPolicy::default(),
             codes: Default::default(),
             inbox_origins: Vec::new(),
+            regions: Default::default(),
             sources: BTreeMap::new(),
             keep_record: Duration::ZERO,
         }

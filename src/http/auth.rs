@@ -159,6 +159,7 @@ impl<P: Permission> FromRequestParts<Shared> for Allowed<P> {
         if !P::CAN.iter().any(|one| key.can.contains(one)) {
             return Err(Problem::new(Code::Forbidden, format!("The key lacks the permission {}.", P::NAME)));
         }
+        api.at_home(&key, parts)?;
         Ok(Self { caller: Caller::of(&key), key, slip, permission: PhantomData })
     }
 }

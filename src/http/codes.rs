@@ -155,6 +155,7 @@ pub async fn check(State(api): State<Shared>, allowed: Allowed<ToSend>, request:
         Holder::read(it, problems).zip(it.required("code", line(64), problems))
     };
     let (holder, typed) = api.fields(request, &["recipient", "purpose", "code"], read).await?;
+    api.lives_here(&allowed.caller, &holder.recipient)?;
     let (it, replayed) =
         match api.stored("code", api.deps.intake.check_code(&allowed.caller, &key, &holder, &typed)).await? {
             CheckAnswer::First(checked) => (checked, false),
@@ -207,6 +208,7 @@ pub async fn status(
     request: Request,
 ) -> Result<Json<CodeStatus>, Problem> {
     let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
+    api.lives_here(&allowed.caller, &holder.recipient)?;
     let it = api.stored("code", api.deps.intake.code_standing(&allowed.caller, &holder)).await?;
     let [valid_until, locked_until, capped_until] =
         [it.valid_until, it.locked_until, it.capped_until].map(|at| at.map(rfc3339));
@@ -231,6 +233,7 @@ pub async fn unlock(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
+    api.lives_here(&allowed.caller, &holder.recipient)?;
     api.stored("code", api.deps.intake.unlock_codes(&allowed.caller, &holder)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -40,6 +40,21 @@ pub fn well_formed(key: &str) -> bool {
     checksum(stem) == check
 }
 
+/// What `key` was minted of, where it is one of this environment: so that another region can mint the same.
+#[must_use]
+pub fn random_of(key: &str, environment: &str) -> Option<[u8; RANDOM_BYTES]> {
+    let (_, digits) = key.rsplit_once('_')?;
+    let mut random = [0; RANDOM_BYTES];
+    for (at, byte) in random.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok()?;
+    }
+    (mint(environment, random) == key).then_some(random)
+}
+
+/// Why a key is not made the same as another.
+pub const NO_TWIN: &str = "must be a key that `keys create` made, of the same environment";
+pub const KNOWN: &str = "is a key here already, in use or revoked";
+
 /// Hex SHA-256: the key is random, so a plain hash is enough.
 #[must_use]
 pub fn hash(key: &str) -> String {

@@ -16,16 +16,16 @@ use utoipa::ToSchema;
 use super::api::{Api, Shared};
 use super::auth::{Allowed, ToAdmin};
 use super::body::{MOST_BODY, json};
-use super::keys::{LIVE, MOST_NAME, NewKey, RANDOM_BYTES, refused_environment, refused_name};
+use super::keys::{self, LIVE, MOST_NAME, NewKey, RANDOM_BYTES, refused_environment, refused_name};
 use super::notifications::{Id, mark_replayed};
 use super::openapi::{BodyProblems, ListProblems, ReadProblems};
 use super::problem::Problem;
-use crate::intake::fields::{Object, Problems, line};
+use crate::intake::fields::{FieldProblem, Object, Problems, line};
 use crate::intake::instant::rfc3339;
 use crate::intake::json::Node;
 use crate::ports::admin::{ApiKey, Can};
 
-const MEMBERS: &[&str] = &["name", "tenant", "environment", "namespace", "can"];
+const MEMBERS: &[&str] = &["name", "tenant", "environment", "namespace", "can", "same_as"];
 
 /// A key to be made. What is left out is as in the key that asks, but for `can`.
 #[derive(ToSchema)]
@@ -46,6 +46,9 @@ pub struct KeyAsked {
     /// Absent: `send` and `read`.
     #[schema(min_items = 1, max_items = 3, nullable = false, required = false)]
     pub can: Option<Vec<Permission>>,
+    /// A key that was made in another region, to be one here as well. It takes the operator's key.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub same_as: Option<String>,
 }
 
 /// What a key may do.
@@ -176,8 +179,13 @@ pub async fn create(
     request: Request,
 ) -> Result<Response, Problem> {
     let read = api.json_body(request, MOST_BODY).await?;
-    let wanted = asked(&api, &allowed.key, &json(&read.bytes)?)?;
-    let (secret, key) = wanted.made(random(&api), api.deps.clock.now());
+    let node = json(&read.bytes)?;
+    let wanted = asked(&api, &allowed.key, &node)?;
+    let random = match node.member("same_as") {
+        Some(other) => same_as(&api, &allowed.key, other.text().unwrap_or_default(), &wanted).await?,
+        None => random(&api),
+    };
+    let (secret, key) = wanted.made(random, api.deps.clock.now());
     let about = KeyView::new(&key);
     api.stored("create", api.deps.api_keys.create(key)).await?;
     Ok((StatusCode::CREATED, Json(CreatedKey { key: secret, about })).into_response())
@@ -221,6 +229,18 @@ pub async fn revoke(
 fn reaches(own: &ApiKey, tenant: &str, environment: &str) -> bool {
     let same_tenant = own.tenant == tenant;
     own.operator || same_tenant && (own.environment == LIVE || own.environment == environment)
+}
+
+async fn same_as(api: &Api, own: &ApiKey, other: &str, wanted: &NewKey) -> Result<[u8; RANDOM_BYTES], Problem> {
+    let refused = |why| Problem::invalid(vec![FieldProblem::new("/same_as", why)]);
+    if !own.operator {
+        return Err(refused("takes the operator's key"));
+    }
+    let random = keys::random_of(other, &wanted.environment).ok_or_else(|| refused(keys::NO_TWIN))?;
+    match api.stored("by_hash", api.deps.api_keys.by_hash(&keys::hash(other))).await? {
+        Some(_) => Err(refused(keys::KNOWN)),
+        None => Ok(random),
+    }
 }
 
 fn random(api: &Api) -> [u8; RANDOM_BYTES] {

@@ -38,6 +38,7 @@ pub mod query;
 mod receipts;
 pub mod recipients;
 mod redrives;
+mod regions;
 pub mod restored;
 pub mod schedules;
 pub mod schema;

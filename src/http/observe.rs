@@ -109,8 +109,8 @@ pub async fn observe(State(api): State<Shared>, mut request: Request, next: Next
     let matched = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
     let route = ROUTES.iter().find(|route| Some(**route) == matched.as_deref()).copied().unwrap_or("other");
     let method = method_name(request.method());
-    let path = request.uri().path().to_owned();
-    let is_api = path.starts_with("/v1/");
+    let uri = request.uri().clone();
+    let is_api = uri.path().starts_with("/v1/");
     let slip = Slip::default();
     request.extensions_mut().insert(slip.clone());
     let cors = inbox::Cors::of(&api, route, &request);
@@ -123,7 +123,8 @@ pub async fn observe(State(api): State<Shared>, mut request: Request, next: Next
             None => run(&api, decoded(request), next).await,
         };
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-        response = written(&problem, &api.problem_docs(), shown(&path, matched.as_deref()), response);
+        problem.locate(&uri, &mut response);
+        response = written(&problem, &api.problem_docs(), shown(uri.path(), matched.as_deref()), response);
     }
     let headers = response.headers_mut();
     cors.into_iter().for_each(|cors| cors.write(headers));

@@ -120,9 +120,14 @@ const CLOSED: &[&str] = &[
 
 /// Completes what was collected.
 pub fn close(document: &mut OpenApi) {
-    for item in document.paths.paths.values_mut() {
-        let all = [&mut item.get, &mut item.put, &mut item.post, &mut item.delete];
-        all.into_iter().flatten().for_each(counted);
+    for (path, item) in &mut document.paths.paths {
+        for operation in [&mut item.get, &mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
+            // What takes no API key knows no tenant.
+            if super::regions::is_placed(path) && operation.responses.responses.contains_key("401") {
+                operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
+            }
+            counted(operation);
+        }
     }
     let Some(components) = &mut document.components else { return };
     for (name, about) in RATE {
@@ -256,6 +261,9 @@ fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {
             ResponseBuilder::new().description(words.join(" ")).content("application/problem+json", content);
         if codes.iter().any(|code| matches!(code, Code::StoreUnavailable | Code::Busy | Code::RateLimited)) {
             response = response.header("Retry-After", text_header("Seconds to wait before the same request again."));
+        }
+        if codes.contains(&Code::Misdirected) {
+            response = response.header("Location", text_header("The same path in the region that it belongs to."));
         }
         if codes.contains(&Code::Unauthenticated) {
             response = response.header("WWW-Authenticate", text_header("`Bearer`"));

@@ -7,6 +7,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::intake::fields::FieldProblem;
+use crate::intake::regions::home_of;
+use crate::ports::regions::Home;
 
 macro_rules! codes {
     ($($(#[doc = $doc:literal])+ $variant:ident = $name:literal, $status:ident, $title:literal;)+) => {
@@ -84,6 +86,8 @@ codes! {
     UnsupportedAudience = "unsupported_audience", UNSUPPORTED_MEDIA_TYPE, "The audience must be CSV or JSON lines";
     /// The Content-Encoding is neither `gzip` nor `br`.
     UnsupportedEncoding = "unsupported_encoding", UNSUPPORTED_MEDIA_TYPE, "The body's encoding is not supported";
+    /// The tenant or the recipient belongs to another region, and nothing was done here. `region` names it and `home` is its base URL: send the same request, with the same keys, to the Location header's address.
+    Misdirected = "misdirected", MISDIRECTED_REQUEST, "It belongs to another region";
     /// One or more fields are wrong; `errors` names every one.
     Invalid = "invalid", UNPROCESSABLE_ENTITY, "The request is not valid";
     /// The key, or `unique`, was used before with another request; `detail` says which of the two, `errors` names the parts that differ while that is known. A new intent needs a new key. For an action on a delivery: the key was used for another action, or with another body; nothing was done.
@@ -112,11 +116,13 @@ pub struct Problem {
     pub errors: Vec<FieldProblem>,
     /// Seconds, where the same request may work later.
     pub retry_after: u64,
+    /// Of what is misdirected.
+    pub home: Option<Box<Home>>,
 }
 
 impl Problem {
     pub fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self { code, detail: detail.into(), errors: Vec::new(), retry_after: 1 }
+        Self { code, detail: detail.into(), errors: Vec::new(), retry_after: 1, home: None }
     }
 
     #[must_use]
@@ -125,9 +131,12 @@ impl Problem {
         self
     }
 
-    /// The fields of a request that are wrong.
+    /// The fields of a request that are wrong; or that it belongs elsewhere, whatever else is.
     #[must_use]
     pub fn invalid(errors: Vec<FieldProblem>) -> Self {
+        if let Some(home) = home_of(&errors) {
+            return Self::misdirected(home.clone());
+        }
         let many = errors.len();
         let detail = if many == 1 { "1 field is wrong.".into() } else { format!("{many} fields are wrong.") };
         Self::new(Code::Invalid, detail).with(errors)
@@ -148,6 +157,8 @@ impl Problem {
             detail: self.detail.clone(),
             instance: instance.into(),
             code: self.code.name().into(),
+            region: self.home.as_ref().map(|home| home.region.clone()),
+            home: self.home.as_ref().map(|home| home.url.clone()),
             errors: self
                 .errors
                 .iter()
@@ -196,6 +207,14 @@ pub struct ProblemBody {
     pub instance: String,
     /// The kind of problem as a word that stays.
     pub code: String,
+    /// Of `misdirected`: the region that it belongs to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub region: Option<String>,
+    /// Of `misdirected`: that region's base URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub home: Option<String>,
     /// Every bad field at once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]

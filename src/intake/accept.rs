@@ -18,7 +18,7 @@ use super::json::Node;
 use super::links::Linker;
 use super::plan::{Arrival, Setting, identity, plan};
 use super::stored::Asker;
-use super::submission::{Against, Refusal, business_key, read};
+use super::submission::{Against, Refusal, business_key, read, read_anywhere};
 use crate::facts::{Fact, FactSink};
 use crate::ports::StoreError;
 use crate::ports::clock::{Clock, Dice};
@@ -246,7 +246,7 @@ impl Intake {
     pub(super) fn wrong_with(&self, asker: Asker<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
         let (policy, now) = ((self.ports.policy)(), self.ports.clock.now());
         let against = self.against(&policy, asker, now);
-        read(node, None, against).err().map(|refusal| refusal.errors).unwrap_or_default()
+        read_anywhere(node, None, against).err().map(|refusal| refusal.errors).unwrap_or_default()
     }
 
     /// Accepts up to [`MOST_ITEMS`](crate::ports::deliveries::MOST_ITEMS) requests, each on its

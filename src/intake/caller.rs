@@ -24,6 +24,12 @@ impl Caller {
         }
     }
 
+    /// What Belfry sends of its own accord has a namespace with a space in it, which no key's has.
+    #[must_use]
+    pub fn is_belfry(&self) -> bool {
+        self.namespace.contains(' ')
+    }
+
     #[must_use]
     pub fn owner(&self) -> Owner {
         Owner { tenant: self.tenant.clone(), environment: self.environment.clone() }

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::instant;
 use super::json::{Node, Value, child};
+use crate::ports::regions::Home;
 
 /// One bad field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -19,12 +20,15 @@ pub struct FieldProblem {
     /// Nothing is wrong with the field: what looks at it was too slow just now.
     #[serde(skip)]
     pub late: bool,
+    /// Nothing is wrong with it here either: this region takes it.
+    #[serde(skip)]
+    pub home: Option<Box<Home>>,
 }
 
 impl FieldProblem {
     #[must_use]
     pub fn new(pointer: impl Into<String>, detail: impl Into<String>) -> Self {
-        Self { pointer: pointer.into(), detail: detail.into(), late: false }
+        Self { pointer: pointer.into(), detail: detail.into(), late: false, home: None }
     }
 }
 

@@ -32,6 +32,7 @@ pub mod plan;
 pub mod preferences;
 mod receipts;
 pub mod recipient;
+pub mod regions;
 pub mod registrar;
 pub mod restored;
 pub mod schedules;

@@ -105,7 +105,7 @@ impl ScheduleDesk {
         for problem in candidate.refused() {
             let pointer = format!("/notification{}", problem.pointer);
             if !problems.lasting.iter().any(|known| known.pointer == pointer) {
-                problems.add(pointer, problem.detail.clone());
+                problems.lasting.push(FieldProblem { pointer, ..problem.clone() });
             }
         }
     }

@@ -127,6 +127,14 @@ pub fn business_key<'n>(node: &'n Node<'_>) -> Option<(&'n str, &'n str)> {
 /// # Errors
 /// Every bad field.
 pub fn read(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<Submission, Refusal> {
+    match super::regions::refusal(&against.policy.regions, against.asker.caller, node) {
+        Some(elsewhere) => Err(elsewhere),
+        None => read_anywhere(node, but, against),
+    }
+}
+
+/// The same, whichever region it belongs to.
+pub(super) fn read_anywhere(node: &Node<'_>, but: Option<&str>, against: Against<'_>) -> Result<Submission, Refusal> {
     let mut problems = Problems::default();
     let known: Vec<&str> = TOP.iter().copied().chain(but).collect();
     let Some(request) = Object::open(node, "", &known, &mut problems) else {

@@ -34,6 +34,7 @@ pub mod pauses;
 pub mod policy;
 pub mod preferences;
 pub mod recipients;
+pub mod regions;
 pub mod reminders;
 pub mod routes;
 pub mod schedules;

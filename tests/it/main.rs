@@ -24,6 +24,7 @@ mod outbox;
 mod peers;
 mod push;
 mod redis;
+mod regions;
 mod sim;
 mod sms;
 mod smtp;

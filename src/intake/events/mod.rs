@@ -16,11 +16,13 @@ use super::canonical::fingerprint;
 use super::fields::FieldProblem;
 use super::json;
 use super::plan::{Arrival, Setting, plan};
+use super::regions::home_of;
 use super::stored::Asker;
 use super::submission::{Refusal, read};
 use crate::ports::StoreError;
 use crate::ports::deliveries::{MOST_ITEMS, NewNotification, Owner};
 use crate::ports::events::Received;
+use crate::ports::regions::ForeignEvents;
 use crate::ports::routes::SourceRules;
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -32,6 +34,8 @@ pub enum Fate {
     Tombstone,
     /// From before its source's `start_at`.
     Early,
+    /// Of another region, which reads the same stream.
+    Elsewhere,
     Repeat,
     Accepted,
     /// As things are configured it never can be accepted, for this reason.
@@ -51,10 +55,11 @@ impl Fate {
             Self::Failed(_) => "failed",
             Self::Tombstone => "tombstone",
             Self::Early => "early",
+            Self::Elsewhere => "elsewhere",
         }
     }
 
-    fn of(it: &Routed, answer: Answer) -> Self {
+    fn of(it: &Routed, answer: Answer, foreign: ForeignEvents) -> Self {
         let why = match answer {
             Answer::Created(_) => return Self::Accepted,
             Answer::Replayed(_) | Answer::Remembered(_) => return Self::Repeat,
@@ -62,6 +67,9 @@ impl Fate {
             Answer::Mismatch { hop: Hop::Unique, .. } => return Self::Repeat,
             Answer::Refused(refusal) if refusal.late() => {
                 return Self::Failed(format!("route {}: its template is too slow", it.route));
+            }
+            Answer::Refused(refusal) if foreign == ForeignEvents::Skip && home_of(&refusal.errors).is_some() => {
+                return Self::Elsewhere;
             }
             Answer::Mismatch { id, .. } => {
                 format!("its source and id came before with another type or other data, as {id}")
@@ -88,11 +96,11 @@ impl Intake {
                 Err(fate) => fates[at] = fate,
             }
         }
-        let caller = caller(&rules.owner, source);
+        let (caller, foreign) = (caller(&rules.owner, source), (self.ports.policy)().regions.foreign_events);
         for part in all.chunks(MOST_ITEMS) {
             let candidates = self.candidates(&caller, rules, part.iter().map(|(_, one)| one).collect()).await?;
             for ((at, one), answer) in part.iter().zip(self.accept(&caller, candidates).await?) {
-                fates[*at] = Fate::of(one, answer).max(fates[*at].clone());
+                fates[*at] = Fate::of(one, answer, foreign).max(fates[*at].clone());
             }
         }
         Ok(fates)

@@ -83,3 +83,17 @@ fn a_reload_brings_a_new_password() {
     live.reload(&config("new"));
     soon("it reads", || notifications(&live) == 1);
 }
+
+#[test]
+fn an_event_of_another_region_is_a_dead_letter_or_skipped_and_never_accepted() {
+    for (rule, fate, letters) in [("", "dead_letter", 1), ("foreign_events = 'skip'", "elsewhere", 0)] {
+        let broker = Server::plain();
+        let region = crate::regions::region("eu", "https://us.example.com", &format!("default = 'us'\n{rule}"));
+        let live = super::node(&(source(&broker.url(), "") + ROUTE + &region));
+        publish(&broker.url(), [event(0)]);
+        soon(fate, || super::counted(&live, fate) == 1);
+        drained(&broker);
+        let dead = live.get("/v1/dead-letters?kind=event").to_string();
+        assert_eq!((notifications(&live), dead.matches("belongs to the region us").count()), (0, letters), "{dead}");
+    }
+}
