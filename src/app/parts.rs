@@ -146,6 +146,7 @@ impl Parts {
     ) -> Result<(Engine, Option<Walker>), StoreError> {
         self.name_sinks(config).await;
         let engine = self.engine(config, inbox, intake).await?;
+        self.read_mailboxes(intake);
         if !self.roles.has(Role::Worker) {
             return Ok((engine, None));
         }
@@ -153,6 +154,16 @@ impl Parts {
         self.gather(intake.clone());
         self.send_schedules(intake.clone());
         Ok((engine, Some(self.walk(intake.clone()))))
+    }
+
+    /// Starts what reads mail that comes back.
+    fn read_mailboxes(&self, intake: &Arc<Intake>) {
+        if self.roles.has(Role::Scheduler) {
+            let policy = self.policy.subscribe();
+            let policy: PolicyNow = Arc::new(move || policy.borrow().clone());
+            let reading = crate::queues::mailboxes::run(intake.clone(), policy, self.clock.clone());
+            self.tasks.start("mailboxes", Box::pin(reading));
+        }
     }
 
     /// Starts what makes digests.

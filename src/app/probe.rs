@@ -114,7 +114,14 @@ pub async fn provider(provider: &ProviderConfig) -> Result<String, String> {
         ProviderKind::Smtp(smtp) => {
             let channel = SmtpChannel::new(smtp).map_err(|error| error.to_string())?;
             let place = channel.place();
-            match channel.check().await {
+            let checked = channel.check().await;
+            if let Some(mailbox) = channel.mail_receipts().and_then(|it| it.mailbox()).filter(|_| checked.is_ok()) {
+                mailbox
+                    .visit()
+                    .await
+                    .map_err(|away| format!("{place} answers, but of the mailbox of bounces: {}", away.0))?;
+            }
+            match checked {
                 Ok(()) if smtp.password.is_some() => Ok(format!("{place} answers and takes our login")),
                 Ok(()) => Ok(format!("{place} answers; no login is configured")),
                 Err(problem) => Err(format!("{place}: {problem}")),

@@ -98,7 +98,7 @@ impl Providers {
         let pace = provider.pace.as_ref().and_then(|pace| pace.plan().ok());
         match &provider.kind {
             ProviderKind::Smtp(smtp) => {
-                let channel: Arc<dyn Channel> = Arc::new(SmtpChannel::new(smtp)?);
+                let channel: Arc<dyn Channel> = Arc::new(SmtpChannel::new(smtp)?.marking(self.vault.marks.clone()));
                 Ok(Provider { channel, concurrency: smtp.connections, pace })
             }
             ProviderKind::Apns(apns) => {

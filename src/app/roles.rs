@@ -13,7 +13,7 @@ pub enum Role {
     Api,
     /// Claims what is due and calls the providers.
     Worker,
-    /// Takes over what dead workers left, closes receipt windows, purges, measures.
+    /// Takes over what dead workers left, closes receipt windows, reads mailboxes of bounces, purges, measures.
     Scheduler,
 }
 

@@ -36,7 +36,7 @@ impl EscalationConfig {
             if !read.channels().any(|before| unless.is_provable_on(before)) {
                 return Err(format!(
                     "no channel before {channel} can prove \"{unless}\": \"seen\" is known of push and inbox, \
-                     \"delivered\" of sms, \"accepted\" of all"
+                     \"delivered\" of sms and email, \"accepted\" of all"
                 ));
             }
             read.then.push(Then { after: after.0, unless: *unless, channels });

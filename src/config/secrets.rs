@@ -101,6 +101,13 @@ impl Filling<'_> {
         if let Some(path) = &smtp.ca_file {
             self.read("ca_file", path);
         }
+        let Some(receipts) = &mut smtp.receipts else { return };
+        self.secret("receipts.secret", &mut receipts.secret, receipts.secret_file.as_deref());
+        if let Some(imap) = &mut receipts.imap {
+            let at = format!("{}.receipts.imap", self.at);
+            let mut within = Filling { at, origin: self.origin, problems: &mut *self.problems };
+            within.password(&mut imap.password, imap.password_file.as_deref());
+        }
     }
 
     fn redis(&mut self, redis: &mut RedisConfig) {

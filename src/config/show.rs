@@ -111,6 +111,16 @@ impl Config {
             password("store.redis.password".into(), self.store.redis.password_file.as_ref());
         }
         for (name, provider) in &self.providers {
+            if let ProviderKind::Smtp(smtp) = &provider.kind
+                && let Some(receipts) = &smtp.receipts
+            {
+                if receipts.secret.is_some() {
+                    password(format!("providers.{name}.receipts.secret"), receipts.secret_file.as_ref());
+                }
+                if let Some(imap) = &receipts.imap {
+                    password(format!("providers.{name}.receipts.imap.password"), imap.password_file.as_ref());
+                }
+            }
             let (key, secret, file) = match &provider.kind {
                 ProviderKind::Smtp(smtp) => ("password", &smtp.password, &smtp.password_file),
                 ProviderKind::Apns(apns) => ("key", &apns.key, &apns.key_file),

@@ -237,6 +237,7 @@ impl<'a> Work<'a> {
             return Some(self.shared.hold_for(WISHES_AWAY, DeferWhy::Retry));
         };
         match self.admitted(delivery, said) {
+            Verdict::Call if self.is_forgotten(delivery) => return Some(Event::Parked(ParkWhy::MayHaveArrived)),
             Verdict::Call => {}
             Verdict::Expire if delivery.outlives_expiry(&self.claim.notification, self.class) => {
                 return Some(Event::Parked(ParkWhy::EndpointFailing));
@@ -327,6 +328,7 @@ impl<'a> Work<'a> {
         self.note_health(&held.delivery.lane.provider, service, &outcome);
         self.note_stop(out, &outcome).await;
         let mut outcome = self.endpoint_heard(outcome, &held.delivery, reached, &call).await;
+        self.wait_for_receipt(&mut outcome, &held.delivery);
         if self.claim.inputs.as_deref().is_some_and(|inputs| self.shared.deps.render.holds_code(inputs)) {
             outcome.hide_long_numbers();
         }

@@ -37,9 +37,7 @@ impl<'a> Work<'a> {
 
     /// The same words may have gone to the same address by another intent: to take those for ours would lose this one.
     async fn looked(&self, delivery: &Delivery, out: &Outgoing) -> Result<Looked, StoreError> {
-        // Whoever sends it again need not have waited for its time.
-        let scheduled = self.claim.notification.send_at.filter(|_| delivery.send == 1);
-        let since = delivery.unknown_since().max(scheduled.unwrap_or(delivery.created_at));
+        let since = self.unknown_from(delivery);
         let but = self.to_its_address(delivery).await?.iter().flat_map(known_refs).cloned().collect();
         let looked = self.provider.channel.look_up(out, &Among { since, but }).await;
         let Looked::Found { provider_ref: Some(found) } = &looked else { return Ok(looked) };

@@ -32,6 +32,7 @@ mod spare;
 mod suppressions;
 mod sweeper;
 mod tokens;
+mod unknowns;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -9,6 +9,7 @@ use belfry_domain::pause::{Pause, Paused};
 use belfry_domain::{NotificationId, UnixMs, WhyCode};
 
 use crate::ports::certificate::CertificateEnd;
+use crate::ports::mail_receipts::ReceiptNews;
 use crate::ports::pauses::{KeptPause, PauseId};
 use crate::ports::schedules::Schedule;
 
@@ -32,6 +33,8 @@ pub enum ProviderNews {
     Certificate(CertificateEnd),
     /// It is slow while another is not, which gets its messages; or that is over.
     Standing { lowered: bool },
+    /// Of what is said of its mail later.
+    Receipts(ReceiptNews),
 }
 
 /// A pause as it is told: a group is the caller's own word, and may be anything.

@@ -25,6 +25,7 @@ pub mod inline;
 pub mod instant;
 pub mod json;
 pub mod links;
+mod mail_receipts;
 mod many;
 pub mod pages;
 pub mod pauses;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use belfry_domain::step::Rejected;
 use belfry_domain::timeline::Hop;
-use belfry_domain::{ChannelKind, Event, WhyCode};
+use belfry_domain::{ChannelKind, Delivery, Event, WhyCode};
 
 use super::accept::Intake;
 use super::actions::Step;
@@ -47,16 +47,15 @@ impl Intake {
             }
         }
         if let Step::Rejected(Rejected::Repeat, it) = self.carry_out(delivery, &event).await? {
-            let window = (self.ports.policy)().classes.get(&it.class).map_or(Duration::ZERO, |class| class.window);
-            let age = now.since(it.created_at);
-            self.ports.facts.record(&Fact::RepeatCaught {
-                notification: it.notification,
-                hop: Hop::Receipt,
-                age,
-                window,
-            });
+            self.caught_receipt(&it);
         }
         Ok(())
+    }
+
+    pub(super) fn caught_receipt(&self, of: &Delivery) {
+        let window = (self.ports.policy)().classes.get(&of.class).map_or(Duration::ZERO, |class| class.window);
+        let age = self.ports.clock.now().since(of.created_at);
+        self.ports.facts.record(&Fact::RepeatCaught { notification: of.notification, hop: Hop::Receipt, age, window });
     }
 
     /// `number` has told `senders` to stop. Kept only for an owner that has written to it: others are not to learn of

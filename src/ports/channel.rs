@@ -13,6 +13,7 @@ use belfry_domain::{DeliveryId, Outcome, UnixMs, Why};
 
 use super::callback::{Callback, Told, Unverified};
 use super::certificate::CertificateEnd;
+use super::mail_receipts::MailReceipts;
 use super::message::{Address, Outgoing};
 
 /// Whether a call may still be made: its claim covers it, it has not expired, no quiet hours have begun and what is paused
@@ -133,6 +134,11 @@ pub trait Channel: Send + Sync + 'static {
     /// [`Unverified`].
     fn callback(&self, _callback: &Callback<'_>) -> Result<Told, Unverified> {
         Err(Unverified)
+    }
+
+    /// Of a provider of mail that is set up for them; [`Self::callback`] is not asked then.
+    fn mail_receipts(&self) -> Option<&dyn MailReceipts> {
+        None
     }
 
     /// Until when the certificate is good that it logs in with, where it does so by one.

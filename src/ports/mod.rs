@@ -25,6 +25,8 @@ pub mod journal;
 pub mod links;
 pub mod locale;
 pub mod mail;
+pub mod mail_receipts;
+pub mod mark;
 pub mod message;
 pub mod moment;
 pub mod near;

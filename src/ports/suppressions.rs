@@ -82,13 +82,19 @@ impl Suppressed {
     /// Whom `delivery` went to has told `sender` to stop.
     #[must_use]
     pub fn stop(delivery: &Delivery, sender: &str, now: UnixMs) -> Self {
+        Self { sender: Some(sender.to_owned()), ..Self::after(delivery, SuppressionKind::Stop, now) }
+    }
+
+    /// Of whom `delivery` went to, for what became of it.
+    #[must_use]
+    pub fn after(delivery: &Delivery, kind: SuppressionKind, now: UnixMs) -> Self {
         Self {
             channel: delivery.channel,
             address_hash: delivery.address_hash.clone(),
             address_mask: delivery.address_mask.clone(),
-            kind: SuppressionKind::Stop,
+            kind,
             category: None,
-            sender: Some(sender.to_owned()),
+            sender: None,
             since: now,
             until: None,
             origin: delivery.id.to_string(),

@@ -15,6 +15,7 @@ use super::clock::Clock;
 use super::deliveries::Owner;
 use super::documents::{Documents, Name, Part, stamp};
 use super::links::SealingKey;
+use super::mark::MarkKey;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -38,6 +39,8 @@ impl Owner {
 /// Every verb that can fail does so with a [`StoreError`], and may be asked again.
 pub struct Vault {
     pub documents: Arc<dyn Documents>,
+    /// Seals the marks that mail carries.
+    pub marks: MarkKey,
     clock: Arc<dyn Clock>,
     /// The first seals, all open.
     keys: Vec<SealingKey>,
@@ -51,7 +54,7 @@ impl Vault {
     pub fn new(documents: Arc<dyn Documents>, clock: Arc<dyn Clock>, configured: &str, own: &[u8; 32]) -> Arc<Self> {
         let secrets = configured.lines().map(str::as_bytes).chain([own.as_slice()]);
         let keys = secrets.map(|secret| SealingKey::new(&[b"vault", secret].concat())).collect();
-        Arc::new(Self { documents, clock, keys, turns: Mutex::default() })
+        Arc::new(Self { documents, marks: MarkKey::new(own), clock, keys, turns: Mutex::default() })
     }
 
     /// With its key inside: what is copied to another place does not open there.

@@ -1,7 +1,9 @@
-//! The loops over queues: events in, events out, and redrives of dead letters. Each may be dropped at any point.
+//! The loops over queues: events in, events out, redrives of dead letters, and mail that comes back. Each may be dropped
+//! at any point.
 
 mod cloud_event;
 pub mod consumer;
+pub mod mailboxes;
 pub mod publisher;
 pub mod redriver;
 

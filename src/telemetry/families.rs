@@ -71,6 +71,8 @@ families! {
     plain tokens_spared: Count<1> = Family::default(), "tokens_spared", "Tokens that are live again because most were refused at once";
     plain bounces_not_kept: Count<2> = Family::default(), "bounces_not_kept", "Bounces that added no suppression";
     plain bounces_lifted: Count<1> = Family::default(), "bounces_lifted", "Suppressions lifted because most mailboxes were said not to exist";
+    plain mail_receipts: Count<2> = Family::default(), "mail_receipts", "Providers' events and mail that came back, by what came of each";
+    plain mailbox_away: Family<Set<1>, Gauge> = Family::default(), "mailbox_away", "1 while a provider's mailbox of bounces cannot be read";
     plain setup_wrong: Count<2> = Family::default(), "setup_refusals", "Messages refused for a setting that only an operator can mend";
     plain waits_cut: Count<1> = Family::default(), "waits_cut", "Waits that providers asked for and that were too long to be meant";
     plain certificates: Family<Set<1>, Gauge> = Family::default(), "certificate_end_timestamp_seconds", "When the certificate ends that a provider knows us by, in seconds since 1970";

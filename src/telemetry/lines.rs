@@ -24,7 +24,7 @@ mod steps;
 
 use steps::{About, stepped};
 
-const INTAKE: &str = "belfry::intake";
+pub(super) const INTAKE: &str = "belfry::intake";
 const ENGINE: &str = "belfry::engine";
 const STORE: &str = "belfry::store";
 const HTTP: &str = "belfry::http";
@@ -186,6 +186,7 @@ fn provider_news(provider: &str, news: ProviderNews) {
         ProviderNews::Standing { lowered: false } => {
             info!(target: ENGINE, fact = "provider_restored", provider, "it gets its share of messages again");
         }
+        ProviderNews::Receipts(news) => super::receipts::line(provider, news),
         ProviderNews::Certificate(end) => certificate(provider, end),
     }
 }

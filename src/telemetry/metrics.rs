@@ -204,6 +204,7 @@ impl Metrics {
             ProviderNews::Standing { lowered } => {
                 all.lowered.get_or_create(&[provider]).set(lowered.into());
             }
+            ProviderNews::Receipts(news) => super::receipts::count(all, provider, news),
             ProviderNews::Certificate(end) => {
                 all.certificates.get_or_create(&[provider]).set(end.at.0.div_euclid(1000));
             }

@@ -25,6 +25,7 @@ mod lines;
 mod metrics;
 mod outages;
 mod pace;
+mod receipts;
 mod schedules;
 mod tally;
 #[cfg(test)]

@@ -32,7 +32,7 @@ impl Unless {
     pub fn is_provable_on(self, channel: ChannelKind) -> bool {
         match self {
             Self::Accepted => true,
-            Self::Delivered => channel == ChannelKind::Sms,
+            Self::Delivered => matches!(channel, ChannelKind::Sms | ChannelKind::Email),
             Self::Seen => channel == ChannelKind::Inbox || ChannelKind::PUSH.contains(&channel),
         }
     }

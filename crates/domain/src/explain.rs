@@ -68,7 +68,7 @@ impl Delivery {
             State::Parked { why: ParkWhy::MayHaveArrived } => None,
             // A person's or the provider's own word about what came of it.
             State::Failed if self.resolved.is_some() => None,
-            State::Bounced if !self.gone() => None,
+            State::Bounced if !self.gone() || self.reports().any(|report| report.failed()) => None,
             State::Scheduled { .. } | State::Queued | State::Deferred { .. } | State::Sending { .. }
                 if self.maybe_sent =>
             {

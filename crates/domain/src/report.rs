@@ -3,8 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::class::Class;
 use crate::delivery::Delivery;
-use crate::lane::named_enum;
+use crate::lane::{Priority, named_enum};
 use crate::outcome::{OutcomeKind, Why};
 use crate::time::UnixMs;
 use crate::timeline::{Entry, Happened};
@@ -64,6 +65,14 @@ impl Delivery {
     #[must_use]
     pub fn is_reported_taken(&self) -> bool {
         self.reports().any(|report| self.failure_of(&report.provider_ref).is_none())
+    }
+
+    /// Whether the next call needs the provider to remember an earlier one. Not where a person has put it back since, or
+    /// its class has let it go to another provider; what is urgent rather comes twice, as often as its class allows.
+    #[must_use]
+    pub fn would_repeat_blind(&self, class: &Class) -> bool {
+        let allowed = self.lane.priority == Priority::High && self.unknowns <= class.resend_limit;
+        self.maybe_sent && self.unknowns + self.lapses > 0 && !allowed && !self.is_unknown_elsewhere()
     }
 
     /// No call of the current send whose outcome is unknown began before.

@@ -79,7 +79,7 @@ pub enum Event {
     },
     /// The message would not be the one that may have arrived already.
     Drifted,
-    /// Its endpoint takes nothing until a person has acted.
+    /// No call is made until a person has acted: its endpoint takes nothing, or its provider has forgotten its key.
     Parked(ParkWhy),
     /// A person wants it to go where its endpoint is now.
     Rebound {
@@ -742,7 +742,8 @@ impl Draft<'_> {
         let takes = match self.next.state {
             State::Accepted | State::Delivered | State::Bounced | State::Unknown | State::Parked { .. } => true,
             // Our own inbox has it, whatever is on record of the call so far.
-            _ => proves || self.next.channel == ChannelKind::Inbox,
+            // And nobody complains of a mail that has not come.
+            _ => proves || self.next.channel == ChannelKind::Inbox || kind == ReceiptKind::Complained,
         };
         if !takes {
             // Before the record of its own call, which is still under way or was lost.
@@ -773,7 +774,11 @@ impl Draft<'_> {
         if report.status == Status::Accepted && (self.next.provider_ref.as_deref() == own || !before.is_empty()) {
             return Err(self.rejected());
         }
-        if before.contains(&report.status) {
+        // A mail that bounced for the time being may bounce for good after that.
+        let worse = report.why.code == WhyCode::NoSuchRecipient
+            && self.next.channel == ChannelKind::Email
+            && !self.next.reports().any(|one| one.why.code == WhyCode::NoSuchRecipient);
+        if before.contains(&report.status) && !worse {
             return Err(Rejected::Repeat);
         }
         self.next.reached = true;
@@ -792,6 +797,10 @@ impl Draft<'_> {
             return;
         }
         let bounced = it.reports().find(|one| one.status == Status::Bounced);
+        // Relays name a mail as they like, and what comes back not at all: no other name is another chance.
+        if let Some(bounced) = bounced.filter(|_| it.channel == ChannelKind::Email) {
+            return self.end_as_reported(ReceiptKind::Bounced, bounced.clone());
+        }
         let arrived = it.reports().find(|one| {
             one.status == Status::Delivered && bounced.is_none_or(|bounced| bounced.provider_ref != one.provider_ref)
         });

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
+use super::receipts::config::ReceiptsConfig;
 use crate::ports::span::Span;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -36,6 +37,20 @@ pub struct SmtpConfig {
     pub timeouts: SmtpTimeouts,
     #[serde(default)]
     pub reuse: SmtpReuse,
+    #[serde(default)]
+    pub receipts: Option<ReceiptsConfig>,
+    #[serde(default)]
+    pub idempotency: Option<Idempotency>,
+}
+
+/// Of a provider that takes a mail only once under one key.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Idempotency {
+    /// Where it looks for the key: `Resend-Idempotency-Key`.
+    pub header: String,
+    /// How long it remembers one.
+    pub window: Span,
 }
 
 const fn default_connections() -> u16 {

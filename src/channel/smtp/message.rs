@@ -63,7 +63,8 @@ pub enum BuildError {
     Lettre(String),
 }
 
-/// Builds the copy of `mail` that goes to `out.address`.
+/// Builds the copy of `mail` that goes to `out.address`. `ours`: headers for the provider, in place of the
+/// mail's own of the same names.
 ///
 /// # Errors
 /// [`BuildError`]: permanent, the same on every attempt.
@@ -72,6 +73,7 @@ pub fn build(
     out: &Outgoing,
     sender: &Sender,
     signer: Option<&Signer>,
+    ours: &[(&str, String)],
 ) -> Result<BuiltMail, BuildError> {
     check_headers(&mail.headers)?;
     check_attachments(&mail.attachments)?;
@@ -90,7 +92,7 @@ pub fn build(
         return Err(MailProblem::NoTo.into());
     }
     let needs_smtputf8 = to.needs_smtputf8() || sender.address.needs_smtputf8() || shown.need_smtputf8();
-    let message = with_headers(mail, out, &shown);
+    let message = with_headers(mail, out, &shown, ours);
     let key = out.message_key.to_string();
     let whole = put_together(message, mail, &key)?;
     let mut bytes = Vec::with_capacity(1024);
@@ -134,7 +136,7 @@ impl Addressees {
 }
 
 /// Everything but the MIME headers. One of each: `Message-ID` and `Date` derive from the record.
-fn with_headers(mail: &EmailMessage, out: &Outgoing, shown: &Addressees) -> MessageBuilder {
+fn with_headers(mail: &EmailMessage, out: &Outgoing, shown: &Addressees, ours: &[(&str, String)]) -> MessageBuilder {
     let domain = shown.from.address.ascii_domain();
     let accepted = SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(out.created_at.0).unwrap_or(0));
     let list = |name: &'static str, boxes: &[Shown]| {
@@ -157,9 +159,10 @@ fn with_headers(mail: &EmailMessage, out: &Outgoing, shown: &Addressees) -> Mess
     builder = builder
         .raw_header(ready(HeaderName::new_from_ascii_str("Subject"), subject))
         .raw_header(ready(HeaderName::new_from_ascii_str("Message-ID"), format!("<{}@{domain}>", out.message_key)));
-    for (name, value) in &mail.headers {
+    let own = mail.headers.iter().filter(|(name, _)| !ours.iter().any(|(one, _)| one.eq_ignore_ascii_case(name)));
+    for (name, value) in own.map(|(name, value)| (name.as_str(), value)).chain(ours.iter().map(|it| (it.0, &it.1))) {
         // Names were checked above: only letters, digits, - and _.
-        if let Ok(checked) = HeaderName::new_from_ascii(name.clone()) {
+        if let Ok(checked) = HeaderName::new_from_ascii(name.to_owned()) {
             builder = builder.raw_header(ready(checked, header::unstructured(name, value)));
         }
     }

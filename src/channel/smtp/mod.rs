@@ -14,6 +14,7 @@ mod door;
 mod header;
 pub mod message;
 mod pool;
+pub mod receipts;
 pub mod reply;
 mod settings;
 mod wire;
@@ -34,12 +35,15 @@ use self::settings::Settings;
 use self::words::Unsaid;
 use super::setting::WrongSetting;
 use crate::ports::channel::{Call, Channel, CheckProblem};
+use crate::ports::mail_receipts::MailReceipts;
+use crate::ports::mark::MarkKey;
 use crate::ports::message::{Outgoing, Rendered};
 
 /// One `[providers.<name>]` of kind `smtp`.
 pub struct SmtpChannel {
     settings: Arc<Settings>,
     pool: Pool,
+    marks: Option<MarkKey>,
 }
 
 impl SmtpChannel {
@@ -49,7 +53,13 @@ impl SmtpChannel {
     /// [`WrongSetting`] names the key.
     pub fn new(config: &SmtpConfig) -> Result<Self, WrongSetting> {
         let settings = Arc::new(Settings::read(config)?);
-        Ok(Self { pool: Pool::new(settings.clone()), settings })
+        Ok(Self { pool: Pool::new(settings.clone()), settings, marks: None })
+    }
+
+    /// With the key that seals the marks of its mail, where it has `receipts`.
+    #[must_use]
+    pub fn marking(self, key: MarkKey) -> Self {
+        Self { marks: Some(key), ..self }
     }
 
     /// Everything wrong with a configuration that [`Self::new`] would stop at, key and certificate
@@ -87,7 +97,16 @@ impl SmtpChannel {
     /// [`BuildError`]: it can never be sent.
     pub fn build(&self, out: &Outgoing) -> Result<BuiltMail, BuildError> {
         let Rendered::Email(mail) = &out.message else { return Err(BuildError::NotAMail) };
-        build(mail, out, &self.settings.sender, self.settings.signer.as_ref())
+        let Settings { sender, signer, receipts, idempotency, .. } = &*self.settings;
+        let marked = receipts.as_ref().zip(self.marks.as_ref()).map(|(it, key)| (it, key.mark(out.delivery, out.send)));
+        let mut ours: Vec<(&str, String)> =
+            marked.map(|(it, mark)| it.headers(&mark, &mail.headers)).unwrap_or_default();
+        ours.extend(idempotency.as_ref().map(|it| (it.header.as_str(), out.send_key.to_string())));
+        let built = build(mail, out, sender, signer.as_ref(), &ours)?;
+        Ok(match marked.and_then(|(it, mark)| it.return_path(&mark)) {
+            Some(from) => BuiltMail { from, ..built },
+            None => built,
+        })
     }
 
     /// What no answer may be told with, whatever is sent.
@@ -125,11 +144,15 @@ impl SmtpChannel {
 impl Channel for SmtpChannel {
     /// The Message-ID is the same on every attempt, but no server is bound to look at it.
     fn repeat_guard(&self) -> RepeatGuard {
-        RepeatGuard::None
+        self.settings.idempotency.as_ref().map_or(RepeatGuard::None, |it| RepeatGuard::Key(it.window.0))
     }
 
     fn receipts(&self) -> bool {
-        false
+        self.settings.receipts.is_some()
+    }
+
+    fn mail_receipts(&self) -> Option<&dyn MailReceipts> {
+        self.settings.receipts.as_ref().map(|it| it as &dyn MailReceipts)
     }
 
     /// The sender is in the Message-ID as well.

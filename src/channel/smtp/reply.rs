@@ -14,7 +14,7 @@ pub struct Enhanced {
 }
 
 impl Enhanced {
-    fn parse(word: &str) -> Option<Self> {
+    pub(super) fn parse(word: &str) -> Option<Self> {
         let mut parts = word.split('.');
         let number = |part: Option<&str>| -> Option<u16> {
             part.filter(|it| (1..=3).contains(&it.len()) && it.bytes().all(|b| b.is_ascii_digit()))?.parse().ok()

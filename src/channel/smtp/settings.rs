@@ -10,10 +10,12 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use secrecy::ExposeSecret as _;
 
-use super::config::{AuthMechanism, DkimConfig, SmtpConfig, SmtpReuse, SmtpTimeouts};
+use super::config::{AuthMechanism, DkimConfig, Idempotency, SmtpConfig, SmtpReuse, SmtpTimeouts};
 use super::dkim::Signer;
 use super::message::Sender;
+use super::receipts::Receipts;
 use crate::channel::setting::{WrongSetting, wrong, zeros};
+use crate::ports::mail::wrong_name;
 use crate::text_file;
 
 pub(super) struct Settings {
@@ -31,6 +33,8 @@ pub(super) struct Settings {
     pub timeouts: SmtpTimeouts,
     pub reuse: SmtpReuse,
     pub connections: usize,
+    pub receipts: Option<Receipts>,
+    pub idempotency: Option<Idempotency>,
 }
 
 pub(super) struct Login {
@@ -57,6 +61,8 @@ impl Settings {
         found.extend(helo(config.helo.as_deref()).err());
         found.extend(sender(&config.from).err());
         found.extend(config.dkim.as_ref().and_then(|dkim| signer(dkim).err()));
+        found.extend(config.receipts.as_ref().and_then(|receipts| Receipts::new(receipts).err()));
+        found.extend(config.idempotency.as_ref().and_then(|it| idempotency(it).err()));
         found
     }
 
@@ -86,8 +92,15 @@ impl Settings {
             },
             reuse: config.reuse.clone(),
             connections: usize::from(config.connections),
+            receipts: config.receipts.as_ref().map(Receipts::new).transpose()?,
+            idempotency: config.idempotency.as_ref().map(idempotency).transpose()?,
         })
     }
+}
+
+fn idempotency(config: &Idempotency) -> Result<Idempotency, WrongSetting> {
+    let header = wrong_name(&config.header).map(|why| wrong("idempotency.header", why));
+    header.or(zeros(&[], &[("idempotency.window", config.window)]).pop()).map_or_else(|| Ok(config.clone()), Err)
 }
 
 fn server_name(host: &str) -> Result<ServerName<'static>, WrongSetting> {
@@ -110,20 +123,25 @@ fn zero_waits(timeouts: &SmtpTimeouts) -> Vec<WrongSetting> {
     zeros(&[], &named)
 }
 
-struct Target {
-    implicit_tls: bool,
-    user: Option<String>,
-    host: String,
-    port: u16,
+pub(super) struct Target {
+    pub implicit_tls: bool,
+    pub user: Option<String>,
+    pub host: String,
+    pub port: u16,
 }
 
 impl Target {
     /// `smtp://[user@]host[:587]` or `smtps://[user@]host[:465]`.
     fn parse(url: &str) -> Result<Self, String> {
-        let (implicit_tls, rest) = match url.split_once("://") {
-            Some(("smtp", rest)) => (false, rest),
-            Some(("smtps", rest)) => (true, rest),
-            _ => return Err("must begin with smtp:// or smtps://".into()),
+        Self::of(url, "smtp", [587, 465])
+    }
+
+    /// The same of any `scheme`; `ports` are its usual ones, without and with TLS from the first byte.
+    pub fn of(url: &str, scheme: &str, ports: [u16; 2]) -> Result<Self, String> {
+        let (implicit_tls, rest) = match url.strip_prefix(scheme).and_then(|rest| rest.split_once("://")) {
+            Some(("", rest)) => (false, rest),
+            Some(("s", rest)) => (true, rest),
+            _ => return Err(format!("must begin with {scheme}:// or {scheme}s://")),
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);
         if rest.contains(['/', '?', '#']) {
@@ -147,8 +165,7 @@ impl Target {
         };
         let port = match port {
             Some(port) => port.parse::<u16>().ok().filter(|port| *port > 0).ok_or("has no usable port")?,
-            None if implicit_tls => 465,
-            None => 587,
+            None => ports[usize::from(implicit_tls)],
         };
         let user = user.map(percent_decoded).transpose()?;
         Ok(Self { implicit_tls, user, host, port })
@@ -212,7 +229,7 @@ fn read(key: &'static str, file: &Path) -> Result<String, WrongSetting> {
 }
 
 /// The machine's own roots and those of `ca_file`.
-fn client_tls(ca_file: Option<&Path>) -> Result<rustls::ClientConfig, WrongSetting> {
+pub(super) fn client_tls(ca_file: Option<&Path>) -> Result<rustls::ClientConfig, WrongSetting> {
     let mut roots = rustls::RootCertStore::empty();
     // Single roots that cannot be read are left out; without any, every handshake says so.
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -292,6 +309,8 @@ mod tests {
             connections: 2,
             timeouts: SmtpTimeouts::default(),
             reuse: SmtpReuse::default(),
+            receipts: None,
+            idempotency: None,
         }
     }
 

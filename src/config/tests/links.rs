@@ -6,7 +6,7 @@ use super::*;
 /// Less the files that the example names and no test has.
 pub fn without_files(mut tree: toml::Table) -> toml::Table {
     let main = tree["providers"]["main"].as_table_mut().unwrap();
-    for key in ["pace", "password_file", "ca_file", "dkim"] {
+    for key in ["pace", "password_file", "ca_file", "dkim", "idempotency", "receipts"] {
         assert!(main.remove(key).is_some(), "{key}");
     }
     let redis = tree["store"]["redis"].as_table_mut().unwrap();

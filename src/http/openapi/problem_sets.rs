@@ -136,7 +136,7 @@ problem_set!(
     /// Of what a provider tells.
     ReceiptProblems =
         [Code::MethodNotAllowed, Code::NotAcceptable, Code::Internal, Code::StoreUnavailable, Code::NotFound],
-        [Code::Unverified, Code::BadBody, Code::BodyTooLarge, Code::RequestTimeout, Code::UnsupportedEncoding]
+        [Code::Unverified, Code::Busy, Code::BadBody, Code::BodyTooLarge, Code::RequestTimeout, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Of what a recipient's device tells.

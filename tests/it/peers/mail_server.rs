@@ -14,7 +14,8 @@ use super::until::until;
 pub const PASSWORD: &str = "secret";
 
 /// Postfix accepts for these; everybody else is unknown (550 5.1.1). The last stands in a domain
-/// whose mail goes to a Maildir, because Dovecot's LMTP takes no SMTPUTF8.
+/// whose mail goes to a Maildir, because Dovecot's LMTP takes no SMTPUTF8. Mail to `gone.test` is accepted
+/// and then bounces.
 const KNOWN: [&str; 2] = ["ann@example.com", "li@example.com"];
 
 pub struct MailServer {
@@ -22,13 +23,14 @@ pub struct MailServer {
     dovecot: Child,
     smtp: u16,
     imap: u16,
+    imaps: u16,
 }
 
 impl MailServer {
     /// Starts both and waits until they answer.
     pub fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let [smtp, lmtp, imap] = free_ports();
+        let [smtp, lmtp, imap, imaps] = free_ports();
         let root = folder.path();
         open_to_all(root);
         for name in ["postfix", "queue", "lib", "dovecot", "mail", "maildir"] {
@@ -40,7 +42,10 @@ impl MailServer {
         run("chown", &["mail:mail", &shown(&root.join("maildir"))]);
         fs::write(root.join("postfix/main.cf"), main_cf(root, lmtp)).unwrap();
         fs::write(root.join("postfix/master.cf"), master_cf(smtp)).unwrap();
-        fs::write(root.join("dovecot/dovecot.conf"), dovecot_conf(root, lmtp, imap)).unwrap();
+        fs::write(root.join("dovecot/dovecot.conf"), dovecot_conf(root, lmtp, [imap, imaps])).unwrap();
+        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        fs::write(root.join("dovecot/cert.pem"), made.cert.pem()).unwrap();
+        fs::write(root.join("dovecot/key.pem"), made.signing_key.serialize_pem()).unwrap();
         let dovecot = Command::new("dovecot")
             .args(["-F", "-c", &shown(&root.join("dovecot/dovecot.conf"))])
             .stdin(Stdio::null())
@@ -49,7 +54,7 @@ impl MailServer {
             .spawn()
             .expect("dovecot (Debian: dovecot-core, dovecot-lmtpd, dovecot-imapd)");
         // From here on dropped, and so stopped, whatever fails.
-        let server = Self { folder, dovecot, smtp, imap };
+        let server = Self { folder, dovecot, smtp, imap, imaps };
         run("postfix", &["-c", &shown(&server.folder.path().join("postfix")), "start"]);
         Self::wait_for(smtp, "220 ");
         Self::wait_for(lmtp, "220 ");
@@ -65,6 +70,11 @@ impl MailServer {
     /// `127.0.0.1:port` of IMAP.
     pub fn imap(&self) -> String {
         format!("127.0.0.1:{}", self.imap)
+    }
+
+    /// `127.0.0.1:port` of IMAP within TLS, and the file of the certificate that both ports have.
+    pub fn imaps(&self) -> (String, String) {
+        (format!("127.0.0.1:{}", self.imaps), shown(&self.folder.path().join("dovecot/cert.pem")))
     }
 
     /// The mails delivered to the Maildir of `utf8.test`, waited for.
@@ -159,7 +169,8 @@ virtual_minimum_uid = 1
 virtual_uid_maps = static:8
 virtual_gid_maps = static:8
 virtual_transport = lmtp:inet:127.0.0.1:{lmtp}
-transport_maps = inline:{{utf8.test=virtual:}}
+transport_maps = inline:{{utf8.test=virtual:, gone.test=virtual:}}
+recipient_delimiter = +
 mynetworks = 127.0.0.0/8
 smtpd_recipient_restrictions = permit_mynetworks, reject
 smtpd_client_connection_rate_limit = 0
@@ -197,7 +208,7 @@ fn master_cf(smtp: u16) -> String {
     out
 }
 
-fn dovecot_conf(root: &Path, lmtp: u16, imap: u16) -> String {
+fn dovecot_conf(root: &Path, lmtp: u16, [imap, imaps]: [u16; 2]) -> String {
     let root = root.display();
     format!(
         "base_dir = {root}/dovecot/run
@@ -205,7 +216,9 @@ state_dir = {root}/dovecot/state
 log_path = {root}/dovecot/log
 protocols = lmtp imap
 listen = 127.0.0.1
-ssl = no
+ssl = yes
+ssl_cert = <{root}/dovecot/cert.pem
+ssl_key = <{root}/dovecot/key.pem
 disable_plaintext_auth = no
 first_valid_uid = 1
 mail_location = maildir:{root}/mail/%u
@@ -228,7 +241,7 @@ service imap-login {{
     port = {imap}
   }}
   inet_listener imaps {{
-    port = 0
+    port = {imaps}
   }}
 }}
 "

@@ -107,6 +107,8 @@ pub fn config(url: &str) -> SmtpConfig {
         helo: None,
         ca_file: None,
         dkim: None,
+        receipts: None,
+        idempotency: None,
         connections: 1,
         timeouts: SmtpTimeouts {
             connect: long,

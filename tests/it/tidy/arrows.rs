@@ -63,6 +63,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 const LIBRARIES: &[(&str, &[&str])] = &[
     ("rusqlite", &["src/store/sqlite/"]),
     ("lettre", &["src/channel/smtp/"]),
+    ("async_imap", &["src/channel/smtp/receipts/"]),
     ("async_nats", &["src/transport/"]),
     ("lapin", &["src/transport/"]),
     ("rdkafka", &["src/transport/"]),

@@ -1,0 +1,42 @@
+//! What cannot work is refused by its key.
+
+use belfry::config::{Config, Sources};
+
+#[test]
+fn wrong_settings_are_named() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("short"), "user:hunter2").unwrap();
+    let imap =
+        |rest: &str| format!("kind = 'mail'\n[providers.main.receipts.imap]\npassword_file = '{{dir}}/short'\n{rest}");
+    let keyed = |rest: &str| format!("kind = 'mail'\n[providers.main.idempotency]\n{rest}");
+    for (receipts, key) in [
+        ("kind = 'pigeon'", "receipts.kind"),
+        ("kind = 'ses'", "receipts.topics"),
+        ("kind = 'ses'\ntopics = ['arn:aws:sns:evil.example/:1:a']", "receipts.topics"),
+        ("kind = 'ses'\ntopics = ['arn:aws:sns:eu-west-1:1:a']\nsns_url = 'http://example.com'", "receipts.sns_url"),
+        ("kind = 'sendgrid'\npublic_key = 'AAAA'", "receipts.public_key"),
+        ("kind = 'postmark'\nsecret_file = '{dir}/short'", "receipts.secret_file"),
+        ("kind = 'signed'\nsecret_file = '{dir}/short'", "receipts.secret_file"),
+        ("kind = 'mailgun'", "receipts.secret_file"),
+        ("kind = 'mailgun'\nsecret = 'hunter2'", "receipts.secret"),
+        ("kind = 'mail'\nsecret_file = '{dir}/short'", "receipts.secret_file"),
+        ("kind = 'mail'\nreturn_path = 'a-local-part-that-is-too-long@example.com'", "receipts.return_path"),
+        (&imap("url = 'imaps://mail.example.com'"), "receipts.imap.url"),
+        (&imap("url = 'imaps://u:hunter2@mail.example.com'"), "receipts.imap.url"),
+        (&imap("url = 'imaps://u@mail.example.com'\nevery = '0s'"), "receipts.imap.every"),
+        (&keyed("header = 'Message-ID'\nwindow = '1h'"), "idempotency.header"),
+        (&keyed("header = 'X-Key'\nwindow = '0s'"), "idempotency.window"),
+    ] {
+        let (file, text) = (dir.path().join("belfry.toml"), format!("[providers.main.receipts]\n{receipts}"));
+        std::fs::write(
+            &file,
+            super::sections("smtp://127.0.0.1", &text).replace("{dir}", dir.path().to_str().unwrap()),
+        )
+        .unwrap();
+        let refused = Config::load(&Sources { file: Some(file), env: [].into() }).unwrap_err();
+        let keys: Vec<&str> =
+            refused.problems.iter().map(|one| one.key.as_str()).filter(|key| !key.starts_with("channels")).collect();
+        assert_eq!(keys, [format!("providers.main.{key}")], "{receipts}: {refused}");
+        assert!(!refused.to_string().contains("hunter2"));
+    }
+}
