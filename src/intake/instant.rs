@@ -3,6 +3,9 @@
 use belfry_domain::UnixMs;
 use jiff::Timestamp;
 
+/// 0000-01-01T00:00:00Z. An offset can name an instant before it, which could not be written back in UTC.
+const FIRST: UnixMs = UnixMs(-62_167_219_200_000);
+
 /// `2026-11-29T22:06:00.123Z`; always UTC and always milliseconds, so that a replay has the same
 /// bytes. An instant outside what RFC 3339 can say becomes the nearest one that it can.
 #[must_use]
@@ -17,7 +20,7 @@ pub fn read(text: &str) -> Option<UnixMs> {
     if !looks_like_rfc3339(text.as_bytes()) {
         return None;
     }
-    text.parse::<Timestamp>().ok().map(|instant| UnixMs(instant.as_millisecond()))
+    text.parse::<Timestamp>().ok().map(|instant| UnixMs(instant.as_millisecond())).filter(|at| *at >= FIRST)
 }
 
 /// What would be right in place of a text that [`read`] makes nothing of.

@@ -37,6 +37,7 @@ fn an_address_that_is_taken_is_one_line_and_taken_again_as_it_is() {
 
 #[test]
 fn instants_and_spans_read_back() {
+    assert_eq!(instant::read("0000-01-01T00:00:00+23:59"), None);
     fuzz_text("time", 2_000, |text| {
         let at = instant::read(text).inspect(|at| assert_eq!(instant::read(&instant::rfc3339(*at)), Some(*at)));
         let span = text.parse::<Span>().inspect(|span| assert_eq!(span.to_string().parse(), Ok(*span)));

@@ -130,15 +130,10 @@ impl Reading {
         let mut answers = self.session.uid_fetch(uid.to_string(), format!("BODY.PEEK[]<0.{MOST_READ}>")).await?;
         let mut heard = None;
         while let Some(answer) = answers.try_next().await? {
-            heard = heard.or_else(|| answer.body().filter(|_| answer.uid == Some(uid)).map(read));
+            heard = heard.or_else(|| answer.body().filter(|_| answer.uid == Some(uid)).map(returned::read));
         }
         Ok(heard)
     }
-}
-
-/// Anybody can write to this mailbox: a mail that the parser breaks on must not hold up those behind it.
-fn read(mail: &[u8]) -> Heard {
-    std::panic::catch_unwind(|| returned::read(mail)).unwrap_or_default()
 }
 
 #[async_trait]

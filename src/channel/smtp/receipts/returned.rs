@@ -65,7 +65,9 @@ pub fn read(raw: &[u8]) -> Heard {
     let raw = &raw[..raw.len().min(MOST_READ)];
     let mut types = raw.windows(TYPE.len()).enumerate().filter(|(_, word)| word.eq_ignore_ascii_case(TYPE));
     let raw = types.nth(MOST_TYPES).map_or(raw, |(at, _)| &raw[..at]);
-    let mail = MessageParser::default().parse(raw);
+    // Anybody can write to a mailbox, and a mail that the parser breaks on must not hold up those behind it. It does
+    // so, with debug assertions, on a part that is cut off within its headers.
+    let mail = std::panic::catch_unwind(|| MessageParser::default().parse(raw)).unwrap_or_default();
     // Its own parts only: a report within a forwarded mail is somebody's attachment.
     let parts = mail.as_ref().map_or(&[][..], |mail| &mail.parts[..]);
     let part =
