@@ -101,8 +101,11 @@ impl Shape {
             left_out: Vec::new(),
             digest: None,
             gathered: Vec::new(),
+            asked_by: None,
+            event_id: None,
         };
         NewNotification {
+            hop: Hop::Http,
             notification,
             deliveries: vec![delivery],
             inputs,

@@ -36,7 +36,7 @@
       ["recipients", "Recipients", Recipients, "help"],
     ],
     Sending: [
-      ["planned", "Broadcasts and schedules", Planned],
+      ["planned", "Planned", Planned],
       ["templates", "Templates", Templates],
       ["repeats", "Repeats", Repeats],
       ["guarantees", "Guarantees", Guarantees],

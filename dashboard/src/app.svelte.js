@@ -61,4 +61,13 @@ export function get(path, query = {}) {
 
 export const search = (body) => call("POST", "/v1/notifications/search", { body });
 
+/** Not every text can be what it is searched as; any other failure must not pass for "nothing". */
+export const unless422 = (asked) =>
+  asked.catch((error) => (error.status === 422 ? { data: [] } : Promise.reject(error)));
+
+export async function suppressionsOf(address) {
+  const body = { channel: address.includes("@") ? "email" : "sms", address };
+  return (await unless422(call("POST", "/v1/suppressions/check", { body }))).data;
+}
+
 export const signedIn = async () => Object.assign(app, await get("/admin/api/session"));

@@ -41,6 +41,7 @@ export function providers(live) {
       lanes,
       channel: live.providers[name],
       circuit: circuits[0],
+      order: live.orders[name] ?? {},
       waiting: lanes.reduce((all, it) => all + it.waiting, 0),
       oldest: Math.max(0, ...lanes.map((it) => live.read_at - (it.oldest_due ?? Infinity))),
       rate: sum(now, `call/${name}`),
@@ -85,7 +86,7 @@ export function troubles(live) {
     add(!live.away && !alive(live).some((it) => it.roles.includes(role)), "bad", `No ${role} is there.`, "nodes");
   for (const node of live.nodes)
     add(isSilent(live, node), "warn", `${node.node} has been silent for ${span(live.now - node.at)}.`, "nodes");
-  for (const { name, circuit, waiting, oldest, calls, accepted, certificate } of providers(live)) {
+  for (const { name, circuit, order, waiting, oldest, calls, accepted, certificate } of providers(live)) {
     if (circuit)
       add(
         true,
@@ -93,6 +94,8 @@ export function troubles(live) {
         `${name} is ${circuit.service ? "partly " : ""}stopped, ${number(waiting)} waiting: ${circuit.hint}.`,
         "providers",
       );
+    add(order.diverted, "warn", `${name} is diverted.`, "providers");
+    add(order.rate, "warn", `${name} is drained at ${number(order.rate)} calls a second.`, "providers");
     add(!circuit && oldest > STUCK_MS, "warn", `The oldest for ${name} has been due for ${span(oldest)}.`, "providers");
     add(
       !circuit && (calls >= 10 || (calls >= 3 && !accepted)) && accepted < calls * 0.8,

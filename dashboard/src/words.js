@@ -42,6 +42,11 @@ export const WAITING = ["scheduled", "queued", "deferred"];
 export const LOST = ["failed", "bounced", "expired", "parked"];
 export const SKIPPED = ["suppressed", "cancelled", "superseded"];
 
+function by({ asked_by: one }, { asked_by: other }) {
+  if (!one || !other) return "";
+  return one === other ? `, both by ${one}` : `: this by ${one}, that by ${other}`;
+}
+
 /** Every way in which somebody may have got this more than once. `others`: notifications to the same person. */
 export function twice(it, others) {
   const found = [];
@@ -77,7 +82,7 @@ export function twice(it, others) {
       found.push({
         verdict: "Two requests",
         other: other.id,
-        text: `One of the same kind was asked for under another key, ${span(apart)} apart. If they mean the same, the caller has to repeat its key, or give “unique”.`,
+        text: `One of the same kind was asked for under another Idempotency-Key, ${span(apart)} apart${by(it, other)}. If they mean the same, the caller has to repeat its key, or give “unique”.`,
       });
   }
   if (found.length) return found;

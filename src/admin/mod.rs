@@ -1,6 +1,7 @@
 //! What the dashboard needs besides the API: its users, what they did, and the installation as a whole. Every verb that can fail
 //! does so with a [`StoreError`].
 
+pub mod backlog;
 pub mod history;
 pub mod logs;
 pub mod overview;
@@ -21,7 +22,9 @@ use crate::ports::circuits::OpenCircuit;
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::deliveries::Deliveries;
 use crate::ports::flows::Flows;
+use crate::ports::gatherings::Gatherings;
 use crate::ports::message::Rendered;
+use crate::ports::support::Support;
 use crate::ports::tally::Tally;
 use crate::ports::vault::Vault;
 
@@ -54,6 +57,8 @@ pub struct AdminPorts {
     pub store: StorePlace,
     pub around: Arc<dyn Surroundings>,
     pub deliveries: Arc<dyn Deliveries>,
+    pub support: Arc<dyn Support>,
+    pub gatherings: Arc<dyn Gatherings>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub dice: Arc<dyn Dice>,

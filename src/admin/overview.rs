@@ -9,6 +9,7 @@ use super::pulse::Heartbeat;
 use super::{Admin, Result, in_time, locked};
 use crate::ports::clock::Boot;
 use crate::ports::deliveries::{Depths, LaneDepth};
+use crate::ports::steering::Orders;
 use crate::ports::tally::Counters;
 
 #[derive(Clone, Default, Serialize)]
@@ -29,6 +30,7 @@ pub struct Overview {
     /// Of the last quarter of an hour.
     recent: Counters,
     nodes: Vec<Heartbeat>,
+    orders: Orders,
 }
 
 #[derive(Clone, Serialize)]
@@ -81,6 +83,7 @@ impl Admin {
             held_back,
             recent,
             nodes: self.nodes().await?,
+            orders: Orders::read(&self.ports.vault).await?,
         })
     }
 }

@@ -77,6 +77,8 @@ impl Parts {
             store: StorePlace { at, shared, durability: self.stores.durability.clone() },
             around,
             deliveries: self.stores.deliveries.clone(),
+            support: self.stores.support.clone(),
+            gatherings: self.stores.gatherings.clone(),
             vault: self.vault.clone(),
             clock: self.clock.clone(),
             dice: Arc::new(MachineDice),

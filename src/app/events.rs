@@ -85,7 +85,7 @@ impl Parts {
     pub(super) fn work_on_queues(&self, config: &Config, intake: &Arc<Intake>) {
         let Self { stores: Stores { deliveries, journal, caps, holds, .. }, node, clock, recorder, tasks, .. } = self;
         for (name, source) in &config.sources {
-            let policy = self.policy.subscribe();
+            let policy = self.steering.in_force.subscribe();
             let consumer = Arc::new(Consumer {
                 name: name.clone(),
                 intake: intake.clone(),

@@ -11,6 +11,7 @@ mod providers;
 pub mod render;
 pub mod restored;
 mod roles;
+mod steering;
 mod stores;
 
 use std::net::SocketAddr;
@@ -33,7 +34,6 @@ use crate::http::server::ServerLimits;
 use crate::machine::{MachineClock, MachineDice, MachineTasks};
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::pauses::Board;
-use crate::ports::policy::Policy;
 use crate::telemetry::{Names, Recorder};
 use crate::walker::Walker;
 
@@ -42,6 +42,7 @@ use front::{Front, Watch};
 use parts::Parts;
 use providers::Providers;
 pub use roles::{AllRoles, Role, Roles};
+use steering::Steering;
 pub use stores::{Away, NotBegun, Stores, Surroundings};
 
 /// After the grace, what was broken off still has to be written down.
@@ -75,7 +76,7 @@ pub struct RunningApp {
     walker: Option<Walker>,
     tasks: Arc<MachineTasks>,
     recorder: Arc<Recorder>,
-    policy: watch::Sender<Arc<Policy>>,
+    steering: Arc<Steering>,
     content: watch::Sender<Arc<Content>>,
     limit: watch::Sender<Option<Pace>>,
     queues: events::Queues,
@@ -124,7 +125,7 @@ pub async fn start_telling(
     let parts = Parts {
         node: format!("node-{:08x}", MachineDice.roll() >> 32),
         roles,
-        policy: watch::Sender::new(Arc::new(providers.policy(&config, address)?)),
+        steering: Steering::open(providers.policy(&config, address)?, vault.clone()).await?,
         content: watch::Sender::new(Arc::new(content)),
         limit: watch::Sender::new(config.limit()),
         tasks: Arc::default(),
@@ -135,7 +136,7 @@ pub async fn start_telling(
         pauses: Arc::new(Board::new(stores.pauses.clone())),
         stores,
     };
-    providers::tell_certificates(&parts.policy.borrow(), &*parts.recorder);
+    providers::tell_certificates(&parts.steering.in_force.borrow(), &*parts.recorder);
     let first_key = parts.first_key(&config).await?;
     // Before anything is done by its clock.
     parts.take_part().await;
@@ -143,7 +144,7 @@ pub async fn start_telling(
     let (engine, walker) = parts.work(&config, inbox, &deps.intake).await?;
     let admin = parts.admin(&config);
     front.answer(roles, deps, &admin);
-    let Parts { tasks, recorder, stores, policy, content, limit, queues, .. } = parts;
+    let Parts { tasks, recorder, stores, steering, content, limit, queues, .. } = parts;
     Ok(RunningApp {
         grace: config.engine.shutdown_grace.0,
         address,
@@ -157,7 +158,7 @@ pub async fn start_telling(
         walker,
         tasks,
         recorder,
-        policy,
+        steering,
         content,
         limit,
         queues,
@@ -266,7 +267,7 @@ impl RunningApp {
         self.recorder.set_names(names(&next));
         providers::tell_certificates(&policy, &*self.recorder);
         self.content.send_replace(Arc::new(content));
-        self.policy.send_replace(Arc::new(policy));
+        self.steering.configure(policy);
         self.queues.transports.send_replace(next.transports.clone());
         self.limit.send_replace(next.limit());
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = next;

@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::providers::Providers;
 use super::render::Templates;
+use super::steering::Steering;
 use super::{Role, Roles, Stores, keys};
 use crate::config::Config;
 use crate::content::Content;
@@ -29,7 +30,6 @@ use crate::ports::StoreError;
 use crate::ports::channel::Receipt;
 use crate::ports::clock::{Dice, Tasks as _};
 use crate::ports::pauses::Board;
-use crate::ports::policy::Policy;
 use crate::ports::suppressions::Suppressions;
 use crate::ports::vault::Vault;
 use crate::schedules;
@@ -48,7 +48,7 @@ pub(super) struct Parts {
     pub(super) vault: Arc<Vault>,
     /// What is paused, for all rooms.
     pub(super) pauses: Arc<Board>,
-    pub(super) policy: watch::Sender<Arc<Policy>>,
+    pub(super) steering: Arc<Steering>,
     pub(super) content: watch::Sender<Arc<Content>>,
     pub(super) queues: super::events::Queues,
     /// How often each API key may call.
@@ -77,7 +77,7 @@ impl Parts {
         address: SocketAddr,
     ) -> anyhow::Result<Deps> {
         let secret = self.stores.installation.secret(fresh_secret()).await?;
-        let policy = self.policy.subscribe();
+        let policy = self.steering.in_force.subscribe();
         let policy: PolicyNow = Arc::new(move || policy.borrow().clone());
         let ports = IntakePorts {
             vault: self.vault.clone(),
@@ -100,7 +100,7 @@ impl Parts {
 
         let blocklist = Blocklist::new(self.stores.suppressions.clone(), self.clock.clone(), policy.clone(), &secret);
         let pausing = Pausing::new(self.pauses.clone(), clock.clone(), facts.clone(), ports.policy.clone());
-        let current = self.policy.subscribe();
+        let current = self.steering.in_force.subscribe();
         let intake = Arc::new(Intake::new(ports, &secret));
         let schedules = ScheduleDesk::new(self.stores.schedules.clone(), intake.clone(), clock, facts);
         Ok(Deps {
@@ -147,6 +147,7 @@ impl Parts {
         self.name_sinks(config).await;
         let engine = self.engine(config, inbox, intake).await?;
         self.read_mailboxes(intake);
+        self.tasks.start("steering", Box::pin(self.steering.clone().follow(engine.clone(), self.clock.clone())));
         if !self.roles.has(Role::Worker) {
             return Ok((engine, None));
         }
@@ -159,7 +160,7 @@ impl Parts {
     /// Starts what reads mail that comes back.
     fn read_mailboxes(&self, intake: &Arc<Intake>) {
         if self.roles.has(Role::Scheduler) {
-            let policy = self.policy.subscribe();
+            let policy = self.steering.in_force.subscribe();
             let policy: PolicyNow = Arc::new(move || policy.borrow().clone());
             let reading = crate::queues::mailboxes::run(intake.clone(), policy, self.clock.clone());
             self.tasks.start("mailboxes", Box::pin(reading));
@@ -198,7 +199,7 @@ impl Parts {
 
     /// Goes through the rows of broadcasts.
     fn walk(&self, intake: Arc<Intake>) -> Walker {
-        let policy = self.policy.subscribe();
+        let policy = self.steering.in_force.subscribe();
         Walker::start(walker::Deps {
             broadcasts: self.stores.broadcasts.clone(),
             holds: self.stores.holds.clone(),
@@ -246,7 +247,7 @@ impl Parts {
             dice: Arc::new(MachineDice),
             tasks: self.tasks.clone(),
             facts: self.recorder.clone(),
-            policy: self.policy.subscribe(),
+            policy: self.steering.in_force.subscribe(),
         };
         let settings = engine::Settings {
             worker: self.node.clone(),

@@ -26,6 +26,7 @@ use crate::ports::preferences::PreferenceBook;
 use crate::ports::recipients::Recipients;
 use crate::ports::schedules::Schedules;
 use crate::ports::store_news::{StoreNews, StoreWatch};
+use crate::ports::support::Support;
 use crate::ports::suppressions::Suppressions;
 use crate::store::redis::keys::Names;
 use crate::store::redis::link::{Address, Durability, Link, LinkSettings, RedisConfig, Refused, Target, Topology};
@@ -43,6 +44,7 @@ pub struct Stores {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub support: Arc<dyn Support>,
     pub journal: Arc<dyn Journal>,
     pub documents: Arc<dyn Documents>,
     pub pauses: Arc<dyn Pauses>,
@@ -124,6 +126,7 @@ impl Stores {
             + PreferenceBook
             + Documents
             + Journal
+            + Support
             + Gatherings,
     {
         Self {
@@ -140,6 +143,7 @@ impl Stores {
             gatherings: store.clone(),
             documents: store.clone(),
             journal: store.clone(),
+            support: store.clone(),
             pauses: store.clone(),
             schedules: store.clone(),
             broadcasts: store,

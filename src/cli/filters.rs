@@ -18,6 +18,18 @@ pub struct Filters {
     /// What it belongs to
     #[arg(long)]
     group: Option<String>,
+    /// Public name of the API key that asked (key_…), or the name of a source of events
+    #[arg(long, value_name = "NAME")]
+    asked_by: Option<String>,
+    /// Of the event that it was made of
+    #[arg(long, value_name = "ID")]
+    event_id: Option<String>,
+    /// The 32 hex digits in the request's traceparent
+    #[arg(long, value_name = "ID")]
+    trace_id: Option<String>,
+    /// The provider's own name for the message: a queue id, a MessageSid, an apns-id
+    #[arg(long, value_name = "ID")]
+    provider_ref: Option<String>,
     /// code, security, receipt, transactional, digest, marketing, or your own
     #[arg(long)]
     class: Option<String>,
@@ -56,6 +68,10 @@ impl Filters {
             ("recipient", &self.recipient),
             ("reference", &self.reference),
             ("group", &self.group),
+            ("asked_by", &self.asked_by),
+            ("event_id", &self.event_id),
+            ("trace_id", &self.trace_id),
+            ("provider_ref", &self.provider_ref),
             ("class", &self.class),
             ("template", &self.template),
             ("template_version", &self.template_version),

@@ -30,9 +30,9 @@ pub enum PausesCommand {
 
 #[derive(Args)]
 pub struct AddArgs {
-    /// all, channel, provider, class, template or group
+    /// all, channel, provider, class, template, group or key
     what: String,
-    /// Which channel, provider, class, template or group
+    /// Which channel, provider, class, template, group or key
     name: Option<String>,
     /// Only what is of this tenant
     #[arg(long)]
@@ -52,9 +52,9 @@ pub struct AddArgs {
 
 #[derive(Args)]
 pub struct ResumeArgs {
-    /// A pause's id (pau_…), or what is paused: all, channel, provider, class, template or group
+    /// A pause's id (pau_…), or what is paused: all, channel, provider, class, template, group or key
     what: String,
-    /// Which channel, provider, class, template or group
+    /// Which channel, provider, class, template, group or key
     name: Option<String>,
     /// The pause of this tenant; without it the one that is everybody's
     #[arg(long)]

@@ -18,6 +18,7 @@ impl Config {
                 environment,
                 weight,
                 slow_after: channel.slow_after.map(|span| span.0),
+                diverted: false,
             }
         };
         channel.providers.iter().map(route).collect()

@@ -54,7 +54,7 @@ impl Shared {
     /// Whether what waits behind its open circuit is worth claiming, to be moved.
     pub(super) fn has_working_peer(&self, policy: &Policy, provider: &str) -> bool {
         let mut peers = FAILS_OVER.iter().flat_map(|channel| policy.peers(*channel, provider));
-        peers.any(|peer| peer.provider != provider && self.works(&peer.provider))
+        peers.any(|peer| peer.provider != provider && !peer.diverted && self.works(&peer.provider))
     }
 
     /// Where all are slow it is the network, or this machine, and nothing is won by moving.
@@ -81,6 +81,9 @@ impl Work<'_> {
         if self.peers.is_empty() || delivery.gathers().is_some() || !goes_now() {
             return Ok(None);
         }
+        if let Some(to) = self.diverted(delivery, seen) {
+            return Err(Event::FailedOver { first: Box::new(Event::Released), to });
+        }
         let held = shared.hold_for(BEHIND_CIRCUIT, DeferWhy::Breaker);
         let leaves = || self.or_elsewhere(held.clone(), Cause::CircuitOpen, delivery, seen);
         match shared.health.gate(provider, shared.deps.clock.boot()) {
@@ -92,6 +95,14 @@ impl Work<'_> {
             }
             Gate::Open | Gate::AtMost(_) => Ok(None),
         }
+    }
+
+    /// Only what the domain will let go: what it kept here would be claimed again at once, for ever.
+    fn diverted(&self, delivery: &Delivery, seen: &Seen) -> Option<Elsewhere> {
+        let is_diverted = self.peers.iter().any(|it| it.diverted && it.provider == delivery.lane.provider);
+        let may_leave = is_diverted && !delivery.maybe_sent && !delivery.is_reported_taken();
+        let to = may_leave.then(|| self.elsewhere(Cause::Diverted, delivery, seen))??;
+        (!delivery.has_left(&to.provider)).then_some(to)
     }
 
     /// What came of a call, and where it could go next.
@@ -126,7 +137,7 @@ impl Work<'_> {
             let subject = Subject { provider, ..Subject::of(delivery, &self.claim.notification, self.class) };
             pause::held_until(pauses.rules(), &subject, rules.pause_exempt, shared.deps.clock.now()).is_some()
         };
-        let others = self.peers.iter().filter(|it| it.provider != delivery.lane.provider);
+        let others = self.peers.iter().filter(|it| it.provider != delivery.lane.provider && !it.diverted);
         let usable = others.filter(|it| shared.may_work(&it.provider) && !is_paused(&it.provider));
         let faults = |name: &str| [delivery.has_left(name), !shared.works(name), shared.is_slow(name)];
         let ranked: Vec<_> = usable.map(|it| (it, faults(&it.provider))).collect();

@@ -142,6 +142,13 @@ impl Health {
         mended
     }
 
+    /// Its open circuits are due for a trial now.
+    pub(super) fn hasten(&self, provider: &str, now: Boot) {
+        if let Some(Circuits { own, services }) = self.circuits().get_mut(provider) {
+            services.values_mut().chain([own]).for_each(|breaker| breaker.hasten(now));
+        }
+    }
+
     /// Whether the provider's circuit is open because most tokens are refused.
     pub(super) fn refuses_tokens(&self, provider: &str) -> bool {
         self.circuits().get(provider).is_some_and(|of| of.own.refuses_tokens())

@@ -190,6 +190,7 @@ pub(crate) struct Shared {
 }
 
 /// A running engine.
+#[derive(Clone)]
 pub struct Engine {
     shared: Arc<Shared>,
 }
@@ -263,6 +264,12 @@ impl Engine {
     #[must_use]
     pub fn in_flight(&self) -> usize {
         self.shared.permits.in_flight()
+    }
+
+    /// Where its circuit is open one call is tried now, instead of after the circuit's wait.
+    pub fn try_one(&self, provider: &str) {
+        self.shared.health.hasten(provider, self.shared.deps.clock.boot());
+        self.shared.nudge.notify_one();
     }
 
     /// Closes every circuit: providers were reconfigured and deserve a fresh look. What waited behind an

@@ -11,7 +11,7 @@ use belfry_domain::warm_up::PaceNow;
 use belfry_domain::{Pace, PacePlan, Priority, UnixMs};
 
 use super::settle::SharedRef;
-use crate::facts::Fact;
+use crate::facts::{Fact, ProviderNews};
 use crate::ports::clock::Boot;
 use crate::ports::paces::{SHARE_LEASE, ShareAsk};
 use crate::ports::policy::Policy;
@@ -166,8 +166,9 @@ impl Pacer {
     /// Takes up the paces of `policy` as they are now; those that are new, or have come to another step.
     fn take_up(&self, policy: &Policy, now: UnixMs) -> Vec<Fact> {
         let mut shares = locked(&self.shares);
-        shares.retain(|name, _| policy.providers.get(name).is_some_and(|provider| provider.pace.is_some()));
-        let mut changed = Vec::new();
+        let gone = shares.extract_if(.., |name, _| policy.providers.get(name).is_none_or(|it| it.pace.is_none()));
+        let mut changed: Vec<_> =
+            gone.map(|(provider, _)| Fact::Provider { provider, news: ProviderNews::Unpaced }).collect();
         for (name, provider) in &policy.providers {
             let Some(plan) = &provider.pace else { continue };
             let PaceNow { pace, warming } = plan.at(now);

@@ -35,6 +35,8 @@ pub enum ProviderNews {
     Standing { lowered: bool },
     /// Of what is said of its mail later.
     Receipts(ReceiptNews),
+    /// It had a pace, and has none any more.
+    Unpaced,
 }
 
 /// A pause as it is told: a group is the caller's own word, and may be anything.

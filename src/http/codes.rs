@@ -118,7 +118,7 @@ pub async fn send(State(api): State<Shared>, allowed: Allowed<ToSend>, request: 
     Ok(answered((StatusCode::ACCEPTED, Json(CodeSent { expires_at, notification })), replayed))
 }
 
-fn not_now(api: &Shared, why: NotNow) -> Problem {
+pub(super) fn not_now(api: &Shared, why: NotNow) -> Problem {
     let (code, what, until) = match why {
         NotNow::Capped(until) => (Code::TooManyCodes, "As many codes were asked for as may be", until),
         NotNow::Locked(until) => (Code::CodesLocked, "Too many wrong codes were tried", until),

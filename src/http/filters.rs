@@ -26,6 +26,10 @@ pub const FILTERS: &[&str] = &[
     "template_version",
     "accepted_from",
     "accepted_until",
+    "asked_by",
+    "event_id",
+    "trace_id",
+    "provider_ref",
     "keys",
     "unique",
     "state",
@@ -59,6 +63,18 @@ pub struct Search {
     /// Accepted before.
     #[schema(format = DateTime, nullable = false, required = false)]
     pub accepted_until: Option<String>,
+    /// Public name of the API key that asked, or the name of a source of events.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub asked_by: Option<String>,
+    /// Of the event that it was made of.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub event_id: Option<String>,
+    /// The 32 hex digits in the request's `traceparent`.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub trace_id: Option<String>,
+    /// The provider's own name for one of its deliveries.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub provider_ref: Option<String>,
     /// Idempotency-Keys, or keys of batch items, of your own API key's namespace: found in this order.
     #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
     pub keys: Option<Vec<String>>,
@@ -105,6 +121,18 @@ pub struct Filter {
     /// Accepted before.
     #[schema(format = DateTime, nullable = false, required = false)]
     pub accepted_until: Option<String>,
+    /// Public name of the API key that asked, or the name of a source of events.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub asked_by: Option<String>,
+    /// Of the event that it was made of.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub event_id: Option<String>,
+    /// The 32 hex digits in the request's `traceparent`.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub trace_id: Option<String>,
+    /// The provider's own name for one of its deliveries.
+    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
+    pub provider_ref: Option<String>,
     /// Idempotency-Keys, or keys of batch items, of your own API key's namespace: found in this order.
     #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
     pub keys: Option<Vec<String>>,
@@ -128,6 +156,8 @@ pub(super) fn read(api: &Api, caller: &Caller, object: &Object<'_, '_>, problems
     let address_hash = word("address", 4096).map(|address| address::hash_by_form(secret, &address));
     let recipient = word("recipient", 255)
         .map(|name| NamedRecipient { hash: address::recipient_hash(secret, &owner, &name), name });
+    let [asked_by, event_id, trace_id, provider_ref] =
+        ["asked_by", "event_id", "trace_id", "provider_ref"].map(|name| word(name, 255));
     let state = word("state", 32).map(|text| text.parse::<StateName>().ok());
     let channel = word("channel", 32).map(|text| text.parse::<ChannelKind>().ok());
     for (name, right, read) in
@@ -152,6 +182,10 @@ pub(super) fn read(api: &Api, caller: &Caller, object: &Object<'_, '_>, problems
         group,
         address_hash,
         recipient,
+        asked_by,
+        event_id,
+        trace_id,
+        provider_ref,
         template,
         template_version,
         accepted_from: accepted[0],

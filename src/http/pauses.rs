@@ -26,7 +26,7 @@ use crate::ports::pauses::{KeptPause, PauseId};
 pub struct NewPause {
     #[schema(value_type = closed_sets::PausedWhat)]
     pub what: String,
-    /// Which of them: a channel, a configured provider or class, a template, a group. Left out where `what` is `all`.
+    /// Which of them: a channel, a configured provider or class, a template, a group, an API key's public name. Left out where `what` is `all`.
     #[schema(min_length = 1, max_length = 255, nullable = false, required = false, examples("marketing"))]
     pub name: Option<String>,
     /// Only of this tenant. A key that is not an operator's pauses only its own tenant's, whether it says so or not.

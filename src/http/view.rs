@@ -77,6 +77,14 @@ pub struct NotificationView {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 100)]
     pub gathered: Vec<String>,
+    /// Public name of the API key that asked, or that made its schedule or broadcast; of an event, its source's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub asked_by: Option<String>,
+    /// Of the event that it was made of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub event_id: Option<String>,
     /// Repeats recognised so far.
     pub repeats: u32,
     pub deliveries: Vec<DeliveryView>,
@@ -319,6 +327,8 @@ impl NotificationView {
             recipient: it.recipient.clone(),
             digest: it.digest.clone(),
             gathered: it.gathered.iter().map(ToString::to_string).collect(),
+            asked_by: it.asked_by.clone(),
+            event_id: it.event_id.clone(),
             repeats: record.repeats,
             left_out: it.left_out.iter().map(LeftOutView::new).collect(),
             deliveries: record.deliveries.iter().map(|one| DeliveryView::of(one, Some(it), detail, around)).collect(),

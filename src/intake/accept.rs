@@ -293,8 +293,8 @@ impl Intake {
     /// Hands the new ones to the store, which counts what it knows already, and returns what it had
     /// under each id before the first of them.
     async fn store_new(&self, candidates: &mut [Candidate]) -> Result<HashMap<NotificationId, Known>, StoreError> {
-        let made = candidates.iter_mut().filter_map(|candidate| candidate.made.as_mut().ok()?.take());
-        let mut batch: Vec<NewNotification> = made.map(|new| *new).collect();
+        let made = |it: &mut Candidate| Some(NewNotification { hop: it.hop, ..*it.made.as_mut().ok()?.take()? });
+        let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(made).collect();
         if batch.is_empty() {
             return Ok(HashMap::new());
         }

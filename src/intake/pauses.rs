@@ -70,15 +70,21 @@ impl Standing {
         self.seen.kept().iter().filter(move |one| !one.pause.is_over(now))
     }
 
-    /// The pause that it waits for, of several the oldest. Without its notification those of templates and groups are
+    /// The pause that it waits for, of several the oldest. Without its notification those of templates, groups and keys are
     /// not seen.
     #[must_use]
     pub fn holding(&self, it: &Delivery, of: Option<&Notification>, now: UnixMs) -> Option<&KeptPause> {
         if self.seen.kept().is_empty() || !it.waits_for_pause(now) {
             return None;
         }
+        self.in_the_way(it, of, now).into_iter().min_by_key(|one| one.pause.since)
+    }
+
+    /// All that would hold it if it were due now.
+    #[must_use]
+    pub fn in_the_way(&self, it: &Delivery, of: Option<&Notification>, now: UnixMs) -> Vec<&KeptPause> {
         let (subject, exempt) = (subject_of(it, of), self.exempt.contains(&it.class));
-        self.seen.kept().iter().filter(|one| one.pause.holds(&subject, exempt, now)).min_by_key(|one| one.pause.since)
+        self.seen.kept().iter().filter(|one| one.pause.holds(&subject, exempt, now)).collect()
     }
 }
 
@@ -87,6 +93,7 @@ fn subject_of<'a>(it: &'a Delivery, of: Option<&'a Notification>) -> Subject<'a>
         tenant: &it.tenant,
         template: of.and_then(|of| of.template.as_ref()).map(|template| template.name.as_str()),
         group: of.and_then(|of| of.group.as_deref()),
+        asked_by: of.and_then(|of| of.asked_by.as_deref()),
         ..Subject::of_any(&it.class, it.channel, &it.lane.provider)
     }
 }
@@ -180,7 +187,9 @@ impl Pausing {
     /// Whether all was looked at.
     async fn count(&self, all: &mut [Counted], exempt: &BTreeSet<String>) -> bool {
         let until = self.clock.boot() + COUNTING;
-        let whole = all.iter().any(|one| matches!(one.kept.pause.paused, Paused::Template(_) | Paused::Group(_)));
+        let whole = all
+            .iter()
+            .any(|one| matches!(one.kept.pause.paused, Paused::Template(_) | Paused::Group(_) | Paused::Key(_)));
         let (mut after, mut looked) = (None, 0);
         while looked < MOST_COUNTED {
             let Some(page) = self.page(after.as_deref(), whole, until).await else { return false };
@@ -249,7 +258,12 @@ pub fn in_words(paused: &Paused, groups: bool) -> String {
     match paused {
         Paused::All => "everything".into(),
         Paused::Group(_) if !groups => "a group".into(),
-        Paused::Channel(_) | Paused::Provider(_) | Paused::Class(_) | Paused::Template(_) | Paused::Group(_) => {
+        Paused::Channel(_)
+        | Paused::Provider(_)
+        | Paused::Class(_)
+        | Paused::Template(_)
+        | Paused::Group(_)
+        | Paused::Key(_) => {
             format!("the {} {}", paused.what(), paused.name().unwrap_or_default())
         }
     }
@@ -295,6 +309,7 @@ fn paused(object: &Object<'_, '_>, (policy, forced): (&Policy, bool), problems: 
         "provider" => Some(Paused::Provider(name)),
         "class" => Some(Paused::Class(name)),
         "template" => Some(Paused::Template(name)),
+        "key" => Some(Paused::Key(name)),
         _ => Some(Paused::Group(name)),
     }
 }
@@ -313,6 +328,8 @@ fn wrong_name(kind: &str, name: &str, (policy, forced): (&Policy, bool)) -> Opti
         "template" if !name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || b"_-".contains(&it)) => {
             Some("is no template's name: lowercase letters, digits, `_` and `-`".into())
         }
+        // Never the key itself: pauses stand in logs.
+        "key" if !is_key_name(name) => Some("is no API key's public name: `key_` and 12 hex digits".into()),
         "class" if !policy.classes.contains_key(name) => {
             unknown("configured class", policy.classes.keys().map(String::as_str).collect())
         }
@@ -321,6 +338,11 @@ fn wrong_name(kind: &str, name: &str, (policy, forced): (&Policy, bool)) -> Opti
         }
         _ => None,
     }
+}
+
+fn is_key_name(name: &str) -> bool {
+    name.strip_prefix("key_")
+        .is_some_and(|digits| digits.len() == 12 && digits.bytes().all(|it| it.is_ascii_hexdigit()))
 }
 
 /// A tenant's key pauses what is its tenant's.

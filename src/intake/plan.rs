@@ -81,6 +81,7 @@ pub fn plan(
     let attached = submission.inputs.take_contents(&caller.owner());
     NewNotification {
         attached,
+        hop: arrival.via,
         recipient_hash: recipient.as_deref().map(|name| address::recipient_hash(secret, &caller.owner(), name)),
         deliveries,
         collapse_groups: collapse_groups(&submission, &hashes, setting),
@@ -108,6 +109,8 @@ pub fn plan(
             left_out: submission.left_out,
             digest: submission.digest,
             gathered: Vec::new(),
+            asked_by: Some(caller.key.clone()).filter(|key| !key.is_empty()),
+            event_id: None,
         },
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_domain::notification::{Record, Tombstone};
+use belfry_domain::timeline::Hop;
 use belfry_domain::{Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
 
 use super::StoreError;
@@ -19,6 +20,8 @@ pub const MOST_ITEMS: usize = 128;
 #[derive(Clone, Debug)]
 pub struct NewNotification {
     pub notification: Notification,
+    /// What catches it, should it be a repeat.
+    pub hop: Hop,
     /// In the order of the request.
     pub deliveries: Vec<Delivery>,
     /// The frozen inputs (addresses, data, content): canonical JSON, opaque to the store.

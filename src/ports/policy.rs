@@ -61,6 +61,8 @@ pub struct Route {
     pub weight: u16,
     /// A call that takes longer is slow. Absent: none is.
     pub slow_after: Option<Duration>,
+    /// An operator wants its messages to go through its peers.
+    pub diverted: bool,
 }
 
 /// The channels on which one provider can stand in for another; on the others an address belongs to one service.
@@ -228,6 +230,7 @@ mod tests {
         let route = |provider: &str, app: &str, environment: &str| Route {
             weight: 0,
             slow_after: None,
+            diverted: false,
             provider: provider.into(),
             app: Some(app.into()),
             environment: Some(environment.into()),

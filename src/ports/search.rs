@@ -39,6 +39,12 @@ pub struct Query {
     /// That a delivery was accepted with, whatever token its device has had since.
     pub address_hash: Option<String>,
     pub recipient: Option<NamedRecipient>,
+    /// [`Notification::asked_by`].
+    pub asked_by: Option<String>,
+    pub event_id: Option<String>,
+    pub trace_id: Option<String>,
+    /// The provider's own name for one of its deliveries.
+    pub provider_ref: Option<String>,
     /// A template's name.
     pub template: Option<String>,
     /// As it was frozen at the accept.
@@ -68,6 +74,10 @@ impl Query {
             group: None,
             address_hash: None,
             recipient: None,
+            asked_by: None,
+            event_id: None,
+            trace_id: None,
+            provider_ref: None,
             template: None,
             template_version: None,
             accepted_from: None,
@@ -84,6 +94,8 @@ impl Query {
         self.owner.owns(record)
             && self.fits_notification(&record.notification)
             && self.state.is_none_or(|state| record.state() == state)
+            && (self.provider_ref.is_none()
+                || record.deliveries.iter().any(|one| one.provider_ref == self.provider_ref))
             && self.channel.is_none_or(|channel| record.channels().contains(&channel))
             && self
                 .address_hash
@@ -98,6 +110,9 @@ impl Query {
         let template = it.template.as_ref();
         same(&self.class, Some(&it.class))
             && same(&self.reference, it.reference.as_ref())
+            && same(&self.asked_by, it.asked_by.as_ref())
+            && same(&self.event_id, it.event_id.as_ref())
+            && self.trace_id.as_deref().is_none_or(|asked| Some(asked) == it.trace_id())
             && same(&self.group, it.group.as_ref())
             && same(&self.template, template.map(|template| &template.name))
             && same(&self.template_version, template.map(|template| &template.version))

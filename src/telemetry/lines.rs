@@ -187,6 +187,7 @@ fn provider_news(provider: &str, news: ProviderNews) {
             info!(target: ENGINE, fact = "provider_restored", provider, "it gets its share of messages again");
         }
         ProviderNews::Receipts(news) => super::receipts::line(provider, news),
+        ProviderNews::Unpaced => info!(target: ENGINE, fact = "unpaced", provider, "it has no pace any more"),
         ProviderNews::Certificate(end) => certificate(provider, end),
     }
 }

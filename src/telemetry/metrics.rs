@@ -205,6 +205,7 @@ impl Metrics {
                 all.lowered.get_or_create(&[provider]).set(lowered.into());
             }
             ProviderNews::Receipts(news) => super::receipts::count(all, provider, news),
+            ProviderNews::Unpaced => self.paces.remove(provider.1),
             ProviderNews::Certificate(end) => {
                 all.certificates.get_or_create(&[provider]).set(end.at.0.div_euclid(1000));
             }

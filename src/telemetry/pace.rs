@@ -29,6 +29,12 @@ impl PaceGauges {
         self.calls.get_or_create(&[("provider", provider)]).set(a_second);
     }
 
+    pub fn remove(&self, provider: Label) {
+        let of = [("provider", provider)];
+        self.calls.remove(&of);
+        self.share.remove(&of);
+    }
+
     pub fn set_share(&self, provider: Label, parts: u32, of: u32) {
         self.share.get_or_create(&[("provider", provider)]).set(f64::from(parts) / f64::from(of.max(1)));
     }

@@ -57,6 +57,9 @@ impl Tallies {
                     it.lasting.paces.insert(provider.clone(), f64::from(pace.rate()) / pace.per().as_secs_f64())
                 });
             }
+            Fact::Provider { provider, news: ProviderNews::Unpaced } => {
+                self.with(|it| it.lasting.paces.remove(provider));
+            }
             Fact::Store(StoreNews::ClockSkew { ms }) => self.with(|it| it.lasting.skew_ms = *ms),
             other => mark(other).into_iter().for_each(|mark| {
                 self.with(|it| {

@@ -14,6 +14,25 @@ impl Delivery {
         self.state.waiting() && restored.is_some_and(|restored| self.due_at <= restored)
     }
 
+    /// What it waits for whatever the rules around it say, and until when. Caps, quiet hours, pauses and circuits are
+    /// none of that: they may have changed since it was put off for them.
+    #[must_use]
+    pub fn own_wait(&self) -> Option<(&'static str, UnixMs)> {
+        match (self.state, self.gathers()) {
+            (_, Some(gathering)) => Some((DeferWhy::Gathering.name(), gathering.slot.until)),
+            (State::Scheduled { until }, _) => Some(("schedule", until)),
+            (
+                State::Deferred {
+                    why: DeferWhy::Cap | DeferWhy::QuietHours | DeferWhy::Paused | DeferWhy::Breaker,
+                    ..
+                },
+                _,
+            ) => None,
+            (State::Deferred { until, why }, _) => Some((why.name(), until)),
+            _ => None,
+        }
+    }
+
     /// What is said of it then, instead of [`Self::reason`]. `restored`: that moment, as people read it.
     #[must_use]
     pub fn reason_held_back(&self, restored: &str) -> String {

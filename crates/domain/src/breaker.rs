@@ -135,6 +135,13 @@ impl Breaker {
         *self = Self { closed_at: if was_open { Some(now) } else { self.closed_at }, ..Self::default() };
     }
 
+    /// The next trial is due now. A wait that the provider asked for is kept.
+    pub fn hasten(&mut self, now: Duration) {
+        if let Some((until, _)) = self.open.as_mut().filter(|(_, why)| *why != OpenWhy::Throttled) {
+            *until = now.min(*until);
+        }
+    }
+
     /// How many calls may be under way: one while it tries itself out.
     #[must_use]
     pub const fn on_trial(&self) -> bool {

@@ -219,6 +219,13 @@ impl Codes {
         self.requests.clear();
     }
 
+    /// Makes room for one more request, and leaves a lock as it is.
+    pub fn lift_cap_once(&mut self, rules: &CodeRules, now: UnixMs) {
+        self.forget(now);
+        let kept = usize::from(rules.limit).saturating_sub(1);
+        self.requests.drain(..self.requests.len().saturating_sub(kept));
+    }
+
     #[must_use]
     pub fn standing(mut self, rules: &CodeRules, now: UnixMs) -> Standing {
         self.forget(now);

@@ -17,6 +17,7 @@ named_enum!(
         AfterUnknown = "after_unknown",
         CircuitOpen = "circuit_open",
         Slow = "slow",
+        Diverted = "diverted",
     }
 );
 
@@ -28,6 +29,7 @@ impl Cause {
             Self::AfterUnknown => "it may have arrived from there",
             Self::CircuitOpen => "nothing goes through there",
             Self::Slow => "calls are slow there",
+            Self::Diverted => "an operator has diverted it",
         }
     }
 }

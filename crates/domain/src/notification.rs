@@ -57,6 +57,22 @@ pub struct Notification {
     /// Of a digest: the notifications that it is made of, the oldest first; no more than its class allows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gathered: Vec<NotificationId>,
+    /// Public name of the API key that asked, or that made its schedule or broadcast; of an event, its source's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub asked_by: Option<String>,
+    /// Of the event that it was made of, where that has at most [`Self::LONGEST_EVENT_ID`] bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub event_id: Option<String>,
+}
+
+impl Notification {
+    pub const LONGEST_EVENT_ID: usize = 255;
+
+    /// The 32 hex digits in its `traceparent` (W3C Trace Context, 3.2.2).
+    #[must_use]
+    pub fn trace_id(&self) -> Option<&str> {
+        self.traceparent.as_deref()?.split('-').nth(1)
+    }
 }
 
 /// A template as frozen at accept.

@@ -9,7 +9,7 @@ use crate::subject::Subject;
 use crate::time::UnixMs;
 
 /// What can be, by the names of [`Paused`].
-pub const KINDS: &[&str] = &["all", "channel", "provider", "class", "template", "group"];
+pub const KINDS: &[&str] = &["all", "channel", "provider", "class", "template", "group", "key"];
 
 /// What is paused.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,6 +21,8 @@ pub enum Paused {
     Class(String),
     Template(String),
     Group(String),
+    /// What an API key has asked for, by its public name.
+    Key(String),
 }
 
 impl Paused {
@@ -34,6 +36,7 @@ impl Paused {
             Self::Class(_) => "class",
             Self::Template(_) => "template",
             Self::Group(_) => "group",
+            Self::Key(_) => "key",
         }
     }
 
@@ -43,7 +46,9 @@ impl Paused {
         match self {
             Self::All => None,
             Self::Channel(channel) => Some(channel.name()),
-            Self::Provider(name) | Self::Class(name) | Self::Template(name) | Self::Group(name) => Some(name),
+            Self::Provider(name) | Self::Class(name) | Self::Template(name) | Self::Group(name) | Self::Key(name) => {
+                Some(name)
+            }
         }
     }
 }
@@ -80,6 +85,7 @@ impl Pause {
             Paused::Class(class) => class == subject.class,
             Paused::Template(template) => subject.template == Some(template),
             Paused::Group(group) => subject.group == Some(group),
+            Paused::Key(key) => subject.asked_by == Some(key),
         };
         covers
             && (self.forced || !exempt)

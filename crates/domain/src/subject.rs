@@ -20,6 +20,8 @@ pub struct Subject<'a> {
     pub template: Option<&'a str>,
     pub group: Option<&'a str>,
     pub scope: Option<&'a str>,
+    /// [`Notification::asked_by`].
+    pub asked_by: Option<&'a str>,
     /// The caller's own name for the recipient, where the request has one and this is not a copy to somebody else.
     pub recipient: Option<&'a str>,
     /// Keyed hash of the normalised address, as in [`Delivery::address_hash`].
@@ -43,6 +45,7 @@ impl<'a> Subject<'a> {
             template: None,
             group: None,
             scope: None,
+            asked_by: None,
             recipient: None,
             address_hash: "",
             number: None,
@@ -63,6 +66,7 @@ impl<'a> Subject<'a> {
             template: notification.template.as_ref().map(|template| template.name.as_str()),
             group: notification.group.as_deref(),
             scope: notification.scope.as_deref(),
+            asked_by: notification.asked_by.as_deref(),
             recipient: delivery.recipient_of(notification),
             address_hash: &delivery.address_hash,
             number: None,

@@ -72,6 +72,13 @@ impl PacePlan {
         Self { full, warm_up }
     }
 
+    /// The same, but never faster than `most`.
+    #[must_use]
+    pub fn at_most(self, most: Pace) -> Self {
+        let is_slower = self.full.slowed(most.rate(), most.per()).is_some();
+        Self { full: if is_slower { most } else { self.full }, ..self }
+    }
+
     /// A day's calls are spread over the day, at most an hour's together; never more than the pace allows. A clock
     /// that is ahead is a day too far.
     #[must_use]

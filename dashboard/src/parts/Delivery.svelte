@@ -1,12 +1,12 @@
 <script>
-  import { app, link } from "../app.svelte.js";
-  import { providers } from "../health.js";
+  import { link } from "../app.svelte.js";
   import { WAITING, ms, plain, span } from "../words.js";
   import Act from "./Act.svelte";
   import Badge from "./Badge.svelte";
   import Message from "./Message.svelte";
   import Time from "./Time.svelte";
-  let { it, of } = $props();
+  import Waits from "./Waits.svelte";
+  let { it, of, story } = $props();
   let message = $state.raw();
   const path = $derived(`POST /v1/deliveries/${it.id}`);
   // The send that stood on the screen at the click, whatever comes while the dialog is open.
@@ -18,20 +18,13 @@
     Delivered: it.state === "delivered" || seen,
     Seen: seen,
   });
-  const names = $derived({
-    all: null,
-    channel: it.channel,
-    provider: it.provider,
-    class: of.class,
-    template: of.template?.name,
-    group: of.group,
-  });
-  const pauses = $derived(
-    app.live.pauses.filter(
-      (pause) => names[pause.what] === pause.name && (!pause.tenant || app.owner.startsWith(`${pause.tenant}/`)),
-    ),
+  // A repeat is the notification's: it stands in each of its deliveries.
+  const timeline = $derived(
+    [...it.timeline, ...story.repeats.map(({ at, hop, by }) => ({ at, what: "repeat_caught", via: hop, by }))]
+      .map((entry) => (entry.what === "received" ? { ...entry, by: of.asked_by } : entry))
+      .sort((one, other) => ms(one.at) - ms(other.at)),
   );
-  const provider = $derived(providers(app.live).find((one) => one.name === it.provider));
+  const own = $derived(story.deliveries[it.id]);
 
   function headline(entry) {
     const detail = entry.outcome ?? entry.deferred_for ?? entry.receipt ?? entry.resolution ?? entry.state;
@@ -66,20 +59,9 @@
         text="{level}: {is ? 'yes' : it.may_have_arrived && it.state !== 'bounced' ? 'not known' : 'no'}"
       />{/each}
   </div>
-  {#if WAITING.includes(it.state)}<h3>Why it waits</h3>
-    <ul>
-      {#if ms(it.due_at) > app.live.now}<li>
-          It is next looked at in {span(ms(it.due_at) - app.live.now)}, at <Time at={it.due_at} />.
-        </li>{/if}
-      {#each pauses as pause}<li><a href={link("stop")}>A pause stands on {pause.what} {pause.name}</a>.</li>{/each}
-      {#if provider?.circuit && !provider.circuit.service}<li>
-          <a href={link("providers")}>{it.provider} is stopped</a>: {provider.circuit.hint}.
-        </li>{/if}
-      {#if provider?.oldest > 5000}<li>The oldest for {it.provider} has been due for {span(provider.oldest)}.</li>{/if}
-      <li>It expires at <Time at={it.expires_at} />.</li>
-    </ul>{/if}
+  {#if WAITING.includes(it.state)}<Waits {it} rules={own.waits} />{/if}
   <ol class="timeline">
-    {#each it.timeline as entry}<li>
+    {#each timeline as entry}<li>
         <Time at={entry.at} />
         <div>
           <b>{headline(entry)}</b>{#if entry.until}<small>
@@ -90,11 +72,14 @@
               The digest
             </a>{/if}
           {#if entry.worker}<small>
-              {entry.worker} · fence {entry.fence}{"took_ms" in entry ? ` · ${span(entry.took_ms)}` : ""}
+              {entry.worker} · lease {span(own.lease_ms)} · fence {entry.fence}{"took_ms" in entry
+                ? ` · ${span(entry.took_ms)}`
+                : ""}
             </small>{/if}
         </div>
       </li>{/each}
   </ol>
+  {#if of.repeats > story.repeats.length}<p class="faint">Of {of.repeats} repeats the latest are shown.</p>{/if}
   {#if it.timeline_left_out}<p class="faint">{it.timeline_left_out} entries in the middle are not kept.</p>{/if}
   <div class="row">
     {#if of.class !== "code"}

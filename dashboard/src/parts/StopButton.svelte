@@ -15,7 +15,7 @@
         const page = await call("POST", "/v1/cancellations", {
           why,
           owner,
-          body: { filter: { [what]: name }, why, cursor },
+          body: { filter: { [what === "key" ? "asked_by" : what]: name }, why, cursor },
         });
         for (const kind in all) all[kind] += page[kind];
         progress(`${number(all.cancelled)} cancelled… keep this page open`);

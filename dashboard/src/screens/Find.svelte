@@ -1,15 +1,18 @@
 <script>
-  import { app, call, may, search } from "../app.svelte.js";
+  import { app, may, search, suppressionsOf, unless422 } from "../app.svelte.js";
   import Found from "../parts/Found.svelte";
   import Lines from "../parts/Lines.svelte";
   import Load from "../parts/Load.svelte";
   import Suppressions from "../parts/Suppressions.svelte";
 
-  // Not every text can be each of these; any other failure must not pass for "nothing".
-  const unless422 = (asked) => asked.catch((error) => (error.status === 422 ? { data: [] } : Promise.reject(error)));
   async function everyWay(text) {
     const pages = await Promise.all(
-      [{ address: text }, { recipient: text }, { reference: text }, { group: text }, { keys: [text] }]
+      [
+        ...["address", "recipient", "reference", "group", "event_id", "provider_ref"].map((name) => ({ [name]: text })),
+        { keys: [text] },
+        // Alone, or within a whole traceparent.
+        ...(text.toLowerCase().match(/\b[0-9a-f]{32}\b/) ?? []).map((trace_id) => ({ trace_id })),
+      ]
         .map(search)
         .map(unless422),
     );
@@ -21,11 +24,7 @@
   }
 
   async function find(text) {
-    const body = { channel: text.includes("@") ? "email" : "sms", address: text };
-    const [found, { data: suppressions }] = await Promise.all([
-      everyWay(text),
-      unless422(call("POST", "/v1/suppressions/check", { body })),
-    ]);
+    const [found, suppressions] = await Promise.all([everyWay(text), suppressionsOf(text)]);
     const spellings = new Set([
       text.toLowerCase(),
       text.toLowerCase().replace(/\+[^@]*@/, "@"),
@@ -38,7 +37,8 @@
 
 {#if !may("help")}<p class="empty">Your role finds by the id of a notification or a delivery only.</p>
 {:else if !app.searched}<p class="empty">
-    Press <kbd>/</kbd> and type a whole address, a recipient, a reference, a group, an Idempotency-Key or an id.
+    Press <kbd>/</kbd> and type a whole address, a recipient, a reference, a group, an Idempotency-Key, or the id of a notification,
+    an event, a trace or a provider's message.
   </p>
 {:else}{#key app.searched}<Load from={() => find(app.searched)}>
       {#snippet children({ rows, more, near, suppressions })}

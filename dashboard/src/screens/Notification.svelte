@@ -11,14 +11,17 @@
   async function read() {
     const it = await get(`/v1/${id.startsWith("dlv_") ? "deliveries" : "notifications"}/${id}`);
     const same = it.recipient ? { recipient: it.recipient } : searched && { address: searched };
-    const others = same && may("help") ? (await search(same)).data : [];
+    const [story, { data: others }] = await Promise.all([
+      get(`/admin/api/notifications/${it.id}`),
+      same && may("help") ? search(same) : { data: [] },
+    ]);
     // Else what was searched for last is somebody else's address.
-    return { it, others: others.some((one) => one.id === it.id) && others };
+    return { it, story, others: others.some((one) => one.id === it.id) && others };
   }
 </script>
 
 <Load from={read} every={3}>
-  {#snippet children({ it, others })}
+  {#snippet children({ it, story, others })}
     {@const facts = {
       Id: it.id,
       Class: it.class,
@@ -27,12 +30,14 @@
       Reference: it.reference,
       Group: it.group,
       Scope: it.scope,
+      "Asked by": it.asked_by,
+      Event: it.event_id,
       Trace: it.traceparent,
       Repeats: `${it.repeats} caught`,
     }}
     <div class="split">
       <div>
-        {#each it.deliveries as one (one.id)}<Delivery it={one} of={it} />{/each}
+        {#each it.deliveries as one (one.id)}<Delivery it={one} of={it} {story} />{/each}
         {#each it.left_out ?? [] as one}<p class="card">
             Nothing went to the device {one.device}: its token is {one.why}.
           </p>{/each}

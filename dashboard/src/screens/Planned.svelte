@@ -65,3 +65,14 @@
         />{/if}
     </td>{/snippet}
 </Pages>
+<h2>Digests that gather</h2>
+<Pages
+  path="/admin/api/digests"
+  every={10}
+  heads={["To", "Items", "Goes out"]}
+  empty="None. A class with “gather” sends what comes within a time as one message."
+>
+  {#snippet row(it)}<td>
+      <a href={link("notification", it.first)}>{it.channel} to {it.address}</a><small>{it.class}</small>
+    </td><td>{it.items}</td><td><Time at={it.until} /></td>{/snippet}
+</Pages>

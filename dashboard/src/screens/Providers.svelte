@@ -2,11 +2,17 @@
   import { app } from "../app.svelte.js";
   import { flows, providers } from "../health.js";
   import Act from "../parts/Act.svelte";
+  import Backlog from "../parts/Backlog.svelte";
   import Badge from "../parts/Badge.svelte";
   import Pages from "../parts/Pages.svelte";
   import Table from "../parts/Table.svelte";
   import Time from "../parts/Time.svelte";
   import { number, plain, span } from "../words.js";
+  const order = (it, what) => ({
+    to: `POST /admin/api/providers/${it.name}`,
+    body: ({ rate }) => ({ what, rate: rate && Number(rate) }),
+    then: () => "All nodes go by it within seconds.",
+  });
 </script>
 
 {#each providers(app.live).sort((one, other) => !one.circuit - !other.circuit) as it (it.name)}
@@ -14,10 +20,14 @@
   <section class={["card", it.circuit && "bad"]}>
     <div class="row spread">
       <h2>{it.name} <span class="faint">{it.channel}</span></h2>
-      <Badge
-        tone={it.circuit ? "bad" : paused ? "warn" : "good"}
-        text={it.circuit ? "circuit open" : paused ? "paused" : "circuit closed"}
-      />
+      <div class="row">
+        {#if it.order.diverted}<Badge tone="warn" text="diverted" />{/if}
+        {#if it.order.rate}<Badge tone="warn" text="drained at {number(it.order.rate)}/s" />{/if}
+        <Badge
+          tone={it.circuit ? "bad" : paused ? "warn" : "good"}
+          text={it.circuit ? "circuit open" : paused ? "paused" : "circuit closed"}
+        />
+      </div>
     </div>
     {#if it.circuit}<p class="reason">
         Since <Time at={it.circuit.since} />{it.circuit.service ? `, to ${it.circuit.service}` : ""}: {it.circuit.hint} ({plain(
@@ -45,6 +55,7 @@
           </td><td>{lane.oldest_due ? span(app.live.read_at - lane.oldest_due) : "–"}</td>{/snippet}
       </Table>
     </div>
+    {#if it.waiting}<Backlog provider={it.name} />{/if}
     <div class="row">
       {#if it.circuit}<Act
           label="Reload credentials"
@@ -53,10 +64,39 @@
           then={() => "The nodes were asked to reload. The overview says what came of it."}
         />
         <Act
+          label="Try one"
+          {...order(it, "try_one")}
+          says="Each worker makes one call now. If it is taken the circuit closes. A wait that {it.name} itself asked for is kept."
+        />
+        <Act
           label="Acknowledge"
           to="POST /admin/api/notes"
           body={({ why }) => ({ why: `${it.name}: ${why}` })}
           says="Your note stands on the overview, for whoever comes next."
+        />{/if}
+      <Act
+        label="Drain at a rate"
+        {...order(it, "drain")}
+        fields={[
+          { name: "rate", label: "Calls a second, of all nodes", type: "number", min: 1, value: it.order.rate ?? 10 },
+        ]}
+        says="{it.name} is called no faster until you take that back. Login codes go first."
+      />
+      {#if it.order.rate}<Act
+          label="Full rate"
+          {...order(it, "full_rate")}
+          says="It is called as fast as is configured."
+        />{/if}
+      {#if it.order.diverted}<Act
+          label="Take back"
+          {...order(it, "take_back")}
+          says="{it.name} gets its share of new messages again."
+        />{:else if app.live.stand_ins[it.name]?.length}<Act
+          label="Divert"
+          {...order(it, "divert")}
+          says="What waits for it and what follows goes through {app.live.stand_ins[it.name].join(
+            ' or ',
+          )}. What may have arrived stays here, so that nobody gets it twice."
         />{/if}
       {#if !paused}<Act
           label="Pause"

@@ -1,11 +1,14 @@
 <script>
-  import { call } from "../app.svelte.js";
+  import { call, search } from "../app.svelte.js";
+  import Act from "../parts/Act.svelte";
   import Badge from "../parts/Badge.svelte";
+  import Caps from "../parts/Caps.svelte";
   import Load from "../parts/Load.svelte";
   import Suppressions from "../parts/Suppressions.svelte";
   import Table from "../parts/Table.svelte";
   import Time from "../parts/Time.svelte";
-  let body = $state.raw();
+  let body = $state.raw(),
+    whole = $state.raw();
 </script>
 
 <form
@@ -19,9 +22,20 @@
 </form>
 {#if body}{#key body}<Load from={() => call("POST", "/admin/api/recipient", { body })}>
       {#snippet children({ stored, preferences })}
-        {#if stored}<p class="card">
-            {[stored.id, stored.email, stored.phone, stored.locale, stored.time_zone].filter(Boolean).join(" · ")}
-          </p>
+        {#if stored}{@const { email, phone } = whole?.of === body ? whole : stored}
+          <div class="card row spread">
+            <span>{[stored.id, email, phone, stored.locale, stored.time_zone].filter(Boolean).join(" · ")}</span>
+            {#if email || phone}<Act
+                label="Show addresses"
+                to="POST /admin/api/addresses"
+                body={() => body}
+                says="They are somebody's own."
+                then={(told) => {
+                  whole = { ...told, of: body };
+                  return "";
+                }}
+              />{/if}
+          </div>
           <h2>Devices</h2>
           <Table
             heads={["Device", "Token", "Standing", "Registered"]}
@@ -47,6 +61,7 @@
             </td>{/snippet}
         </Table>
       {/snippet}
-    </Load>{/key}{/if}
+    </Load>
+    <Load from={() => search(body)}>{#snippet children({ data })}<Caps rows={data} />{/snippet}</Load>{/key}{/if}
 <h2>All suppressions</h2>
 <Suppressions />

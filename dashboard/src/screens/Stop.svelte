@@ -15,6 +15,7 @@
       .flatMap((it) => [
         ["group", it.group],
         ["template", it.template?.name],
+        ["key", it.asked_by?.startsWith("key_") && it.asked_by],
       ])
       .filter(([, name]) => name);
     return [...Map.groupBy(kinds, String).values()].sort((one, other) => other.length - one.length).slice(0, 8);
@@ -28,13 +29,13 @@
     says="{what} {name ??
       ''} of this tenant waits until it is resumed, or expires. Login codes and security alerts go on."
   />
-  {#if ["group", "template"].includes(what)}<StopButton {what} {name} />{/if}{/snippet}
+  {#if ["group", "template", "key"].includes(what)}<StopButton {what} {name} />{/if}{/snippet}
 <h2>Going out now</h2>
 <Load from={() => get("/v1/notifications", { limit: 100 })}>
   {#snippet children({ data })}<Table
       heads={["What", `Of the latest ${data.length}`, "Action"]}
       rows={busiest(data)}
-      empty="None of the latest has a group or a template."
+      empty="None of the latest has a group, a template or an API key."
     >
       {#snippet row(all)}<td>{all[0][0]} <b>{all[0][1]}</b></td><td>{all.length}</td><td>
           <div class="row">{@render buttons(all[0][0], all[0][1])}</div>
@@ -44,7 +45,7 @@
 {#if may("operate")}<h2>Something else</h2>
   <div class="row">
     <select aria-label="What" bind:value={what}>
-      {#each ["group", "template", "class", "channel", "provider", "all"] as it}<option>{it}</option>{/each}
+      {#each ["group", "template", "key", "class", "channel", "provider", "all"] as it}<option>{it}</option>{/each}
     </select>
     {#if what === "all"}{@render buttons(what)}{:else}<input
         aria-label="Its name"

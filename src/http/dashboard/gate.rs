@@ -39,6 +39,10 @@ const KEPT: &[&str] = &[
     "include",
     "canary",
     "purpose",
+    "channel",
+    "rate",
+    "asked_by",
+    "deliveries",
     "to",
 ];
 

@@ -47,6 +47,7 @@ async fn now(api: &Shared, admin: &Admin) -> Value {
     all["now"] = json!(now);
     all["store"] = json!(admin.ports.store);
     all["providers"] = json!(BTreeMap::from_iter(providers));
+    all["stand_ins"] = policy.providers.keys().map(|it| (it, super::providers::stand_ins(&policy, it))).collect();
     all["pauses"] = pauses.collect();
     all["window_s"] = json!(policy.classes.values().map(|class| class.window.as_secs()).min());
     all

@@ -79,6 +79,15 @@ pub(super) async fn recipient(
     Ok(Json(json!({"stored": stored, "preferences": preferences::read(api, other, Named(name)).await?.0})))
 }
 
+/// Whole. Tokens of devices are secrets, and shown to nobody.
+pub(super) async fn addresses(State(api): State<Shared>, allowed: Allowed<ToSee>, request: Request) -> Answer {
+    let name =
+        api.fields(request, &["recipient"], |it, problems| it.required("recipient", line(255), problems)).await?;
+    let found = api.stored("recipient", api.deps.registrar.recipient(&allowed.caller.owner(), &name)).await?;
+    let profile = found.ok_or_else(Problem::not_found)?.profile;
+    Ok(Json(json!({"email": profile.email.map(|it| it.email.0), "phone": profile.phone.map(|it| it.0)})))
+}
+
 /// Rendering all of a template takes a while.
 async fn beside(work: impl FnOnce() -> Value + Send + 'static) -> Answer {
     tokio::task::spawn_blocking(work).await.map(Json).map_err(|_| Problem::new(Code::Internal, "Rendering broke off."))

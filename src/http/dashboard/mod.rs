@@ -1,9 +1,12 @@
 //! The dashboard: its files, and what it asks beyond `/v1`. None of `/admin/api` is promised to stay.
 
 mod calls;
+mod codes;
 mod gate;
 mod installation;
 mod messages;
+mod providers;
+mod rules;
 mod users;
 
 use std::sync::Arc;
@@ -43,7 +46,15 @@ pub(super) fn around(routes: Router<Shared>, api: &Shared, admin: Arc<Admin>) ->
         .route("/admin/api/refused", get(installation::refused))
         .route("/admin/api/reload", post(installation::reload))
         .route("/admin/api/notes", post(installation::note))
+        .route("/admin/api/providers/{id}", get(providers::backlog).post(providers::order))
+        .route("/admin/api/digests", get(providers::digests))
+        .route("/admin/api/notifications/{id}", get(rules::story))
+        .route("/admin/api/caps", post(rules::caps))
+        .route("/admin/api/caps/lift", post(rules::lift_cap))
+        .route("/admin/api/codes/lift", post(codes::lift_cap))
+        .route("/admin/api/codes/send", post(codes::send_otherwise))
         .route("/admin/api/recipient", post(messages::recipient))
+        .route("/admin/api/addresses", post(messages::addresses))
         .route("/admin/api/messages/{id}", post(messages::reveal))
         .route("/admin/api/templates", get(messages::templates))
         .route("/admin/api/templates/{id}", get(messages::samples).post(messages::test_send))

@@ -39,6 +39,7 @@ impl BroadcastDesk {
         let text = |name| said.as_ref()?.member(NOTIFICATION)?.member(name).and_then(Node::text);
         let holds = |asked: &Option<String>, own: Option<&str>| asked.is_none() || asked.as_deref() == own;
         Ok(holds(&query.class, Some(&it.class))
+            && holds(&query.asked_by, Some(&it.by))
             && holds(&query.template, text("template"))
             && holds(&query.group, text("group").or(Some(&it.id.to_string()))))
     }
@@ -52,6 +53,9 @@ const fn finds_whole_runs(query: &Query) -> bool {
             after: None,
             ids: None,
             reference: None,
+            event_id: None,
+            trace_id: None,
+            provider_ref: None,
             recipient: None,
             address_hash: None,
             channel: None,

@@ -208,6 +208,19 @@ impl Intake {
         self.ports.facts.record(&Fact::CodesUnlocked { by: caller.key.clone() });
         Ok(())
     }
+
+    /// One more request is taken; tries and a lock stay as they are.
+    ///
+    /// # Errors
+    /// [`StoreError`]: it may be asked again.
+    pub async fn lift_code_cap(&self, caller: &Caller, holder: &Holder) -> Result<(), StoreError> {
+        let rules = (self.ports.policy)().codes;
+        let lift = |codes: &mut Option<Codes>| {
+            codes.iter_mut().for_each(|it| it.lift_cap_once(&rules, self.ports.clock.now()));
+            codes.take_if(|codes| codes.until().is_none());
+        };
+        self.ports.vault.change(holder.key(caller).into(), lift).await
+    }
 }
 
 fn read(text: &str, against: Against<'_>) -> Result<Submission, Stopped> {

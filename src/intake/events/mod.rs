@@ -153,13 +153,10 @@ impl Intake {
                 return Err(refused(FieldProblem::new("/time", "is longer ago than its class's expiry: expired")));
             }
             let arrival = Arrival { key: String::new(), via: Hop::Queue, traceparent: it.traceparent.clone() };
-            Ok(plan(
-                submission,
-                it.id,
-                &arrival,
-                print.clone(),
-                Setting { policy: &policy, secret: self.secret(), caller: asker.caller, now },
-            ))
+            let setting = Setting { policy: &policy, secret: self.secret(), caller: asker.caller, now };
+            let mut new = plan(submission, it.id, &arrival, print.clone(), setting);
+            new.notification.event_id.clone_from(&it.event_id);
+            Ok(new)
         });
         Ok(Candidate::derived(it.id, it.hop, print, made))
     }

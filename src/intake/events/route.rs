@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use belfry_domain::timeline::Hop;
-use belfry_domain::{NotificationId, UnixMs};
+use belfry_domain::{Notification, NotificationId, UnixMs};
 use serde_json::{Map, Value as Json, json};
 
 use super::Fate;
@@ -27,6 +27,7 @@ pub struct Routed {
     /// JSON text of the event's type and data: a repeat has the same, whatever a relay did to the rest.
     pub(super) essence: String,
     pub(super) traceparent: Option<String>,
+    pub(super) event_id: Option<String>,
     pub(super) time: Option<UnixMs>,
     pub(super) recipient: Option<String>,
     /// As `POST /v1/notifications` takes it.
@@ -76,6 +77,7 @@ pub fn routed(received: &Received, source: &str, rules: &SourceRules, now: UnixM
     let trace = found("/traceparent")
         .or(received.attributes.get("traceparent").map(String::as_str))
         .and_then(well_formed_trace);
+    let event_id = (id.len() <= Notification::LONGEST_EVENT_ID).then(|| id.to_owned());
     let Owner { tenant, environment } = &rules.owner;
     let one = |(name, route): (&String, &EventRoute)| {
         let (id, hop) = match event.maybe(route.unique.as_ref()) {
@@ -89,6 +91,7 @@ pub fn routed(received: &Received, source: &str, rules: &SourceRules, now: UnixM
             hop,
             essence: essence.clone(),
             traceparent: trace.clone(),
+            event_id: event_id.clone(),
             time,
             recipient,
             request,

@@ -14,6 +14,7 @@ use super::link::Need;
 use super::store::{Ask, RedisStore, decimal, signed};
 use crate::ports::StoreError;
 use crate::ports::deliveries::{Accepted, CollapseGroup, MOST_ITEMS, NewNotification};
+use crate::ports::support::Repeat;
 
 /// Parts of calls that wait for a shard's next round trip. More callers wait their turn.
 const QUEUE: usize = 256;
@@ -25,6 +26,8 @@ pub(super) struct Item {
     id: NotificationId,
     values: NewValues,
     position: u64,
+    /// What is kept of it should it be a repeat.
+    repeat: String,
     /// What of it waits to be claimed: its lane, whether alone, and when it is due.
     waiting: Vec<(Lane, bool, UnixMs)>,
 }
@@ -82,7 +85,7 @@ impl RedisStore {
             let id = new.notification.id;
             let waiting = new.deliveries.iter().filter(|one| one.state.waiting());
             let waiting = waiting.map(|one| (one.lane.clone(), one.claim_alone(), one.due_at)).collect();
-            let item = Item { id, values: NewValues::of(new)?, position, waiting };
+            let item = Item { id, values: NewValues::of(new)?, position, repeat: Repeat::line(new), waiting };
             let shard = self.names.shard_of(&id.0);
             match places.iter_mut().find(|(other, ..)| *other == shard) {
                 Some((_, indexes, items)) => {
@@ -147,12 +150,12 @@ impl RedisStore {
 
     async fn accept_items(&self, shard: u16, parts: &[Part]) -> Result<Vec<Result<Known>>> {
         let items: Vec<&Item> = parts.iter().flat_map(|part| &part.items).collect();
-        let mut args = Vec::with_capacity(items.len() * 10 + 1);
+        let mut args = Vec::with_capacity(items.len() * 11 + 1);
         args.push(decimal(0_u32));
         for item in &items {
             let NewValues { notification, entries, deliveries, attached } = &item.values;
             args.extend([decimal(item.position), item.id.0.as_bytes().to_vec(), notification.clone()]);
-            args.extend([entries.clone(), decimal(deliveries.len() as u64)]);
+            args.extend([entries.clone(), item.repeat.as_bytes().to_vec(), decimal(deliveries.len() as u64)]);
             for one in deliveries {
                 args.extend([one.id.0.as_bytes().to_vec(), one.value.clone(), one.lane.clone(), one.tenant.clone()]);
                 args.push(signed(one.due.0));

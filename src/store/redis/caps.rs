@@ -23,7 +23,7 @@ use crate::ports::deliveries::MOST_ITEMS;
 /// Most ledgers in one call of a script; those of one ask stay together.
 const MOST_LEDGERS: usize = MOST_ITEMS;
 
-fn millis(span: std::time::Duration) -> Vec<u8> {
+pub(super) fn millis(span: std::time::Duration) -> Vec<u8> {
     signed(i64::try_from(span.as_millis()).unwrap_or(i64::MAX))
 }
 

@@ -1,6 +1,7 @@
 //! Values as they stand in Redis: a head of fixed length that scripts read and write, then texts that
 //! only Belfry reads. The heads' layouts are those of `lua/common.lua` and `lua/record.lua`.
 
+mod claim;
 mod event;
 mod head;
 mod hex;
@@ -19,10 +20,11 @@ use crate::ports::StoreError;
 use crate::ports::attachments::Attached;
 use crate::ports::deliveries::{CollapseGroup, NewNotification, Token};
 
+pub use claim::read_claim;
 use head::Head;
 pub use hex::all_digits;
 use index::entries;
-pub use index::{Kind, entry, index_hash, state_hash};
+pub use index::{Kind, entry, index_hash, provider_hash, state_hash};
 use stored::InHead;
 use text::{pack_inputs, unpack_inputs};
 
@@ -33,6 +35,8 @@ const SPENT: u8 = 2;
 const HELD_ALONE: u8 = 4;
 const RECEIPT: u8 = 8;
 const UNNEEDED: u8 = 16;
+/// Its provider's name for it is in the index.
+const NAMED: u8 = 32;
 
 /// Bytes of a worker's name in a claim.
 pub const WORKER: usize = 24;
@@ -103,7 +107,7 @@ pub fn worker_name(name: &str) -> Result<[u8; WORKER]> {
 
 /// A delivery's state and times as its script needs them: `put.lua`.
 pub fn fixed(delivery: &Delivery) -> Vec<u8> {
-    let mut out = Vec::with_capacity(38);
+    let mut out = Vec::with_capacity(45);
     out.extend([state_code(delivery.state.name()), flags(delivery)]);
     out.extend(at(delivery.ended_at));
     out.extend(six(delivery.rev));
@@ -111,6 +115,7 @@ pub fn fixed(delivery: &Delivery) -> Vec<u8> {
     out.extend(at(Some(delivery.due_at)));
     out.extend(at(receipt(delivery)));
     out.extend(at(delivery.timeline.latest()));
+    out.extend(delivery.provider_ref.iter().flat_map(|id| entry(Kind::Provider, provider_hash(&delivery.tenant, id))));
     out
 }
 
@@ -133,6 +138,7 @@ fn flags(delivery: &Delivery) -> u8 {
         | flag(delivery.spent, SPENT)
         | flag(receipt(delivery).is_some(), RECEIPT)
         | flag(delivery.is_unneeded(), UNNEEDED)
+        | flag(delivery.provider_ref.is_some(), NAMED)
 }
 
 /// A claim's token as scripts compare it.
@@ -355,29 +361,6 @@ fn read_collapse(bytes: &[u8]) -> Result<Option<CollapseGroup>> {
     let Some((version, group)) = bytes.split_first_chunk::<16>() else { return Ok(None) };
     let group = String::from_utf8(group.to_vec()).map_err(|_| corrupt("a collapse group"))?;
     Ok(Some(CollapseGroup { group, version: version_of(version)? }))
-}
-
-/// A claim as a delivery's head has it.
-pub struct ClaimHead {
-    pub token: Token,
-    pub worker: String,
-    pub lapse: UnixMs,
-    pub lease_ms: u64,
-    pub alone: bool,
-}
-
-/// # Errors
-/// [`StoreError::Corrupt`].
-pub fn read_claim(value: &[u8]) -> Result<ClaimHead> {
-    let mut head = Head(value);
-    head.bytes(7 + 1 + 12 + 3 + 1)?;
-    let flags = head.byte()?;
-    head.bytes(6 + 6)?;
-    let token = Token { fence: head.number(6)?, nonce: head.number(8)? };
-    let lapse = head.time()?;
-    let worker: Vec<u8> = head.bytes(WORKER)?.iter().copied().take_while(|byte| *byte != 0).collect();
-    let worker = String::from_utf8(worker).map_err(|_| corrupt("a worker"))?;
-    Ok(ClaimHead { token, worker, lapse, lease_ms: head.number(6)?, alone: flags & HELD_ALONE != 0 })
 }
 
 /// A tombstone's value: 16 bytes of the fingerprint, the state, until when.

@@ -37,7 +37,7 @@ impl Holds for RedisStore {
     }
 
     async fn held_back(&self, after: Option<&str>, limit: u16) -> Result<HeldPage> {
-        self.due_by(HELD, after, limit).await
+        self.due_by((HELD, ""), after, limit).await
     }
 
     async fn release(&self, at: UnixMs) -> Result<()> {
@@ -48,8 +48,8 @@ impl Holds for RedisStore {
 }
 
 impl RedisStore {
-    /// What waits and is due by a score, [`HELD`] being that of the hold.
-    pub(super) async fn due_by(&self, by: &str, after: Option<&str>, limit: u16) -> Result<HeldPage> {
+    /// What waits and is due by a score, [`HELD`] being that of the hold, in the lanes whose names begin with a text.
+    pub(super) async fn due_by(&self, by: (&str, &str), after: Option<&str>, limit: u16) -> Result<HeldPage> {
         let limit = usize::from(limit).clamp(1, MOST_ITEMS);
         let known = |(shard, _): &(u16, Inner)| *shard < self.names.shards();
         let (first, mut inner) = after.and_then(read_place).filter(known).unwrap_or_default();
@@ -104,12 +104,12 @@ impl RedisStore {
     async fn due_by_in(
         &self,
         shard: u16,
-        (by, most): (&str, usize),
+        ((by, lanes), most): ((&str, &str), usize),
         after: Inner,
     ) -> Result<(Vec<belfry_domain::Delivery>, Option<Inner>)> {
         let mut args = vec![decimal(most as u64)];
         let [part, ring, tenant, score, member] = after;
-        args.extend([part, ring, tenant, score, member, by.as_bytes().to_vec()]);
+        args.extend([part, ring, tenant, score, member, by.into(), lanes.into()]);
         let script = &self.scripts.held_back;
         let answer = self.run(Ask { shard, script, keys: Vec::new(), args, need: Need::Done }).await?;
         // What ends in nothing is that much shorter.

@@ -39,6 +39,7 @@ mod shard;
 mod spread;
 mod standing;
 mod store;
+mod support;
 mod suppressions;
 mod tokens;
 mod wipe;

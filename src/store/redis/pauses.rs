@@ -71,7 +71,7 @@ impl Pauses for RedisStore {
     }
 
     async fn waiting(&self, after: Option<&str>, limit: u16, notifications: bool) -> Result<WaitingPage> {
-        let page = self.due_by("+inf", after, limit).await?;
+        let page = self.due_by(("+inf", ""), after, limit).await?;
         let ids = page.deliveries.iter().map(|one| one.notification).filter(|_| notifications).collect();
         let known = self.notifications(&ids).await?;
         let with = page.deliveries.into_iter().map(|one| {

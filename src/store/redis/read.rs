@@ -15,7 +15,7 @@ use crate::ports::attachments::AttachedId;
 use crate::ports::deliveries::{Depths, LaneDepth, Owner};
 
 impl RedisStore {
-    async fn one(&self, ask: Ask<'_>) -> Result<Value> {
+    pub(super) async fn one(&self, ask: Ask<'_>) -> Result<Value> {
         let [answer] = self.run(ask).await?.try_into().map_err(|_| corrupt("an answer"))?;
         Ok(answer)
     }

@@ -47,6 +47,7 @@ scripts! {
     read new: COMMON RECORD;
     attached new: COMMON;
     remembered new: COMMON RECORD;
+    repeats new: COMMON;
     receipts new: COMMON ;
     find new: COMMON RECORD;
     purge finishing: COMMON INDEX RECORD ATTACH;
@@ -66,6 +67,7 @@ scripts! {
     share finishing: ;
     take finishing: ;
     taken finishing: ;
+    in_use finishing: ;
     outbox new again 2: ;
     recipient new: ;
     token new again 2: ;

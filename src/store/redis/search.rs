@@ -121,6 +121,15 @@ impl RedisStore {
 fn index_of(query: &Query) -> (Kind, u64) {
     let owner = [query.owner.tenant.as_str(), query.owner.environment.as_str()];
     let of = |kind, value: &str| (kind, codec::index_hash(kind, &[owner[0], owner[1], value]));
+    if let Some(id) = &query.provider_ref {
+        return (Kind::Provider, codec::provider_hash(owner[0], id));
+    }
+    if let Some(id) = &query.event_id {
+        return of(Kind::Event, id);
+    }
+    if let Some(id) = &query.trace_id {
+        return of(Kind::Trace, id);
+    }
     if let Some(hash) = &query.address_hash {
         return of(Kind::Address, hash);
     }

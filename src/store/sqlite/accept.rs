@@ -53,6 +53,7 @@ impl Core {
             if record.notification.fingerprint.whole == item.notification.fingerprint.whole {
                 self.conn.prepare_cached(sql::COUNT_REPEAT)?.execute([seq])?;
                 record.repeats += 1;
+                self.keep_repeat(seq, record.repeats, item)?;
             }
             return Ok(Accepted::Repeat(Box::new(record)));
         }
@@ -90,6 +91,8 @@ impl Core {
             rollup.ended_at.filter(|_| !rollup.held).map(|at| at + keep),
             item.recipient_hash.as_deref().map(address_key),
             new.notification,
+            notification.event_id.as_deref().map(rows::id_key),
+            notification.trace_id().map(rows::id_key),
         ])?;
         let seq = self.conn.last_insert_rowid();
         for ((place, delivery), body) in (0..).zip(&item.deliveries).zip(&new.deliveries) {

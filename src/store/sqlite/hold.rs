@@ -72,18 +72,18 @@ impl Reads<'_> {
     /// # Errors
     /// As [`Core::put_hold`].
     pub fn held_back(&self, after: Option<&str>, limit: u16) -> Result<HeldPage> {
-        self.hold()?.map_or_else(|| Ok(HeldPage::default()), |hold| self.due_by(hold, after, limit))
+        self.hold()?.map_or_else(|| Ok(HeldPage::default()), |hold| self.due_by((hold, ""), after, limit))
     }
 
-    /// What waits and is due at or before `by`.
-    pub(super) fn due_by(&self, by: i64, after: Option<&str>, limit: u16) -> Result<HeldPage> {
+    /// What waits and is due at or before `by`, in the lanes whose names begin with `of`.
+    pub(super) fn due_by(&self, (by, of): (i64, &str), after: Option<&str>, limit: u16) -> Result<HeldPage> {
         let mut page = HeldPage::default();
         let limit = usize::from(limit).clamp(1, MOST_ITEMS);
         let mut from = after.and_then(Place::of).unwrap_or(Place::START);
         let lanes: Vec<i64> = self
             .conn
             .prepare_cached(sql::LANE_IDS)?
-            .query_map([from.lane], |row| row.get(0))?
+            .query_map(params![from.lane, of], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         for lane in lanes {
             for alone in [false, true] {

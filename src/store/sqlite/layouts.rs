@@ -23,7 +23,7 @@ use crate::ports::search::{NamedRecipient, Query};
 use crate::ports::suppressions::{Put, Suppressed, Suppressions};
 
 /// What each layout brought, taken away again.
-const BROUGHT: [(i64, &str); 12] = [
+const BROUGHT: [(i64, &str); 13] = [
     (3, "DROP TABLE profiles; DROP TABLE devices; DROP TABLE dead_tokens;"),
     (4, "DROP INDEX by_recipient; ALTER TABLE notifications DROP COLUMN recipient;"),
     (5, "DROP TABLE suppressions;"),
@@ -36,6 +36,12 @@ const BROUGHT: [(i64, &str); 12] = [
     (12, "DROP TABLE broadcasts; DROP TABLE said; DROP TABLE audience_rows;"),
     (13, "DROP TABLE documents;"),
     (14, "DROP TABLE sinks; DROP TABLE journal;"),
+    (
+        15,
+        "DROP TABLE repeats; DROP INDEX by_event; DROP INDEX by_trace; DROP INDEX by_provider_ref;
+         ALTER TABLE notifications DROP COLUMN event; ALTER TABLE notifications DROP COLUMN trace;
+         ALTER TABLE deliveries DROP COLUMN provider_ref;",
+    ),
 ];
 
 /// Makes a closed store one of an older layout.
@@ -166,10 +172,13 @@ pub(super) fn intent(key: &str, recipient: Option<&str>) -> NewNotification {
         left_out: Vec::new(),
         digest: None,
         gathered: Vec::new(),
+        asked_by: None,
+        event_id: None,
     };
     let recipient_hash = recipient.map(|_| "ab".repeat(16));
     let (deliveries, collapse_groups) = (Vec::new(), Vec::new());
     NewNotification {
+        hop: Hop::Http,
         notification,
         deliveries,
         inputs: "{}".into(),

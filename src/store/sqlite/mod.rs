@@ -35,6 +35,7 @@ mod schema;
 mod search;
 mod sql;
 mod store;
+mod support;
 mod suppressions;
 mod syncer;
 mod tables;

@@ -70,7 +70,7 @@ impl Reads<'_> {
     /// # Errors
     /// As [`Core::put_pause`].
     pub fn waiting(&self, after: Option<&str>, limit: u16, notifications: bool) -> Result<WaitingPage> {
-        let page = self.due_by(i64::MAX, after, limit)?;
+        let page = self.due_by((i64::MAX, ""), after, limit)?;
         let whole = |one: Delivery| -> Result<(Delivery, Option<Notification>)> {
             let notification = if notifications { self.notification_of(&one)? } else { None };
             Ok((one, notification))

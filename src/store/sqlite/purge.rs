@@ -102,7 +102,7 @@ impl Core {
             self.count_state(0, state.0, -1);
         }
         self.drop_inputs(over.seq)?;
-        for sql in [sql::DROP_DELIVERIES, sql::DROP_NOTIFICATION] {
+        for sql in [sql::DROP_REPEATS, sql::DROP_DELIVERIES, sql::DROP_NOTIFICATION] {
             self.conn.prepare_cached(sql)?.execute([over.seq])?;
         }
         Ok(())

@@ -5,6 +5,7 @@ use belfry_domain::notification::least_finished;
 use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs};
 use rusqlite::Row;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
+use sha2::{Digest, Sha256};
 
 use super::core::Result;
 use super::errors::{unreadable, unwritable};
@@ -87,6 +88,12 @@ pub fn address_key(hash: &str) -> i64 {
     let mut key = [0; 8];
     key.iter_mut().zip(prefix).for_each(|(to, from)| *to = from);
     i64::from_be_bytes(key)
+}
+
+/// The index key of somebody else's id. Equal ids have equal keys; the id itself is compared in the record.
+pub fn id_key(id: &str) -> i64 {
+    let digest = Sha256::digest(id);
+    i64::from_be_bytes(std::array::from_fn(|at| digest[at]))
 }
 
 /// A delivery as its row has it: the body, and the columns that overrule it, because a claim and a

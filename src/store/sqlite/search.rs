@@ -68,7 +68,14 @@ impl Reads<'_> {
             let found = statement.query_map([number, before, most], |row| row.get(0))?;
             Ok(found.collect::<rusqlite::Result<_>>()?)
         };
-        let (sql, value) = if let Some(hash) = &query.address_hash {
+        let by_id = [
+            (sql::BY_PROVIDER_REF, &query.provider_ref),
+            (sql::BY_EVENT, &query.event_id),
+            (sql::BY_TRACE, &query.trace_id),
+        ];
+        let (sql, value) = if let Some((sql, id)) = by_id.iter().find_map(|(sql, id)| Some((*sql, id.as_ref()?))) {
+            return numbered(sql, rows::id_key(id));
+        } else if let Some(hash) = &query.address_hash {
             return numbered(sql::BY_ADDRESS, address_key(hash));
         } else if let Some(recipient) = &query.recipient {
             return numbered(sql::BY_RECIPIENT, address_key(&recipient.hash));

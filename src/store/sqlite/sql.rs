@@ -15,8 +15,12 @@ statements! {
     COUNT_REPEAT = "UPDATE notifications SET repeats = repeats + 1 WHERE seq = ?1";
     TOMBSTONE_BY_ID = "SELECT fingerprint, state, remembered_until FROM tombstones WHERE id = ?1";
     ADD_NOTIFICATION = "INSERT INTO notifications (id, owner, class, state, reference, grp, remembered_until,
-        keep_content_ms, ended_at, hold_until, content_due, recipient, body)
-        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)";
+        keep_content_ms, ended_at, hold_until, content_due, recipient, body, event, trace)
+        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)";
+    ADD_REPEAT = "INSERT OR REPLACE INTO repeats (notification, nth, line) VALUES (?1, ?2, ?3)";
+    DROP_REPEAT = "DELETE FROM repeats WHERE notification = ?1 AND nth <= ?2";
+    DROP_REPEATS = "DELETE FROM repeats WHERE notification = ?1";
+    REPEATS = "SELECT line FROM repeats WHERE notification = ?1 ORDER BY nth";
     ADD_DELIVERY = "INSERT INTO deliveries (seq, id, siblings, collapse, lane, tenant, address, lease_ms, state, alone,
         due_at, rev, spent, ended_at, receipt_until, body)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)";
@@ -82,8 +86,8 @@ statements! {
     DELIVERY_BY_SEQ = "SELECT state, rev, fence, spent, body FROM deliveries WHERE seq = ?1";
     SPEND = "UPDATE deliveries SET spent = 1, rev = rev + 1 WHERE seq = ?1";
     PUT_DELIVERY = "UPDATE deliveries SET lane = ?2, state = ?3, alone = ?4, due_at = ?5, rev = ?6, spent = ?7,
-        done_fence = ?8, done_nonce = ?9, done_rev = ?10, ended_at = ?11, receipt_until = ?12, body = ?13
-        WHERE seq = ?1";
+        done_fence = ?8, done_nonce = ?9, done_rev = ?10, ended_at = ?11, receipt_until = ?12, body = ?13,
+        provider_ref = ?14 WHERE seq = ?1";
     // What an escalation did not need counts as the most finished, and so for nothing.
     STATES_OF = "SELECT CASE WHEN state = 'cancelled' AND json_extract(body, '$.stop.stop') = 'unneeded'
         THEN 'delivered' ELSE state END, ended_at FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
@@ -110,12 +114,16 @@ statements! {
     BY_ADDRESS = "SELECT seq / 4096 FROM deliveries WHERE address = ?1 AND seq < ?2 * 4096
         ORDER BY seq DESC LIMIT ?3";
     BY_RECIPIENT = "SELECT seq FROM notifications WHERE recipient = ?1 AND seq < ?2 ORDER BY seq DESC LIMIT ?3";
+    BY_EVENT = "SELECT seq FROM notifications WHERE event = ?1 AND seq < ?2 ORDER BY seq DESC LIMIT ?3";
+    BY_TRACE = "SELECT seq FROM notifications WHERE trace = ?1 AND seq < ?2 ORDER BY seq DESC LIMIT ?3";
+    BY_PROVIDER_REF = "SELECT seq / 4096 FROM deliveries WHERE provider_ref = ?1 AND seq < ?2 * 4096
+        ORDER BY seq DESC LIMIT ?3";
     LANES = "SELECT id, name, waiting, sending FROM lanes ORDER BY name";
     DUE_UP_TO = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND due_at > ?5 LIMIT ?4)";
     HELD_BACK = "SELECT due_at, seq, state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND (due_at, seq) > (?4, ?5) ORDER BY due_at, seq LIMIT ?6";
-    LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 ORDER BY id";
+    LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 AND substr(name, 1, length(?2)) = ?2 ORDER BY id";
     DUE_AFTER = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 LIMIT ?4)";
     GET_COUNT = "SELECT n FROM counts WHERE name = ?1";
@@ -268,6 +276,9 @@ statements! {
         ON CONFLICT (ledger, reservation) DO UPDATE SET latest = excluded.latest, gone_at = excluded.gone_at";
     COUNT_PLACE = "UPDATE cap_places SET gone_at = gone_at - (latest - ?3), latest = ?3
         WHERE ledger = ?1 AND reservation = ?2 AND latest > ?3";
+    PLACES_IN_USE = "SELECT count(*) FROM cap_places WHERE ledger = ?1 AND latest > ?2";
+    DROP_OLDEST_PLACES = "DELETE FROM cap_places WHERE seq IN
+        (SELECT seq FROM cap_places WHERE ledger = ?1 AND latest > ?2 ORDER BY latest LIMIT ?3)";
     DROP_PLACE = "DELETE FROM cap_places WHERE ledger = ?1 AND reservation = ?2";
     DROP_GONE_PLACES = "DELETE FROM cap_places WHERE seq IN
         (SELECT seq FROM cap_places WHERE gone_at <= ?1 ORDER BY gone_at LIMIT ?2)";

@@ -15,6 +15,7 @@ pub const ALL: &[&str] = &[
     BROADCASTS,
     DOCUMENTS,
     JOURNAL,
+    super::support::TABLES,
 ];
 
 /// What a database of an older layout lacks.
@@ -39,6 +40,8 @@ pub const UPGRADES: &[Upgrade] = &[
     Upgrade { to: 12, changes: &[BROADCASTS] },
     Upgrade { to: 13, changes: &[DOCUMENTS] },
     Upgrade { to: 14, changes: &[JOURNAL] },
+    // What was accepted before is not found by these ids.
+    Upgrade { to: 15, changes: &[super::support::TABLES] },
 ];
 
 const TABLES: &str = "

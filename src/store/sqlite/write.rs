@@ -240,6 +240,7 @@ impl Core {
             columns.ended_at,
             columns.receipt_until,
             new.body,
+            next.provider_ref.as_deref().map(super::rows::id_key),
         ])?;
         self.journal(row.seq, Some(row.state), next)?;
         self.count_state(row.lane, row.state, -1);

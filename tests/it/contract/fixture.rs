@@ -63,9 +63,12 @@ pub fn intent_of(harness: &Harness, key: &str, tenant: &str, slots: usize) -> Ne
         left_out: Vec::new(),
         digest: None,
         gathered: Vec::new(),
+        asked_by: None,
+        event_id: None,
     };
     let deliveries: Vec<Delivery> = (0..slots).map(|slot| Delivery::new(plan(&notification, slot))).collect();
     NewNotification {
+        hop: Hop::Http,
         attached: Vec::new(),
         inputs: format!("{{\"for\":\"{key}\"}}"),
         collapse_groups: vec![None; deliveries.len()],

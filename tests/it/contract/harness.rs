@@ -22,6 +22,7 @@ use belfry::ports::preferences::PreferenceBook;
 use belfry::ports::recipients::Recipients;
 use belfry::ports::schedules::Schedules;
 use belfry::ports::store_news::Unwatched;
+use belfry::ports::support::Support;
 use belfry::ports::suppressions::Suppressions;
 use belfry::store::redis::keys::Names;
 use belfry::store::redis::link::{Durability, Link, LinkSettings};
@@ -78,6 +79,7 @@ pub trait Ports:
     + Schedules
     + Documents
     + Journal
+    + Support
     + Gatherings
 {
 }
@@ -98,6 +100,7 @@ impl<S> Ports for S where
         + Schedules
         + Documents
         + Journal
+        + Support
         + Gatherings
 {
 }

@@ -19,6 +19,7 @@ pub(crate) mod pauses;
 mod preferences;
 pub(crate) mod recipients;
 pub(crate) mod schedules;
+mod support;
 pub(crate) mod suppressions;
 
 /// Runs each named test on a fresh one of every store. A further store is one more module here.

@@ -26,3 +26,8 @@ fn every_screen_passes_axe_and_fits_in_both_themes_and_widths() {
 fn roles_hold_on_the_server_and_nobodys_text_runs() {
     run("safety", "sqlite");
 }
+
+#[test]
+fn the_desks_say_what_holds_a_message_and_orders_take_effect() {
+    run("desks", "redis");
+}

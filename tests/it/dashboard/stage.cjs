@@ -70,7 +70,7 @@ async function apple() {
   return { port: await listening(server), mend: () => give(right) };
 }
 
-async function servers() {
+async function servers(settings) {
   const [probe, apns] = [require("node:net").createServer(), await apple()];
   const port = await listening(probe);
   await once(probe.close(), "close");
@@ -95,7 +95,8 @@ async function servers() {
     classes.receipt.retry = { base = "50ms", cap = "100ms" }
     transports.main.url = "${redisAt}"
     sources.shop = { transport = "main", from = "events" }
-    routes.shipped = { type = "*", class = "receipt", template = "order_shipped", to.email = "/data/email" }`,
+    routes.shipped = { type = "*", class = "receipt", template = "order_shipped", to.email = "/data/email" }
+    ${settings}`,
   );
   // On a terminal, where it prints the first link; it ends with that.
   const [link, url] = await said(
@@ -200,8 +201,8 @@ function gestures(page, url) {
   };
 }
 
-module.exports = async (play) => {
-  const it = await servers();
+module.exports = async (play, settings = "") => {
+  const it = await servers(await settings);
   it.api = async (method, path, body, key = crypto.randomUUID()) => {
     const answer = await fetch(it.url + path, {
       method,

@@ -1,9 +1,12 @@
 //! What is said of what waits behind an open circuit, and for its turn at a provider that has a pace.
 
-use belfry_domain::breaker::OpenWhy;
+use std::time::Duration;
+
+use belfry_domain::breaker::{Breaker, OpenWhy};
 use belfry_domain::delivery::{DeferWhy, State};
+use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::warm_up::WarmDay;
-use belfry_domain::{Order, UnixMs};
+use belfry_domain::{Order, Outcome, Pace, PacePlan, UnixMs, Why, WhyCode};
 
 use super::fixtures::{ACCEPTED_AT, NOW, class, fresh};
 
@@ -55,4 +58,23 @@ fn what_is_due_says_how_often_its_provider_is_called() {
         (delivery.state, delivery.due_at) = (state, due_at);
         assert_eq!(said(&delivery, None), None, "{state:?}");
     }
+}
+
+#[test]
+fn a_trial_is_hastened_unless_the_provider_asked_for_the_wait() {
+    let now = Duration::from_secs(5);
+    for (scope, is_due) in [(ThrottleScope::Credential, true), (ThrottleScope::Provider, false)] {
+        let mut breaker = Breaker::default();
+        breaker.record(&Outcome::Throttled { after: now, scope, why: Why::new(WhyCode::CredentialRefused) }, now);
+        assert!(!breaker.lets_through(now));
+        breaker.hasten(now);
+        assert_eq!((breaker.lets_through(now), breaker.on_trial()), (is_due, true));
+    }
+}
+
+#[test]
+fn a_drain_never_makes_a_provider_faster() {
+    let pace = |rate| Pace::new(rate, Duration::from_secs(1), None).unwrap();
+    let drained = |rate| PacePlan::from(pace(50)).at_most(pace(rate)).at(NOW).pace;
+    assert_eq!([10, 50, 90].map(drained), [10, 50, 50].map(pace));
 }

@@ -82,6 +82,8 @@ pub(crate) fn notification(class: &Class) -> Notification {
         left_out: Vec::new(),
         digest: None,
         gathered: Vec::new(),
+        asked_by: None,
+        event_id: None,
         collapse: None,
         send_at: None,
         expires_at: ACCEPTED_AT.plus(class.expiry),

@@ -18,6 +18,9 @@ pub enum Kind {
     Address,
     Recipient,
     State,
+    Event,
+    Trace,
+    Provider,
 }
 
 impl Kind {
@@ -30,6 +33,9 @@ impl Kind {
             Self::Address => b'a',
             Self::Recipient => b'p',
             Self::State => b's',
+            Self::Event => b'e',
+            Self::Trace => b't',
+            Self::Provider => b'v',
         }
     }
 }
@@ -52,6 +58,12 @@ pub fn state_hash(owner: u64, state: StateName) -> u64 {
     (owner + (u64::from(state_code(state)) + 1) * 2_654_435_761) % (1 << 48)
 }
 
+/// Of a provider's name for a delivery, which does not know its environment.
+#[must_use]
+pub fn provider_hash(tenant: &str, provider_ref: &str) -> u64 {
+    index_hash(Kind::Provider, &[tenant, provider_ref])
+}
+
 /// An entry, as scripts write and look for it.
 #[must_use]
 pub fn entry(kind: Kind, hash: u64) -> [u8; ENTRY] {
@@ -70,6 +82,8 @@ pub fn entries(item: &NewNotification) -> (u64, Vec<u8>) {
     entries.extend(notification.reference.as_deref().map(|it| of(Kind::Reference, it)));
     entries.extend(notification.group.as_deref().map(|it| of(Kind::Group, it)));
     entries.extend(item.recipient_hash.as_deref().map(|it| of(Kind::Recipient, it)));
+    entries.extend(notification.event_id.as_deref().map(|it| of(Kind::Event, it)));
+    entries.extend(notification.trace_id().map(|it| of(Kind::Trace, it)));
     for delivery in &item.deliveries {
         let entry = of(Kind::Address, &delivery.address_hash);
         if !entries.contains(&entry) {

@@ -61,6 +61,10 @@ struct StoredNotification<'a> {
     digest: Option<&'a str>,
     #[n(22)]
     gathered: Option<Vec<ByteArray<12>>>,
+    #[b(23)]
+    asked_by: Option<&'a str>,
+    #[b(24)]
+    event_id: Option<&'a str>,
 }
 
 #[derive(Encode, Decode)]
@@ -126,6 +130,8 @@ pub fn write_notification(it: &Notification) -> Vec<u8> {
         recipient: it.recipient.as_deref(),
         left_out: Some(it.left_out.iter().map(StoredLeftOut::of).collect()).filter(|all: &Vec<_>| !all.is_empty()),
         digest: it.digest.as_deref(),
+        asked_by: it.asked_by.as_deref(),
+        event_id: it.event_id.as_deref(),
         gathered: Some(it.gathered.iter().copied().map(id).collect()).filter(|all: &Vec<_>| !all.is_empty()),
     })
 }
@@ -161,6 +167,8 @@ pub fn read_notification(body: &[u8], whole: String) -> Result<Notification> {
         recipient: owned(it.recipient),
         left_out: it.left_out.unwrap_or_default().into_iter().filter_map(StoredLeftOut::read).collect(),
         digest: owned(it.digest),
+        asked_by: owned(it.asked_by),
+        event_id: owned(it.event_id),
         gathered: it.gathered.unwrap_or_default().into_iter().map(read_id).collect(),
     })
 }

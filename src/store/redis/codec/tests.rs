@@ -45,6 +45,8 @@ fn intent() -> NewNotification {
         left_out: Vec::new(),
         digest: None,
         gathered: Vec::new(),
+        asked_by: None,
+        event_id: None,
     };
     let delivery = Delivery::new(Plan {
         notification: id,
@@ -65,6 +67,7 @@ fn intent() -> NewNotification {
     });
     let group = CollapseGroup { group: "g".into(), version: -3 };
     NewNotification {
+        hop: Hop::Http,
         notification,
         deliveries: vec![delivery],
         attached: Vec::new(),

@@ -1,7 +1,7 @@
 -- Keeps new notifications, and finds those that are known. KEYS[2..]: the notifications.
 -- ARGV[6]: whether the same was asked before, and its answer lost; ARGV[7..]: per item a position that is newer
--- than all before of this node, its id, its value after the ordinal, its index entries, how many deliveries, then
--- each one's id, value after the position, lane with its side in front (nothing: it does not wait), tenant, and
+-- than all before of this node, its id, its value after the ordinal, its index entries, its line as a
+-- repeat, how many deliveries, then each one's id, value after the position, lane with its side in front (nothing: it does not wait), tenant, and
 -- when it is due; then the contents that its inputs name.
 -- Per item: 1 (created), a tombstone's value, or the record with its deliveries.
 local position = tonumber(stood[4] or '0')
@@ -11,6 +11,7 @@ local buckets = tombs()
 local answers, values, live, made = {}, {}, {}, {}
 local found = call('MGET', unpack(KEYS, 2))
 local at = 7
+local KEPT_REPEATS = 16
 
 local function write(key, value)
   values[#values + 1], values[#values + 2] = key, value
@@ -69,11 +70,13 @@ local function is_own(raw, rest)
   return ARGV[6] == '1' and sub(raw, 26) == sub(rest, 14)
 end
 
-local function known(key, raw, rest)
+local function known(key, raw, rest, line)
   -- The same key with another request is a mistake of the caller's, not a repeat.
   if sub(raw, 52, 83) == sub(rest, 40, 71) then
     local repeats = pack('>I4', math.min(take('>I4', raw, 22) + 1, 4294967295))
     raw = sub(raw, 1, 21) .. repeats .. sub(raw, 26)
+    local lines = root .. 'r' .. sub(key, #root + 2)
+    if call('RPUSH', lines, line) > KEPT_REPEATS then call('LPOP', lines) end
     if made[key] then
       made[key] = raw
       write(key, raw)
@@ -91,24 +94,24 @@ local function known(key, raw, rest)
 end
 
 for item = 2, #KEYS do
-  local key, nid, rest, deliveries = KEYS[item], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 4])
+  local key, nid, rest, deliveries = KEYS[item], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 5])
   local contents, first_content = attached(rest, take('>I4', rest, 36))
   local raw = made[key] or found[item - 1]
   if raw and not made[key] and is_own(raw, rest) then
     made[key] = raw
     answers[item - 1] = 1
   elseif raw then
-    answers[item - 1] = known(key, raw, rest)
+    answers[item - 1] = known(key, raw, rest, ARGV[at + 4])
   else
     local tombstone = call('HGET', tomb_of(nid, buckets), nid)
     answers[item - 1] = tombstone or 1
     if not tombstone then
       local pos = create(key, tonumber(ARGV[at]), nid, rest, ARGV[at + 3])
-      for i = 0, deliveries - 1 do deliver(pos, at + 5 + i * 5) end
-      attach(nid, rest, contents, first_content, at + 5 + deliveries * 5)
+      for i = 0, deliveries - 1 do deliver(pos, at + 6 + i * 5) end
+      attach(nid, rest, contents, first_content, at + 6 + deliveries * 5)
     end
   end
-  at = at + 5 + deliveries * 5 + contents
+  at = at + 6 + deliveries * 5 + contents
 end
 for i = 1, #values, 1000 do call('MSET', unpack(values, i, math.min(i + 999, #values))) end
 local more = {}

@@ -37,7 +37,7 @@ end
 
 -- State codes: the lowest is the least finished.
 local WAITING, SENDING, PARKED, UNKNOWN, FAILED, BOUNCED = 2, 3, 4, 5, 6, 7
-local ALONE, SPENT, HELD_ALONE, RECEIPT, UNNEEDED = 1, 2, 4, 8, 16
+local ALONE, SPENT, HELD_ALONE, RECEIPT, UNNEEDED, NAMED = 1, 2, 4, 8, 16, 32
 
 -- A delivery's value, big-endian, from byte 1: position 1-7, place in its notification 8, notification
 -- 9-20, lengths of tenant, collapse group and lane 21-23; what verbs write: state 24, flags 25, ended

@@ -22,8 +22,8 @@ local function look(key)
     end
   end
   local pos_of = function(at) return (take('>I7', text, at + 7)) end
-  -- What came into a state stands there in the order in which it did.
-  if kind == 's' then
+  -- What came into a state, or was named by its provider, stands there in the order in which it did.
+  if kind == 's' or kind == 'v' then
     table.sort(places, function(one, other) return pos_of(one) < pos_of(other) end)
   end
   for i = #places, 1, -1 do

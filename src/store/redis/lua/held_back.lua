@@ -1,7 +1,7 @@
 -- What waits and is due by a moment, part of a lane by part, tenant by tenant in the order of their longest due, and within one
 -- in the order of the queue. ARGV[6]: most; ARGV[7..]: how far the reading has come: part, the tenant's
 -- score, tenant, its queue's score, member; ARGV[12]: that
--- moment, or nothing for what is held. Answers deliveries and how far they go (nothing: all).
+-- moment, or nothing for what is held; ARGV[13]: what the lanes' names begin with. Answers deliveries and how far they go (nothing: all).
 local most, bytes = tonumber(ARGV[6]), 262144
 local part_from, ring_score, tenant_from, score_from, member_from = ARGV[7], ARGV[8], ARGV[9], ARGV[10], ARGV[11]
 local found, last = {}, false
@@ -11,7 +11,7 @@ if not by then return { seq, found, false } end
 local parts = {}
 for _, name in ipairs(call('HKEYS', root .. 'counts')) do
   -- Each lane is counted as waiting and as being sent.
-  if sub(name, 1, 1) == 'w' then
+  if sub(name, 1, #ARGV[13] + 1) == 'w' .. ARGV[13] then
     parts[#parts + 1] = 'a' .. sub(name, 2)
     parts[#parts + 1] = 'n' .. sub(name, 2)
   end

@@ -139,7 +139,7 @@ local function bury(nid, raw)
     end
   end
   detach(nid, raw, take('>I4', raw, 48))
-  call('DEL', root .. 'n' .. nid)
+  call('DEL', root .. 'n' .. nid, root .. 'r' .. nid)
   leave(take('>I5', raw, 8))
   records = records + 1
 end

@@ -1,6 +1,6 @@
 -- Writes a delivery over what is stored (`raw`), with everything that follows from it. `fixed` is what the
--- next record says of state, flags, ended, rev, lease, due, until when a receipt is waited for, and now; the
--- claim stays where the next state is still sending. `done`: of the last settle, as it is to stand.
+-- next record says of state, flags, ended, rev, lease, due, until when a receipt is waited for, and now, then
+-- the index entry of its provider's name for it, if any; the claim stays where the next state is still sending. `done`: of the last settle, as it is to stand.
 local NO_CLAIM = string.rep('\0', 38)
 
 local function put(key, id, raw, fixed, lane, body, done)
@@ -23,6 +23,11 @@ local function put(key, id, raw, fixed, lane, body, done)
   if has(old_flags, RECEIPT) then call('ZREM', root .. 'receipts', id) end
   local receipt = six(fixed, 27)
   if receipt > 0 then call('ZADD', root .. 'receipts', int(receipt), id) end
+  if has(flags, NAMED) and not has(old_flags, NAMED) then
+    local nid = notification_of(raw)
+    local first = call('GETRANGE', root .. 'n' .. nid, 0, 11)
+    if first ~= '' then index_entry(sub(first, 1, 7), take('>I5', first, 8), sub(fixed, 39, 45), nid) end
+  end
   if old == UNKNOWN then call('ZREM', root .. 'unknown', id) end
   if state == UNKNOWN then call('ZADD', root .. 'unknown', int(six(fixed, 3)), id) end
   count_state(old, old_lane, -1)

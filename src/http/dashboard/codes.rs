@@ -1,0 +1,46 @@
+//! What support does for somebody whose login code does not come.
+
+use axum::Json;
+use axum::extract::{Request, State};
+use belfry_domain::timeline::Hop;
+use serde_json::json;
+
+use super::Answer;
+use crate::http::api::Shared;
+use crate::http::auth::{Allowed, ToSend};
+use crate::http::codes::not_now;
+use crate::http::headers::idempotency_key;
+use crate::http::notifications::told;
+use crate::http::problem::Problem;
+use crate::intake::codes::Holder;
+use crate::intake::fields::{FieldProblem, Object, Problems, line};
+use crate::intake::plan::Arrival;
+
+pub(super) async fn lift_cap(
+    State(api): State<Shared>,
+    allowed: Allowed<ToSend>,
+    request: Request,
+) -> Result<(), Problem> {
+    let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
+    api.stored("code", api.deps.intake.lift_code_cap(&allowed.caller, &holder)).await
+}
+
+/// To what is stored of the recipient and never to an address that is given here: else whoever talks support into it
+/// has the account.
+pub(super) async fn send_otherwise(State(api): State<Shared>, allowed: Allowed<ToSend>, request: Request) -> Answer {
+    let key = format!("code desk {}", idempotency_key(request.headers())?);
+    let read = |it: &Object<'_, '_>, problems: &mut Problems| {
+        Holder::read(it, problems).zip(it.required("channel", line(16), problems))
+    };
+    let (holder, channel) = api.fields(request, &["recipient", "purpose", "channel"], read).await?;
+    let (intake, caller) = (&api.deps.intake, &allowed.caller);
+    if api.stored("code", intake.code_standing(caller, &holder)).await?.valid_until.is_none() {
+        let wrong = "has no valid code: they have to ask for one themselves first";
+        return Err(Problem::invalid(vec![FieldProblem::new("/recipient", wrong)]));
+    }
+    let text = json!({"recipient": holder.recipient, "purpose": holder.purpose, "channels": [channel]}).to_string();
+    let (arrival, node) =
+        (Arrival { key, via: Hop::Http, traceparent: None }, crate::http::body::json(text.as_bytes())?);
+    let answer = api.stored("code", intake.send_code(caller, &arrival, &node)).await?;
+    Ok(Json(json!(told(answer.map_err(|why| not_now(&api, why))?)?.0)))
+}

@@ -1,0 +1,197 @@
+// Finding by others' ids, repeats, why something waits, the code desk, and what an operator orders of a provider.
+const assert = require("node:assert/strict");
+const fs = require("node:fs");
+const { once } = require("node:events");
+
+// Two gateways for texts in one server.
+const gateway = { texts: [] };
+const server = require("node:http").createServer(async (request, response) => {
+  const [name, text] = [request.url.slice(1), JSON.parse(Buffer.concat(await request.toArray()))];
+  response.end(JSON.stringify({ id: `SM${gateway.texts.push({ name, ...text })}` }));
+});
+const templates = fs.mkdtempSync(`${require("node:os").tmpdir()}/templates`);
+process.on("exit", () => fs.rmSync(templates, { recursive: true }));
+fs.cpSync("templates", templates, { recursive: true });
+fs.mkdirSync(`${templates}/activity`);
+for (const [name, text] of Object.entries({
+  "meta.toml": 'description = "Who wrote"\nlocale = "en"\nchannels = ["email"]',
+  "subject.txt": "News",
+  "text.txt": "{% for item in items %}{{ item.data.who }} wrote.{% endfor %}",
+  "sample.json": '{"count":1,"items":[{"data":{"who":"Bob"}}]}',
+}))
+  fs.writeFileSync(`${templates}/activity/${name}`, text);
+const hour = (ahead) => new Date(Date.now() + ahead * 36e5).toISOString().slice(11, 16);
+const settings = once(server.listen(0, "127.0.0.1"), "listening").then(() => {
+  const provider = (name) =>
+    `providers.${name} = { kind = "http_sms", url = "http://127.0.0.1:${server.address().port}/${name}", body = { to = "{to}", text = "{text}" }, id_pointer = "/id", from = "Shop", countries = ["US"] }`;
+  return `channels.sms.providers = ["first", "second"]
+    ${provider("first")}
+    ${provider("second")}
+    templates.path = "${templates}"
+    codes.limit = 2
+    caps.daily = { per = "recipient", limit = 1, window = "1h", then = "defer" }
+    classes.transactional.caps = ["daily"]
+    classes.transactional.quiet_hours = { from = "${hour(0.5)}", to = "${hour(3)}", zone = "UTC" }
+    classes.digest.gather = "1h"`;
+});
+
+const mail = (more) => ({
+  class: "receipt",
+  to: { email: "x@example.com" },
+  content: { subject: "s", text: "t" },
+  ...more,
+});
+const text = (phone) => ({ class: "receipt", channels: ["sms"], to: { phone }, content: { sms: "Shipped" } });
+
+async function finding({ api, redis, page, until, find, sees, picture }) {
+  const trace = "4bf92f3577b34da6a3ce929d0e0e4736";
+  const data = { email: "ev@example.com", ...JSON.parse(fs.readFileSync("templates/order_shipped/sample.json")) };
+  const event = {
+    specversion: "1.0",
+    source: "/shop",
+    id: "evt-77",
+    type: "shipped",
+    data,
+    traceparent: `00-${trace}-00f067aa0ba902b7-01`,
+  };
+  for (const _ of [1, 2]) redis("XADD", "events", "*", "data", JSON.stringify(event));
+  const [{ deliveries }] = await until("the event is sent and repeated", async () => {
+    const { data } = await api("POST", "/v1/notifications/search", { event_id: "evt-77" });
+    return data[0]?.state === "accepted" && data[0].repeats && data;
+  });
+  for (const id of ["evt-77", trace, event.traceparent, deliveries[0].provider_ref]) {
+    await find("nothing like it");
+    await sees("Nothing is on record");
+    await find(id);
+    await page.locator("tbody").getByText("e…@example.com").waitFor();
+  }
+  await page.locator("tbody a").click();
+  await sees("received via queue by shop");
+  await sees("repeat caught via queue by shop");
+  await sees("lease 30 s");
+  await picture("repeat");
+}
+
+async function waiting({ api, send, page, until, open, sees, enter, act, picture }) {
+  const hers = mail({ class: "transactional", to: { recipient: "ann" } });
+  const first = await send(hers);
+  await until("the first is out", async () => (await api("GET", `/v1/notifications/${first}`)).state === "accepted");
+  const second = await send(hers);
+  await until("the second waits", async () => (await api("GET", `/v1/notifications/${second}`)).state === "deferred");
+  const pause = await api("POST", "/v1/pauses", { what: "class", name: "transactional" });
+  await open(`notification/${second}`);
+  // The quiet hours have not begun, but will have when the cap opens.
+  for (const rule of ["The cap daily is full", "A pause on the class transactional", "Quiet hours"]) await sees(rule);
+  await picture("why-waiting");
+  await api("DELETE", `/v1/pauses/${pause.id}`);
+  await open("recipients");
+  await enter("Recipient", "ann");
+  await sees("1 of 1 in 1h");
+  await picture("recipient");
+  await act("Show addresses");
+  await sees("ann@example.com");
+  await act("Lift once");
+  await sees("No cap has counted");
+
+  for (const _ of [1, 2, 3])
+    await send({ class: "digest", template: "activity", data: { who: "Bob" }, to: { email: "gil@example.com" } });
+  await open("planned");
+  await page.getByRole("row", { name: /g…@example.com.* 3 / }).waitFor();
+}
+
+async function codes({ api, send, page, until, open, sees, enter, act, picture }) {
+  await api("PUT", "/v1/recipients/hal", { email: "hal@example.com", phone: "+12025550188" });
+  const ask = () => api("POST", "/v1/codes", { recipient: "hal", purpose: "login", channels: ["sms"] });
+  await send(text("+12025550111"));
+  await ask();
+  await ask();
+  await assert.rejects(ask(), /too_many_codes/);
+  await until("three texts are out", () => gateway.texts.length === 3);
+  await open("codes");
+  await enter("Recipient, number", "+12025550188");
+  await sees("asked too often");
+  await sees("0 of the latest 1 text to other such numbers");
+  await sees("passed");
+  await picture("code-desk-capped");
+  await act("Allow one more");
+  await sees("may ask");
+  await act("Send by another channel");
+  const [code] = gateway.texts.find((it) => it.to.endsWith("88")).text.match(/\d{6}/);
+  const { messages } = await api("GET", "/v1/outbox?to=hal@example.com&wait=30");
+  assert(JSON.stringify(messages).includes(code), "the same code");
+  await sees("asked too often");
+  assert(!(await page.content()).includes(code));
+
+  await api("POST", "/v1/codes", { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } });
+  await enter("Recipient, number", "ida");
+  await sees("refused: ");
+}
+
+async function orders({ url, api, send, page, until, open, sees, enter, picture }) {
+  const order = async (provider, name) => {
+    await page
+      .locator("section", { has: page.getByRole("heading", { name: provider }) })
+      .getByRole("button", { name })
+      .click();
+    await enter("Why?", "as agreed");
+    await page.locator("dialog[open]").waitFor({ state: "detached" });
+  };
+  const goesThrough = (name) =>
+    until(`texts go through ${name}`, async () => {
+      const id = await send(text("+12025550122"));
+      const read = async () => (await api("GET", `/v1/notifications/${id}`)).deliveries[0];
+      const sent = await until("it is out", async () => (await read()).state === "accepted" && read());
+      return sent.provider === name && sent;
+    });
+  await open("providers");
+  await page.getByRole("row", { name: /^receipt 6 / }).waitFor();
+  await sees("InvalidProviderToken");
+  await order("ios", "Try one");
+
+  await order("first", "Divert");
+  const { timeline } = await goesThrough("second");
+  assert.match(timeline.find((it) => it.what === "failed_over").text, /an operator has diverted it/);
+  await order("second", "Drain at a rate");
+  const paced = async () =>
+    /pace_calls_per_second{provider="second"} 10/.test(await (await fetch(`${url}/metrics`)).text());
+  await until("its pace is ten a second", paced);
+  await sees("drained at 10/s");
+  await picture("orders");
+  // They outlive a reload.
+  await order("ios", "Reload credentials");
+  await open("overview");
+  await sees("were read again");
+  await sees("first is diverted");
+  assert(await paced());
+  await open("providers");
+  assert.equal(await page.getByRole("button", { name: "Divert" }).count(), 0, "the last one cannot be");
+  await order("second", "Full rate");
+  await until("it has no pace", async () => !(await paced()));
+  await order("first", "Take back");
+  await goesThrough("first");
+}
+
+async function stopping({ url, api, send, open, sees, act }) {
+  const { key, id } = await api("POST", "/v1/keys", { tenant: "default", environment: "live", can: ["send"] });
+  const later = mail({ send_at: new Date(Date.now() + 36e5) });
+  const body = JSON.stringify({ items: Array.from({ length: 60 }, (_, at) => ({ key: `amok${at}`, ...later })) });
+  const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
+  assert((await fetch(`${url}/v1/notifications/batch`, { method: "POST", headers, body })).ok);
+  const others = await send(later);
+  await open("stop");
+  await act(`Stop key ${id}`);
+  await sees("60 cancelled, 0 in flight");
+  assert.equal((await api("GET", `/v1/notifications/${others}`)).state, "scheduled");
+  const next = await fetch(`${url}/v1/notifications`, {
+    method: "POST",
+    headers: { ...headers, "idempotency-key": "one-more" },
+    body: JSON.stringify(mail()),
+  });
+  await open(`notification/${(await next.json()).id}`);
+  await sees(`A pause on the key ${id}`);
+  await assert.rejects(api("POST", "/v1/pauses", { what: "key", name: key }), /public name/);
+}
+
+require("./stage.cjs")(async (stage) => {
+  for (const part of [finding, waiting, codes, orders, stopping]) await part(stage);
+}, settings);
