@@ -85,7 +85,7 @@ pub struct NewNotification {
         required = false
     )]
     pub digest: Option<String>,
-    /// Not before; at most 90 days ahead. One that has passed means now.
+    // Described at its type: a description here would be put beside it as an object's, which no moment is.
     #[schema(inline, nullable = false, required = false)]
     pub send_at: Option<SendAt>,
     /// Not after; the class's own expiry where that comes first.
@@ -99,7 +99,7 @@ pub struct NewNotification {
     pub metadata: Option<()>,
 }
 
-/// A moment, or a time of the recipient's own day.
+/// Not before: a moment, or a time of the recipient's own day. At most 90 days ahead; one that has passed means now.
 #[derive(Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum SendAt {
