@@ -9,6 +9,7 @@
 mod admission;
 mod chat;
 mod cli;
+mod clients;
 mod codes;
 mod contract;
 mod dashboard;

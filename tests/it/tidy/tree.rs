@@ -35,7 +35,7 @@ pub(super) fn orphans(files: &[File]) -> Vec<Finding> {
 
 /// What cargo itself starts from.
 fn is_root(path: &str) -> bool {
-    let path = path.strip_prefix("crates/domain/").unwrap_or(path);
+    let path = ["crates/domain/", "clients/rust/"].iter().find_map(|own| path.strip_prefix(own)).unwrap_or(path);
     let tests = path.strip_prefix("tests/").map(|rest| rest.split('/').collect::<Vec<_>>());
     let test = tests.is_some_and(|parts| parts.len() == 1 || parts.len() == 2 && parts[1] == "main.rs");
     test || matches!(path, "src/lib.rs" | "src/main.rs" | "build.rs" | "benches/src/main.rs")

@@ -1,0 +1,229 @@
+import copy
+import math
+import re
+import time
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Self
+from urllib.parse import quote
+
+import httpx
+
+from .errors import BelfryError, NoAnswer, NotFollowed, Refused
+from .generated import AuthenticatedClient
+from .generated.models import Cancellation, NewNotification, Notification, OutboxMessage
+from .transport import AsyncTransport, Homes, Retry, Transport
+
+Intent = NewNotification | Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class Accepted:
+    """It is durable."""
+
+    id: str
+    #: As in the first answer; `read` says how it stands now.
+    state: str
+    remembered_until: datetime
+    #: The server knew it already, perhaps from an earlier attempt of this very call.
+    replayed: bool
+    #: The address of the region that has it, for `at`.
+    home: str
+
+
+@dataclass
+class _Open:
+    """An item of a batch that has no result yet."""
+
+    at: int
+    item: dict[str, Any]
+    hops: int = 0
+    failures: int = 0
+
+
+class Belfry:
+    """
+    `homes`: the API key for each other region, by its address. Once one is named, the client goes to no region that is
+    not. Without any it goes wherever the server says that is https, with `api_key`.
+    `timeout`: seconds for each wait of one attempt.
+    `transport`, `async_transport`: httpx's, for a proxy or roots of your own.
+    """
+
+    #: For the functions of `belfry_client.generated.api`, `sync` and `asyncio` alike.
+    api: AuthenticatedClient
+    #: The same without types. Both have the retries and the way to other regions.
+    http: httpx.Client
+
+    def __init__(
+        self,
+        url: str,
+        api_key: str,
+        *,
+        homes: Mapping[str, str] | None = None,
+        retry: Retry = Retry(),
+        timeout: float = 30,
+        transport: httpx.BaseTransport | None = None,
+        async_transport: httpx.AsyncBaseTransport | None = None,
+    ):
+        self._homes = Homes(url, api_key, homes or {})
+        self._retry, self._timeout = retry, timeout
+        self._inner = transport or httpx.HTTPTransport()
+        self._async_inner = async_transport or httpx.AsyncHTTPTransport()
+        self._begin_at(self._homes.first)
+
+    def _begin_at(self, home: str) -> None:
+        self._home = home
+        way = (self._homes, self._retry, home)
+        self.http = httpx.Client(base_url=home, timeout=self._timeout, transport=Transport(self._inner, *way))
+        other = httpx.AsyncClient(base_url=home, timeout=self._timeout, transport=AsyncTransport(self._async_inner, *way))
+        # No token: the transport gives each region its own.
+        api = AuthenticatedClient(home, token="", raise_on_unexpected_status=True)
+        self.api = api.set_httpx_client(self.http).set_async_httpx_client(other)
+
+    def at(self, home: str) -> Self:
+        """The same client, with the same connections, beginning where `Accepted.home` says that a notification is."""
+        other = copy.copy(self)
+        other._begin_at(self._homes.follow(home))
+        return other
+
+    def close(self) -> None:
+        self._inner.close()
+
+    async def aclose(self) -> None:
+        self.close()
+        await self._async_inner.aclose()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def send(self, key: str, intent: Intent) -> Accepted:
+        """`key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats."""
+        response = self.http.post("/v1/notifications", headers={"Idempotency-Key": _checked(key)}, json=_plain(intent))
+        replayed = response.headers.get("idempotency-replayed") == "true"
+        return _accepted(_body(response), replayed, response.extensions["belfry_home"])
+
+    def send_batch(self, items: Iterable[tuple[str, Intent]]) -> list[Accepted | BelfryError]:
+        """Up to 1,000 keys with their intents; their results in the same order.
+
+        Items of other regions are sent there, and those that the store could not take just now are sent again, without
+        the rest. Where a call fails as a whole, each of its items has that error.
+        """
+        every = [_Open(at, {**_plain(intent), "key": _checked(key)}) for at, (key, intent) in enumerate(items)]
+        results: dict[int, Accepted | BelfryError] = {}
+        due = {self._home: every} if every else {}
+        while due:
+            now, due, longest = due, {}, 0.0
+            for home, part in now.items():
+                try:
+                    answered, told = self.at(home)._send_part([one.item for one in part])
+                except BelfryError as error:
+                    results |= {one.at: error for one in part}
+                    continue
+                for one, result in zip(part, told):
+                    results[one.at] = result
+                    if not isinstance(result, Refused):
+                        continue
+                    try:
+                        to, wait = self._next_for(one, result, answered)
+                    except (Refused, NotFollowed) as error:
+                        results[one.at] = error
+                        continue
+                    longest = max(longest, wait)
+                    due.setdefault(to, []).append(one)
+            time.sleep(longest)
+        return [results[one.at] for one in every]
+
+    def _next_for(self, one: _Open, refused: Refused, answered: str) -> tuple[str, float]:
+        """Where an item goes next and after how long; raises what it ends with."""
+        if refused.elsewhere is not None:
+            one.hops += 1
+            return self._homes.follow(refused.elsewhere, one.hops - 1), 0
+        one.failures += 1
+        wait = self._retry.wait(one.failures, refused, True)
+        if wait is None:
+            raise refused
+        return answered, wait
+
+    def _send_part(self, items: list[dict[str, Any]]) -> tuple[str, list[Accepted | Refused]]:
+        response = self.http.post("/v1/notifications/batch", json={"items": items})
+        told, home = _body(response).get("data", []), response.extensions["belfry_home"]
+        if [one.get("key") for one in told] != [item["key"] for item in items]:
+            raise NoAnswer from ValueError("the answer's items are not those that were sent")
+        return home, [
+            _accepted(one["notification"], one["replayed"], home)
+            if "notification" in one
+            else Refused(one["status"], one.get("problem", {}))
+            for one in told
+        ]
+
+    def read(self, id: str) -> Notification:
+        """`not_found` also where it is another region's: see `at`."""
+        return Notification.from_dict(_body(self.http.get(f"/v1/notifications/{quote(id, safe='')}")))
+
+    def cancel(self, id: str, why: str) -> Cancellation:
+        response = self.http.post(f"/v1/notifications/{quote(id, safe='')}/cancel", json={"why": why})
+        return Cancellation.from_dict(_body(response))
+
+    def mailbox(self, to: str) -> "Mailbox":
+        """For your own tests: what would have been sent to one address."""
+        return Mailbox(self.http, to, self._timeout)
+
+
+class Mailbox:
+    """What the outbox has for one address: the newest 100. All messages of a key of the environment `test` go there."""
+
+    def __init__(self, http: httpx.Client, to: str, timeout: float):
+        self._http, self._to, self._timeout, self._seen = http, to, timeout, 0
+
+    def next(self, within: float = 10) -> OutboxMessage:
+        """The next that this has not returned yet, as soon as it is there; TimeoutError after `within` seconds."""
+        end = time.monotonic() + within
+        while not (page := self._page(self._seen, min(30, max(0, math.ceil(end - time.monotonic()))))):
+            if time.monotonic() >= end:
+                raise TimeoutError(f"not within {within} s: a message in the outbox")
+        self._seen = page[0].seq
+        return page[0]
+
+    def all(self) -> list[OutboxMessage]:
+        """All that are there now, the oldest first."""
+        return self._page(0, 0)
+
+    def clear(self) -> None:
+        """Leaves what went to other addresses, so that tests can run side by side."""
+        _body(self._http.delete("/v1/outbox", params={"to": self._to}))
+
+    def _page(self, after: int, wait: int) -> list[OutboxMessage]:
+        params = {"to": self._to, "after": after, "wait": wait}
+        page = _body(self._http.get("/v1/outbox", params=params, timeout=self._timeout + wait))
+        return sorted(map(OutboxMessage.from_dict, page["messages"]), key=lambda message: message.seq)
+
+
+def _body(response: httpx.Response) -> dict[str, Any]:
+    if not response.is_success:
+        raise Refused.of(response)
+    try:
+        return response.json()
+    except ValueError as cause:
+        raise NoAnswer from cause
+
+
+def _accepted(told: dict[str, Any], replayed: bool, home: str) -> Accepted:
+    try:
+        return Accepted(told["id"], told["state"], datetime.fromisoformat(told["remembered_until"]), replayed, home)
+    except (KeyError, TypeError, ValueError) as cause:
+        raise NoAnswer from cause
+
+
+def _plain(intent: Intent) -> dict[str, Any]:
+    return intent.to_dict() if isinstance(intent, NewNotification) else dict(intent)
+
+
+def _checked(key: str) -> str:
+    """In a header, quotes around a key are taken away; in a batch they would be part of it."""
+    if not re.fullmatch(r"[!#-~][!-~]{0,254}", key):
+        raise ValueError("a key is 1 to 255 visible ASCII characters, the first of them no quote")
+    return key

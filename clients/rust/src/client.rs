@@ -1,0 +1,275 @@
+//! One call: sent, sent again, sent on to its region.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap};
+use reqwest::{Method, redirect};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::homes::{Home, Homes};
+use crate::{Accepted, Cancellation, Error, Intent, Notification, Problem, Retry, retry};
+
+/// A page of the outbox with large mails is the most that there is to read.
+const MOST_ANSWER_BYTES: usize = 256 << 20;
+
+/// Cheap to clone; clones share their connections. Needs a Tokio runtime.
+#[derive(Clone, Debug)]
+pub struct Client {
+    http: reqwest::Client,
+    pub(crate) homes: Arc<Homes>,
+    /// Where its calls begin.
+    pub(crate) here: Home,
+    pub(crate) retry: Retry,
+    timeout: Duration,
+}
+
+#[must_use]
+pub struct Builder {
+    first: Result<Home, Error>,
+    listed: Vec<Result<Home, Error>>,
+    roots: Vec<Vec<u8>>,
+    retry: Retry,
+    timeout: Duration,
+}
+
+impl Builder {
+    /// Another region, and the API key for it. Once one is named, the client goes to no region that is not. Without
+    /// any it goes wherever the server says that is `https`, with the first key.
+    pub fn home(mut self, url: &str, api_key: &str) -> Self {
+        self.listed.push(Home::new(url, api_key));
+        self
+    }
+
+    /// Roots to trust besides the machine's.
+    pub fn trust(mut self, pem: &[u8]) -> Self {
+        self.roots.push(pem.to_vec());
+        self
+    }
+
+    pub fn retry(mut self, retry: Retry) -> Self {
+        self.retry = retry;
+        self
+    }
+
+    /// Of one attempt; 30 seconds unless set.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// # Errors
+    /// An address, a key or a root cannot be used.
+    pub fn build(self) -> Result<Client, Error> {
+        let homes = Homes { first: self.first?, listed: self.listed.into_iter().collect::<Result<_, _>>()? };
+        let http = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls(&self.roots)?)
+            .redirect(redirect::Policy::none())
+            .user_agent(concat!("belfry-client/", env!("CARGO_PKG_VERSION")))
+            .build()
+            .map_err(|error| Error::Usage(format!("no HTTP client can be made: {error}")))?;
+        Ok(Client { http, here: homes.first.clone(), homes: Arc::new(homes), retry: self.retry, timeout: self.timeout })
+    }
+}
+
+/// With a provider of its own: the process's default is the application's to choose.
+fn tls(further: &[Vec<u8>]) -> Result<rustls::ClientConfig, Error> {
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    for pem in further {
+        let (added, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
+        if added == 0 {
+            return Err(Error::Usage("trust: must be certificates in PEM".to_owned()));
+        }
+    }
+    let config = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().map_err(|error| Error::Usage(error.to_string()))?;
+    Ok(config.with_root_certificates(roots).with_no_client_auth())
+}
+
+/// Any call of the API, for [`Client::call`].
+#[derive(Clone)]
+#[must_use]
+pub struct Request {
+    method: Method,
+    path: Vec<String>,
+    query: Vec<(String, String)>,
+    key: Option<String>,
+    body: Option<String>,
+    repeatable: bool,
+    /// How long the server is asked to hold its answer back.
+    pub(crate) held: Duration,
+}
+
+impl Request {
+    /// `path`: the parts after `/v1`, as they are; they are escaped here.
+    pub fn new(method: Method, path: &[&str]) -> Self {
+        let (repeatable, path) = (method.is_idempotent(), path.iter().map(|&part| part.to_owned()).collect());
+        Self { method, path, query: Vec::new(), key: None, body: None, repeatable, held: Duration::ZERO }
+    }
+
+    pub fn query(mut self, name: &str, value: impl ToString) -> Self {
+        self.query.push((name.to_owned(), value.to_string()));
+        self
+    }
+
+    /// Its `Idempotency-Key`, for calls that take one. With it a `POST` is tried again.
+    pub fn key(mut self, key: &str) -> Self {
+        self.key = Some(key.to_owned());
+        self.repeatable()
+    }
+
+    /// Your word that a `POST` without a key may be tried again, such as a search.
+    pub fn repeatable(mut self) -> Self {
+        self.repeatable = true;
+        self
+    }
+
+    pub fn json(self, body: &Value) -> Self {
+        self.text(body.to_string())
+    }
+
+    fn text(mut self, body: String) -> Self {
+        self.body = Some(body);
+        self
+    }
+}
+
+/// A success.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Answer {
+    pub status: u16,
+    pub headers: HeaderMap,
+    pub body: Vec<u8>,
+    /// The address of the region that answered.
+    pub home: String,
+}
+
+impl Answer {
+    /// # Errors
+    /// It is no `T`.
+    pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
+        // Not serde's own words: they quote values.
+        serde_json::from_slice(&self.body)
+            .map_err(|error| Error::Unreadable(format!("not the expected JSON, at column {}", error.column())))
+    }
+}
+
+/// What the server takes for a key, both in a header and in a batch.
+pub(crate) fn check_key(key: &str) -> Result<(), Error> {
+    let sound = (1..=255).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic());
+    // In a header, quotes around a key are taken away; in a batch they would be part of it.
+    if sound && !key.starts_with('"') {
+        return Ok(());
+    }
+    Err(Error::Usage("a key is 1 to 255 visible ASCII characters, the first of them no quote".to_owned()))
+}
+
+impl Client {
+    pub fn builder(url: &str, api_key: &str) -> Builder {
+        let (retry, timeout) = (Retry::default(), Duration::from_secs(30));
+        Builder { first: Home::new(url, api_key), listed: Vec::new(), roots: Vec::new(), retry, timeout }
+    }
+
+    /// The same client, beginning at another region: where [`Accepted::home`] says that a notification is.
+    ///
+    /// # Errors
+    /// The client would not follow there.
+    pub fn at(&self, home: &str) -> Result<Self, Error> {
+        Ok(Self { here: self.homes.find(home)?, ..self.clone() })
+    }
+
+    /// `key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats.
+    ///
+    /// # Errors
+    /// After any of them it is safe to send the same under the same key again.
+    pub async fn send(&self, key: &str, intent: &Intent) -> Result<Accepted, Error> {
+        self.send_text(key, intent.json()).await
+    }
+
+    pub(crate) async fn send_text(&self, key: &str, body: String) -> Result<Accepted, Error> {
+        let answer = self.call(&Request::new(Method::POST, &["notifications"]).key(key).text(body)).await?;
+        let replayed = answer.headers.get("idempotency-replayed").is_some_and(|value| value == "true");
+        let accepted = answer.json()?;
+        Ok(Accepted { replayed, home: answer.home, ..accepted })
+    }
+
+    /// # Errors
+    /// `not_found` also where it is another region's: see [`Self::at`].
+    pub async fn read(&self, id: &str) -> Result<Notification, Error> {
+        self.call(&Request::new(Method::GET, &["notifications", id])).await?.json()
+    }
+
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn cancel(&self, id: &str, why: &str) -> Result<Cancellation, Error> {
+        let request = Request::new(Method::POST, &["notifications", id, "cancel"]).repeatable();
+        self.call(&request.json(&json!({ "why": why }))).await?.json()
+    }
+
+    /// Any call, with the same retries and the same way to other regions.
+    ///
+    /// # Errors
+    /// Whatever is no 2xx.
+    pub async fn call(&self, request: &Request) -> Result<Answer, Error> {
+        request.key.as_deref().map(check_key).transpose()?;
+        if request.path.iter().any(|part| matches!(part.as_str(), "" | "." | "..")) {
+            return Err(Error::Usage("a part of a path cannot be empty, \".\" or \"..\"".to_owned()));
+        }
+        let (mut home, mut hops, mut failures) = (self.here.clone(), 0, 0);
+        loop {
+            let error = match self.attempt(&home, request).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            if let Some(elsewhere) = error.problem().and_then(Problem::elsewhere) {
+                home = self.homes.follow(elsewhere, hops)?;
+                hops += 1;
+                continue;
+            }
+            failures += 1;
+            let Some(wait) = self.retry.wait(failures, &error, request.repeatable) else { return Err(error) };
+            tokio::time::sleep(wait).await;
+        }
+    }
+
+    async fn attempt(&self, home: &Home, request: &Request) -> Result<Answer, Error> {
+        let mut url = home.url.clone();
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.pop_if_empty().push("v1").extend(&request.path);
+        }
+        if !request.query.is_empty() {
+            url.query_pairs_mut().extend_pairs(&request.query);
+        }
+        let mut call = self
+            .http
+            .request(request.method.clone(), url)
+            .header(AUTHORIZATION, home.bearer.clone())
+            .header(ACCEPT, "application/json")
+            .timeout(self.timeout.saturating_add(request.held));
+        if let Some(key) = &request.key {
+            call = call.header("idempotency-key", key);
+        }
+        if let Some(body) = &request.body {
+            call = call.header(CONTENT_TYPE, "application/json").body(body.clone());
+        }
+        let mut response = call.send().await?;
+        let mut body = Vec::new();
+        while let Some(chunk) = response.chunk().await? {
+            if body.len() + chunk.len() > MOST_ANSWER_BYTES {
+                return Err(Error::Unreadable("longer than 256 MiB".to_owned()));
+            }
+            body.extend_from_slice(&chunk);
+        }
+        let (status, headers) = (response.status(), std::mem::take(response.headers_mut()));
+        if status.is_success() {
+            return Ok(Answer { status: status.as_u16(), headers, body, home: home.address().to_owned() });
+        }
+        let problem: Problem = serde_json::from_slice(&body).unwrap_or_default();
+        Err(Problem { status: status.as_u16(), retry_after: retry::asked_for(&headers), ..problem }.into())
+    }
+}

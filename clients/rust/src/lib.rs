@@ -1,0 +1,36 @@
+//! A client of Belfry. Every send has one key, which stays the same through retries, redirections to another
+//! region and, with a [`Sender`], crashes of the caller.
+//!
+//! ```no_run
+//! use belfry_client::{Client, Intent};
+//!
+//! # async fn example() -> Result<(), belfry_client::Error> {
+//! let client = Client::builder("https://notify.example.com", "blf_live_…").build()?;
+//! let intent = Intent::new("receipt").email("ada@example.com").mail("Order 42 has shipped", "It is on its way.");
+//! let accepted = client.send("order-42/shipped", &intent).await?;
+//! println!("{:?}", client.at(&accepted.home)?.read(&accepted.id).await?.state);
+//! # Ok(()) }
+//! ```
+
+mod answers;
+mod batch;
+mod client;
+mod error;
+mod files;
+mod homes;
+mod intent;
+mod machine;
+mod outbox;
+mod retry;
+mod sender;
+pub mod webhook;
+
+pub use answers::{Accepted, Cancellation, Delivery, Notification, State};
+pub use client::{Answer, Builder, Client, Request};
+pub use error::{Error, FieldProblem, Problem};
+pub use files::FileStore;
+pub use intent::Intent;
+pub use outbox::{Mailbox, OutboxMessage};
+pub use reqwest::Method;
+pub use retry::Retry;
+pub use sender::{Fate, SendStore, Sender, Sent};

@@ -1,0 +1,25 @@
+//! The clock and the dice.
+
+use std::fmt::Write;
+use std::time::SystemTime;
+
+use ring::rand::{SecureRandom, SystemRandom};
+
+#[expect(clippy::disallowed_methods, reason = "a client lives in its caller's time, not in the simulation's")]
+pub(crate) fn now() -> SystemTime {
+    SystemTime::now()
+}
+
+pub(crate) fn random<const N: usize>() -> std::io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    SystemRandom::new().fill(&mut bytes).map_err(|_| std::io::Error::other("the system gives no random bytes"))?;
+    Ok(bytes)
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        // Writing to a String cannot fail.
+        write!(text, "{byte:02x}").unwrap_or_default();
+        text
+    })
+}

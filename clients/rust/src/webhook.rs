@@ -1,0 +1,116 @@
+//! For receivers: is this webhook Belfry's? By Standard Webhooks 1.0, with HMAC-SHA256 (`v1`) and ed25519 (`v1a`).
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use reqwest::header::HeaderMap;
+use ring::hmac;
+use ring::signature::{ED25519, UnparsedPublicKey};
+
+use crate::{Error, machine};
+
+/// Each costs a pass over the body, and anybody can send a long list.
+const MOST_SIGNATURES: usize = 16;
+
+#[derive(Clone)]
+pub struct Verifier {
+    keys: Vec<Key>,
+    tolerance: Duration,
+}
+
+#[derive(Clone)]
+enum Key {
+    Hmac(Box<hmac::Key>),
+    Ed25519(Vec<u8>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unverified {
+    #[error("the header {0} is missing or cannot be read")]
+    Header(&'static str),
+    #[error("webhook-timestamp is too far from now: a replay, or a clock that is off")]
+    Stale,
+    #[error("no signature is by one of the keys")]
+    Signature,
+}
+
+impl Verifier {
+    /// Keys as `GET /v1/endpoints/{id}/secret` shows them: `whsec_…`, or the public `whpk_…`. Give two during a rotation.
+    ///
+    /// # Errors
+    /// There is none, or one has another form.
+    pub fn new<K: AsRef<str>>(keys: impl IntoIterator<Item = K>) -> Result<Self, Error> {
+        let keys: Option<Vec<Key>> = keys.into_iter().map(|key| Key::read(key.as_ref().trim())).collect();
+        let what = "a webhook's key is whsec_ and the base64 of 24 to 64 bytes, or whpk_ and that of 32";
+        let keys = keys.filter(|keys| !keys.is_empty()).ok_or_else(|| Error::Usage(what.to_owned()))?;
+        Ok(Self { keys, tolerance: Duration::from_secs(300) })
+    }
+
+    /// How far its timestamp may be from now, either way; five minutes unless set.
+    #[must_use]
+    pub const fn tolerance(mut self, tolerance: Duration) -> Self {
+        self.tolerance = tolerance;
+        self
+    }
+
+    /// `body`: the bytes as they came, not parsed and written anew. Answers with the `webhook-id`, which is the same on
+    /// every attempt: drop repeats by it.
+    ///
+    /// # Errors
+    /// It is not to be believed.
+    pub fn verify<'a>(&self, headers: &'a HeaderMap, body: &[u8]) -> Result<&'a str, Unverified> {
+        self.verify_at(headers, body, machine::now())
+    }
+
+    /// The same at another time.
+    ///
+    /// # Errors
+    /// As [`Self::verify`].
+    pub fn verify_at<'a>(&self, headers: &'a HeaderMap, body: &[u8], now: SystemTime) -> Result<&'a str, Unverified> {
+        let header = |name: &'static str| {
+            headers.get(name).and_then(|value| value.to_str().ok()).ok_or(Unverified::Header(name))
+        };
+        let (id, timestamp) = (header("webhook-id")?, header("webhook-timestamp")?);
+        let signatures = header("webhook-signature")?;
+        let seconds: u64 = timestamp.parse().map_err(|_| Unverified::Header("webhook-timestamp"))?;
+        if now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().abs_diff(seconds) > self.tolerance.as_secs() {
+            return Err(Unverified::Stale);
+        }
+        let signed = [id.as_bytes(), b".", timestamp.as_bytes(), b".", body].concat();
+        let mut signatures = signatures.split(' ').take(MOST_SIGNATURES).filter_map(|one| {
+            let (version, signature) = one.split_once(',')?;
+            Some((version, STANDARD.decode(signature).ok()?))
+        });
+        let good = signatures.any(|(version, bytes)| self.keys.iter().any(|key| key.made(version, &bytes, &signed)));
+        if good { Ok(id) } else { Err(Unverified::Signature) }
+    }
+}
+
+impl Key {
+    fn read(text: &str) -> Option<Self> {
+        let (kind, encoded) = text.split_once('_')?;
+        let bytes = STANDARD.decode(encoded).ok()?;
+        match (kind, bytes.len()) {
+            ("whsec", 24..=64) => Some(Self::Hmac(Box::new(hmac::Key::new(hmac::HMAC_SHA256, &bytes)))),
+            ("whpk", 32) => Some(Self::Ed25519(bytes)),
+            _ => None,
+        }
+    }
+
+    /// The key chooses the algorithm, never the message: a public key is no secret for an HMAC.
+    fn made(&self, version: &str, signature: &[u8], signed: &[u8]) -> bool {
+        match self {
+            Self::Hmac(key) => version == "v1" && hmac::verify(key, signed, signature).is_ok(),
+            Self::Ed25519(key) => {
+                version == "v1a" && UnparsedPublicKey::new(&ED25519, key).verify(signed, signature).is_ok()
+            }
+        }
+    }
+}
+
+impl std::fmt::Debug for Verifier {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Verifier").field("tolerance", &self.tolerance).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,189 @@
+// A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region.
+
+import createClient, { type Client } from "openapi-fetch";
+
+import { BelfryError, NoAnswer, Refused } from "./errors.js";
+import type { components, paths } from "./schema.js";
+import { type Options, Transport, pause } from "./transport.js";
+
+export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
+export type { components, paths } from "./schema.js";
+export type { Options, Retry } from "./transport.js";
+
+type Schemas = components["schemas"];
+export type Intent = Schemas["NewNotification"];
+export type BatchItem = Schemas["BatchItem"];
+export type Notification = Schemas["Notification"];
+export type OutboxMessage = Schemas["OutboxMessage"];
+
+export type Accepted = Schemas["Taken"] & {
+  /** The server knew it already, perhaps from an earlier attempt of this very call. */
+  replayed: boolean;
+  /** The address of the region that has it, for `at`. */
+  home: string;
+};
+
+export interface CallOptions {
+  signal?: AbortSignal;
+}
+
+/** An item of a batch that has no result yet. */
+interface Open {
+  at: number;
+  item: BatchItem;
+  hops: number;
+  failures: number;
+}
+
+export class Belfry {
+  /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
+  readonly api: Client<paths>;
+  readonly #options: Options;
+  readonly #transport: Transport;
+  readonly #home: string;
+
+  /** `home`: the region to begin at, as `at` does. */
+  constructor(options: Options, home?: string) {
+    this.#options = options;
+    this.#transport = new Transport(options);
+    this.#home = this.#transport.follow(home ?? options.url);
+    this.api = createClient<paths>({ baseUrl: this.#home, fetch: (request) => this.#transport.call(this.#home, request) });
+  }
+
+  /** The same client, beginning at another region: where `Accepted.home` says that a notification is. */
+  at(home: string): Belfry {
+    return new Belfry(this.#options, home);
+  }
+
+  /** `key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats. */
+  async send(key: string, intent: Intent, { signal }: CallOptions = {}): Promise<Accepted> {
+    const params = { header: { "Idempotency-Key": checked(key) } };
+    const answer = await this.api.POST("/v1/notifications", { params, body: intent, signal });
+    const replayed = answer.response.headers.get("idempotency-replayed") === "true";
+    return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response)! };
+  }
+
+  /**
+   * Up to 1,000; their results in the same order. Items of other regions are sent there, and those that the store could
+   * not take just now are sent again, without the rest. Where a call fails as a whole, each of its items has that error.
+   */
+  async sendBatch(items: BatchItem[], { signal }: CallOptions = {}): Promise<(Accepted | BelfryError)[]> {
+    items.forEach((item) => checked(item.key));
+    const results = new Array<Accepted | BelfryError>(items.length);
+    let round = new Map<string, Open[]>();
+    if (items.length > 0) round.set(this.#home, items.map((item, at) => ({ at, item, hops: 0, failures: 0 })));
+    while (round.size > 0) {
+      const next = new Map<string, Open[]>();
+      let longest = 0;
+      for (const [home, open] of round) {
+        const part = await this.at(home).#sendPart(open.map((one) => one.item), signal).catch(ours);
+        open.forEach((one, at) => {
+          const result = part instanceof BelfryError ? part : part.results[at]!;
+          results[one.at] = result;
+          if (part instanceof BelfryError || !(result instanceof Refused)) return;
+          try {
+            const [to, wait] = this.#nextFor(one, result, part.home);
+            longest = Math.max(longest, wait);
+            next.set(to, [...(next.get(to) ?? []), one]);
+          } catch (error) {
+            results[one.at] = ours(error);
+          }
+        });
+      }
+      await pause(longest, signal);
+      round = next;
+    }
+    return results;
+  }
+
+  /** Where an item goes next and after how long; throws what it ends with. */
+  #nextFor(one: Open, error: Refused, answered: string): [string, number] {
+    if (typeof error.elsewhere === "string") return [this.#transport.follow(error.elsewhere, one.hops++), 0];
+    const wait = this.#transport.wait(++one.failures, error, true);
+    if (wait === undefined) throw error;
+    return [answered, wait];
+  }
+
+  async #sendPart(items: BatchItem[], signal?: AbortSignal) {
+    const answer = await this.api.POST("/v1/notifications/batch", { body: { items }, signal });
+    const told = unwrap(answer).data;
+    if (told?.length !== items.length || told.some((one, at) => one.key !== items[at]!.key)) {
+      throw new NoAnswer(new Error("the answer's items are not those that were sent"));
+    }
+    const home = this.#transport.answeredBy.get(answer.response)!;
+    const results = told.map(({ notification, replayed, status, problem }) =>
+      notification ? { ...notification, replayed, home } : new Refused(status, problem),
+    );
+    return { home, results };
+  }
+
+  /** `not_found` also where it is another region's: see `at`. */
+  async read(id: string, { signal }: CallOptions = {}): Promise<Notification> {
+    return unwrap(await this.api.GET("/v1/notifications/{id}", { params: { path: { id } }, signal }));
+  }
+
+  async cancel(id: string, why: string, { signal }: CallOptions = {}): Promise<Schemas["Cancellation"]> {
+    return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, signal }));
+  }
+
+  /** For your own tests: what would have been sent to one address. */
+  mailbox(to: string): Mailbox {
+    return new Mailbox(this.api, to);
+  }
+}
+
+/** What the outbox has for one address: the newest 100. All messages of a key of the environment `test` go there. */
+export class Mailbox {
+  #seen = 0;
+
+  constructor(
+    private readonly api: Client<paths>,
+    private readonly to: string,
+  ) {}
+
+  /** The next that this has not returned yet, as soon as it is there. Throws after `withinMs`, rounded up to seconds. */
+  async next(withinMs = 10_000): Promise<OutboxMessage> {
+    const end = performance.now() + withinMs;
+    do {
+      const wait = Math.min(30, Math.max(0, Math.ceil((end - performance.now()) / 1000)));
+      const [message] = await this.#page(this.#seen, wait);
+      if (message) {
+        this.#seen = message.seq;
+        return message;
+      }
+    } while (performance.now() < end);
+    throw new BelfryError(`not within ${withinMs} ms: a message in the outbox`);
+  }
+
+  /** All that are there now, the oldest first. */
+  all(): Promise<OutboxMessage[]> {
+    return this.#page(0, 0);
+  }
+
+  /** Leaves what went to other addresses, so that tests can run side by side. */
+  async clear(): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/outbox", { params: { query: { to: this.to } } }));
+  }
+
+  async #page(after: number, wait: number): Promise<OutboxMessage[]> {
+    const page = unwrap(await this.api.GET("/v1/outbox", { params: { query: { to: this.to, after, wait } } }));
+    return page.messages.sort((one, other) => one.seq - other.seq);
+  }
+}
+
+/** What a call of `api` answered; throws `Refused` where that is no success. */
+export function unwrap<T>(answer: { data?: T; error?: unknown; response: Response }): T {
+  if (!answer.response.ok) throw Refused.of(answer.response, answer.error);
+  return answer.data as T;
+}
+
+/** In a header, quotes around a key are taken away; in a batch they would be part of it. */
+function checked(key: string): string {
+  if (typeof key === "string" && /^[!#-~][!-~]{0,254}$/.test(key)) return key;
+  throw new TypeError("a key is 1 to 255 visible ASCII characters, the first of them no quote");
+}
+
+function ours(error: unknown): BelfryError {
+  if (error instanceof BelfryError) return error;
+  throw error;
+}

@@ -1,0 +1,93 @@
+//! Sends that outlive their caller.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use belfry_client::{Builder, Error, Fate, FileStore, SendStore, Sender, Sent};
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+use super::{Region, hasty, mail};
+use crate::peers::http_stub::HttpStub;
+
+fn sender(client: Builder, folder: &Path) -> Sender<FileStore> {
+    Sender::new(client.build().unwrap(), FileStore::open(folder).unwrap())
+}
+
+fn resumed(region: &Region, folder: &Path) -> Vec<Result<Sent, Error>> {
+    region.live.runtime.block_on(sender(region.client(), folder).resume()).unwrap()
+}
+
+#[test]
+fn a_caller_that_dies_before_the_answer_resumes_under_the_same_key() {
+    let (region, folder) = (Region::start(""), tempfile::tempdir().unwrap());
+    let between = HttpStub::start(&region.live.runtime);
+    let (caller, dying) = (Runtime::new().unwrap(), sender(hasty(&between.url, "key"), folder.path()));
+    caller.spawn(async move { dying.send(&mail("ann@example.com")).await });
+    let call = between.next();
+    let key = call.headers["idempotency-key"].to_str().unwrap();
+    let id = region.live.send(key, &call.json());
+    assert!(call.json()["intent_at"].is_string());
+    drop(caller);
+
+    let [Ok(Sent { key: again, fate: Fate::Accepted(accepted) })] = &resumed(&region, folder.path())[..] else {
+        panic!("not accepted")
+    };
+    assert_eq!((&**again, &accepted.id, accepted.replayed), (key, &id, true));
+    assert!(resumed(&region, folder.path()).is_empty());
+    assert_eq!((region.notifications(), fs::read_dir(folder.path()).unwrap().count()), (1, 0));
+}
+
+#[test]
+fn only_the_servers_last_word_ends_the_keeping() {
+    let (region, folder) = (Region::start(""), tempfile::tempdir().unwrap());
+    let locked_out = sender(hasty(&region.url, "a-revoked-key"), folder.path());
+    let ancient = mail("bob@example.com").with("intent_at", json!("2001-01-01T00:00:00Z"));
+    region.live.runtime.block_on(async {
+        for (key, intent) in [("good", mail("ann@example.com")), ("old", ancient), ("wrong", mail("no address"))] {
+            assert!(matches!(locked_out.send_as(key, &intent).await.unwrap().fate, Fate::Pending(_)));
+        }
+        assert!(matches!(locked_out.send_as("good", &mail("eve@example.com")).await, Err(Error::Usage(_))));
+    });
+    fs::write(folder.path().join("0.send"), b"\xff damaged").unwrap();
+
+    let word = |one: Result<Sent, Error>| match one {
+        Ok(Sent { key, fate: Fate::Accepted(_) }) => format!("{key} accepted"),
+        Ok(Sent { key, fate: Fate::Refused(problem) }) => format!("{key} {}", problem.code),
+        Ok(Sent { key, fate: Fate::Pending(_) }) => format!("{key} pending"),
+        Err(_) => "damaged".to_owned(),
+    };
+    let mut told: Vec<String> = resumed(&region, folder.path()).into_iter().map(word).collect();
+    told.sort();
+    assert_eq!(told, ["damaged", "good accepted", "old too_old_to_know", "wrong invalid"]);
+    assert_eq!(resumed(&region, folder.path()).into_iter().map(word).collect::<Vec<_>>(), ["damaged"]);
+}
+
+#[test]
+fn what_cannot_be_kept_is_not_sent() {
+    let (region, folder) = (Region::start(""), tempfile::tempdir().unwrap());
+    let sender = sender(region.client(), folder.path());
+    drop(folder);
+    assert!(matches!(region.live.runtime.block_on(sender.send(&mail("ann@example.com"))), Err(Error::Store(_))));
+    assert_eq!(region.notifications(), 0);
+}
+
+#[tokio::test]
+async fn of_many_who_keep_one_key_at_once_all_get_the_same_and_nobody_else_can_read_it() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("new/pending");
+    let (store, key) = (FileStore::open(&folder).unwrap(), "../".repeat(85));
+    let bodies: Vec<String> = (0..8).map(|one| format!("{one}\nmore")).collect();
+    let kept = futures::future::try_join_all(bodies.iter().map(|body| store.keep(&key, body))).await.unwrap();
+    assert!(bodies.contains(&kept[0]) && kept.iter().all(|one| *one == kept[0]));
+    assert_eq!(store.keys().await.unwrap().into_iter().map(Result::unwrap).collect::<Vec<_>>(), [key.as_str()]);
+
+    let files = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
+    let modes = [folder].into_iter().chain(files).map(|path| fs::metadata(path).unwrap().permissions().mode() & 0o777);
+    assert_eq!(modes.collect::<Vec<_>>(), [0o700, 0o600]);
+    for _ in 0..2 {
+        store.forget(&key).await.unwrap();
+    }
+    assert_eq!(store.body(&key).await.unwrap(), None);
+}
