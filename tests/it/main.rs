@@ -27,6 +27,7 @@ mod peers;
 mod push;
 mod receipts;
 mod redis;
+mod reference;
 mod regions;
 mod sim;
 mod sms;
