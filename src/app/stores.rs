@@ -16,6 +16,7 @@ use crate::ports::caps::Caps;
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::deliveries::Deliveries;
 use crate::ports::documents::Documents;
+use crate::ports::due::DueOrder;
 use crate::ports::gatherings::Gatherings;
 use crate::ports::holds::Holds;
 use crate::ports::journal::Journal;
@@ -38,6 +39,7 @@ use crate::store::sqlite::{InlineStore, SqliteStore};
 pub struct Stores {
     pub deliveries: Arc<dyn Deliveries>,
     pub holds: Arc<dyn Holds>,
+    pub due: Arc<dyn DueOrder>,
     pub paces: Arc<dyn Paces>,
     pub caps: Arc<dyn Caps>,
     pub recipients: Arc<dyn Recipients>,
@@ -113,6 +115,7 @@ impl Stores {
     where
         S: Deliveries
             + Holds
+            + DueOrder
             + Paces
             + Pauses
             + Schedules
@@ -132,6 +135,7 @@ impl Stores {
         Self {
             deliveries: store.clone(),
             holds: store.clone(),
+            due: store.clone(),
             paces: store.clone(),
             caps: store.clone(),
             api_keys: store.clone(),

@@ -14,6 +14,7 @@ mod codec;
 mod collapse;
 mod dead;
 mod documents;
+mod due;
 mod gatherings;
 mod health;
 mod hold;

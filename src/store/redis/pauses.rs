@@ -84,7 +84,10 @@ impl Pauses for RedisStore {
 
 impl RedisStore {
     /// Those that can be read.
-    async fn notifications(&self, ids: &BTreeSet<NotificationId>) -> Result<BTreeMap<NotificationId, Notification>> {
+    pub(super) async fn notifications(
+        &self,
+        ids: &BTreeSet<NotificationId>,
+    ) -> Result<BTreeMap<NotificationId, Notification>> {
         let mut by_shard: BTreeMap<u16, Vec<Vec<u8>>> = BTreeMap::new();
         for id in ids {
             by_shard.entry(self.names.shard_of(&id.0)).or_default().push(self.names.notification(*id));

@@ -61,6 +61,7 @@ scripts! {
     hold finishing: COMMON INDEX;
     standing new: COMMON;
     held_back new: COMMON;
+    due new: COMMON;
     journal finishing: COMMON;
     admin new: ;
     present new: ;

@@ -13,6 +13,7 @@ mod claim;
 mod core;
 
 mod documents;
+mod due;
 mod errors;
 mod file;
 mod gatherings;

@@ -79,7 +79,7 @@ impl Reads<'_> {
         Ok(WaitingPage { waiting, next: page.next })
     }
 
-    fn notification_of(&self, delivery: &Delivery) -> Result<Option<Notification>> {
+    pub(super) fn notification_of(&self, delivery: &Delivery) -> Result<Option<Notification>> {
         let Some(seq) = self.seq_of(delivery.notification)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::NOTIFICATION)?;
         let body: Option<String> = statement.query_row([seq], |row| row.get("body")).optional()?;

@@ -12,6 +12,7 @@ use belfry::ports::caps::Caps;
 use belfry::ports::clock::{Boot, Clock};
 use belfry::ports::deliveries::Deliveries;
 use belfry::ports::documents::Documents;
+use belfry::ports::due::DueOrder;
 use belfry::ports::gatherings::Gatherings;
 use belfry::ports::holds::Holds;
 use belfry::ports::journal::Journal;
@@ -67,6 +68,7 @@ pub trait Ports:
     Deliveries
     + Caps
     + Holds
+    + DueOrder
     + Paces
     + Pauses
     + Broadcasts
@@ -88,6 +90,7 @@ impl<S> Ports for S where
     S: Deliveries
         + Caps
         + Holds
+        + DueOrder
         + Paces
         + Pauses
         + Broadcasts

@@ -6,6 +6,7 @@ pub(crate) mod broadcasts;
 mod caps;
 mod deliveries;
 mod documents;
+mod due;
 mod file;
 pub(crate) mod fixture;
 mod gatherings;
