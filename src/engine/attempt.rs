@@ -86,6 +86,12 @@ pub(super) async fn run(
     if let Some((held, event)) = to_settle {
         let bounced = suppressions::bounced(&shared, &held.delivery, &event);
         let settled = shared.settle(held, event).await;
+        if let (Some(template), Settled::Done(next)) = (&claim.notification.template, &settled)
+            && !next.state.waiting()
+        {
+            let (template, state) = (template.name.clone(), Some(next.state.name()));
+            shared.deps.facts.record(&Fact::Templated { template, state });
+        }
         if let (Some(entry), Settled::Done(_)) = (bounced, settled) {
             shared.suppress(&Owner::of(&claim.notification), entry).await;
         }

@@ -30,6 +30,11 @@ pub enum Fact {
         class: String,
         deliveries: usize,
     },
+    /// A message of a template was asked for, or its accept or its worker has brought a delivery of it to this state.
+    Templated {
+        template: String,
+        state: Option<belfry_domain::delivery::StateName>,
+    },
     /// A digest is durable. `part`: of its slot, from 0.
     DigestMade {
         notification: NotificationId,

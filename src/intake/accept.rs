@@ -86,8 +86,12 @@ struct Asked {
 }
 
 impl Asked {
-    fn of(new: &NewNotification, facts: Vec<Fact>) -> Self {
+    fn of(new: &NewNotification, mut facts: Vec<Fact>) -> Self {
         let it = &new.notification;
+        if let Some(template) = &it.template {
+            let ended = new.deliveries.iter().filter(|one| one.ended()).map(|one| Some(one.state.name()));
+            facts.extend(ended.chain([None]).map(|state| Fact::Templated { template: template.name.clone(), state }));
+        }
         Self {
             id: it.id,
             receipt: Receipt::new(it, &new.deliveries),

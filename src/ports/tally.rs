@@ -5,17 +5,19 @@ use std::collections::BTreeMap;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
-/// By names such as `call/main/accepted`, whose parts come from closed sets, the configuration and the names of keys.
+/// By names such as `call/main/accepted`, whose parts come from closed sets, the configuration and the names of keys and templates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counters(pub BTreeMap<String, u64>);
 
 impl Counters {
-    const MOST: usize = 1_000;
+    const MOST: usize = 2_000;
+    /// However many templates there are, they leave room for all else.
+    const MOST_WITH_TEMPLATES: usize = 1_000;
 
     pub fn add(&mut self, name: &str, by: u64) {
         if let Some(count) = self.0.get_mut(name) {
             *count += by;
-        } else if self.0.len() < Self::MOST {
+        } else if self.0.len() < if name.starts_with("template/") { Self::MOST_WITH_TEMPLATES } else { Self::MOST } {
             self.0.insert(name.into(), by);
         }
     }

@@ -38,6 +38,8 @@ pub(super) fn write(fact: &Fact) {
             debug!(target: INTAKE, fact = "intent_accepted", %notification, class, deliveries,
                 "a notification was received and is durable");
         }
+        // Its accept and its steps have their lines.
+        Fact::Templated { .. } => {}
         Fact::DigestMade { notification, class, items, part } => {
             debug!(target: INTAKE, fact = "digest_made", %notification, class, items, part, "a digest is durable");
         }

@@ -81,6 +81,8 @@ impl Metrics {
         let all = &self.families;
         match fact {
             Fact::IntentAccepted { notification: _, class, deliveries } => self.accepted(class, *deliveries),
+            // For the dashboard alone: templates are too many for a label.
+            Fact::Templated { .. } => {}
             Fact::DigestMade { notification: _, class, items, part: _ } => self.digest(class, *items),
             Fact::RepeatCaught { notification: _, hop, age, window } => self.repeat(*hop, *age, *window),
             Fact::FingerprintMismatch { notification: _, hop } => {

@@ -33,6 +33,9 @@ impl Tallies {
     pub fn hear(&self, fact: &Fact) {
         match fact {
             Fact::IntentAccepted { class, .. } => self.count(&["in", class], 1),
+            Fact::Templated { template, state } => {
+                self.count(&["template", template, state.map_or("asked", |it| it.name())], 1);
+            }
             Fact::RepeatCaught { hop, age, .. } => {
                 self.count(&["repeat", hop.name()], 1);
                 self.count(
