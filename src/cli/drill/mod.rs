@@ -42,6 +42,9 @@ pub struct DrillArgs {
     /// On what to drill
     #[arg(long, value_enum, default_value = "redis")]
     store: On,
+    /// With --output json: a line with the scenes first, then one for each row as it is played
+    #[arg(long)]
+    follow: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -72,12 +75,13 @@ pub async fn run(shell: &Shell, args: &DrillArgs) -> anyhow::Result<Exit> {
     };
     let scenes: Vec<&Scene> = SCENES.iter().filter(wanted).collect();
     let board = Board { look: shell.look, seed };
+    let follow = args.follow && shell.look.format == Format::Json;
     let played = tokio::select! {
         biased;
         // What it made is taken away all the same.
         _ = terminated.recv() => Err(Failure::new(Exit::Failed, "terminated").into()),
         _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Failed, "interrupted").into()),
-        played = walk(&board, &drill, &ground, &scenes) => played,
+        played = walk(&board, &drill, &ground, &scenes, follow) => played,
     };
     let store = ground.store();
     drop(drill);
@@ -119,7 +123,17 @@ async fn given(config: &Config) -> anyhow::Result<()> {
     Stores::reach_redis(config).await
 }
 
-async fn walk(board: &Board, drill: &Drill, ground: &DrillGround, scenes: &[&Scene]) -> anyhow::Result<Vec<Row>> {
+async fn walk(
+    board: &Board,
+    drill: &Drill,
+    ground: &DrillGround,
+    scenes: &[&Scene],
+    follow: bool,
+) -> anyhow::Result<Vec<Row>> {
+    if follow {
+        let told = |it: &&Scene| json!({"hop": it.hop, "fault": it.fault, "class": it.class, "guard": it.guard, "off": it.guard.off()});
+        print_json(&json!({"seed": drill.seed, "scenes": Vec::from_iter(scenes.iter().map(told))}))?;
+    }
     board.write(&board.heading(ground.store()))?;
     let mut rows: Vec<Row> = Vec::with_capacity(scenes.len());
     for scene in scenes {
@@ -130,6 +144,9 @@ async fn walk(board: &Board, drill: &Drill, ground: &DrillGround, scenes: &[&Sce
         let row = drill.play(scene).await?;
         ground.clear().await;
         board.write(&board.row(&row))?;
+        if follow {
+            print_json(&row)?;
+        }
         rows.push(row);
     }
     Ok(rows)
