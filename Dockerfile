@@ -10,7 +10,7 @@ WORKDIR /build
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/build/target \
-    cargo build --locked --release --features kafka --bin belfry \
+    cargo build --locked --release --features kafka,oidc --bin belfry \
     && cp target/release/belfry /usr/local/bin/belfry
 
 FROM debian:bookworm-slim

@@ -14,6 +14,7 @@
   import Nodes from "./screens/Nodes.svelte";
   import Notification from "./screens/Notification.svelte";
   import Notifications from "./screens/Notifications.svelte";
+  import Outbox from "./screens/Outbox.svelte";
   import Overview from "./screens/Overview.svelte";
   import Planned from "./screens/Planned.svelte";
   import Providers from "./screens/Providers.svelte";
@@ -38,6 +39,7 @@
     Sending: [
       ["planned", "Planned", Planned],
       ["templates", "Templates", Templates],
+      ["outbox", "Outbox", Outbox],
       ["repeats", "Repeats", Repeats],
       ["guarantees", "Guarantees", Guarantees],
     ],
@@ -174,12 +176,11 @@
           {label}
         </a>{/each}
     {/each}
-    <a href="/admin/outbox">Outbox ↗</a>
     <p>{app.user.name} · {app.user.role}</p>
     <button onclick={changeTheme}>Dark or light</button>
     <Act
       label="Change password"
-      right="look"
+      right={app.user.has_password ? "look" : "a password"}
       reason="my own password"
       says="You will be signed out everywhere."
       fields={[

@@ -3,4 +3,8 @@ import "uplot/dist/uPlot.min.css";
 import "./style.css";
 import App from "./App.svelte";
 
+// Back from the identity provider: on to the view that was asked for.
+if (!location.hash && sessionStorage.wanted) history.replaceState(null, "", `/admin#${sessionStorage.wanted}`);
+delete sessionStorage.wanted;
+
 mount(App, { target: document.body });

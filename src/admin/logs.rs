@@ -1,13 +1,44 @@
 //! Lines for people, newest first: their keys fall with time, so that neither a page nor what is over needs a search.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use super::{Admin, Result, key};
+use super::{Admin, Result, in_time, key, locked};
+use crate::ports::clock::Boot;
 use crate::ports::documents::Name;
 use crate::ports::vault::Document;
+
+/// Of one user, or of all strangers together, on one node: who is refused in a loop must not fill the store.
+const DENIALS: (u32, Duration) = (30, Duration::from_secs(3_600));
+/// Whose denials are counted apart; any further ones count as strangers'.
+const MOST_DENIED: usize = 256;
+
+/// Who was refused.
+#[derive(Clone, Copy)]
+pub enum Denied<'a> {
+    User(&'a str),
+    Stranger,
+}
+
+/// How many, and since when.
+#[derive(Default)]
+pub(super) struct Denials(BTreeMap<String, (u32, Boot)>);
+
+impl Denials {
+    fn count(&mut self, who: &str, now: Boot) -> u32 {
+        self.0.retain(|_, (_, since)| now.saturating_sub(*since) < DENIALS.1);
+        let who = if self.0.len() < MOST_DENIED || self.0.contains_key(who) { who } else { STRANGER };
+        let (count, _) = self.0.entry(who.into()).or_insert((0, now));
+        *count = count.saturating_add(1);
+        *count
+    }
+}
+
+/// No user can be called so.
+const STRANGER: &str = "a stranger";
 
 #[derive(Clone, Copy, Debug)]
 pub enum Log {
@@ -76,6 +107,17 @@ impl Admin {
     /// The same line again takes the place of the first.
     pub async fn write(&self, log: Log, line: &Line) -> Result<()> {
         self.ports.vault.change(log.place(line.at, line.nonce), |kept| *kept = Some(line.clone())).await
+    }
+
+    /// Into the audit, as far as that goes: what is refused is refused all the same.
+    pub async fn denied(&self, who: Denied<'_>, what: &str, why: &str) {
+        let who = if let Denied::User(name) = who { name } else { STRANGER };
+        let count = locked(&self.denials).count(who, self.ports.clock.boot());
+        let last = if count == DENIALS.0 { " (no more of theirs are written in this hour)" } else { "" };
+        if count <= DENIALS.0 {
+            let line = Line { status: Some(403), ..self.line(who, what, &format!("Denied{last}: {why}")) };
+            in_time(self.write(Log::Audit, &line)).await.ok();
+        }
     }
 
     pub async fn lines(&self, log: Log, after: Option<Key>) -> Result<(Vec<Line>, Option<Key>)> {

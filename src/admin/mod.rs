@@ -2,10 +2,15 @@
 //! does so with a [`StoreError`].
 
 pub mod backlog;
+pub mod drill;
 pub mod history;
+pub mod login;
 pub mod logs;
+#[cfg(feature = "oidc")]
+pub mod oidc;
 pub mod overview;
 pub mod pulse;
+pub mod sso;
 pub mod users;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,8 +24,9 @@ use tokio::sync::{Notify, Semaphore};
 use crate::content::Content;
 use crate::ports::StoreError;
 use crate::ports::circuits::OpenCircuit;
-use crate::ports::clock::{Clock, Dice};
+use crate::ports::clock::{Clock, Dice, Tasks};
 use crate::ports::deliveries::Deliveries;
+use crate::ports::due::DueOrder;
 use crate::ports::flows::Flows;
 use crate::ports::gatherings::Gatherings;
 use crate::ports::message::Rendered;
@@ -37,6 +43,8 @@ pub trait Surroundings: Send + Sync + 'static {
     fn circuits(&self) -> Vec<OpenCircuit>;
     fn flows(&self) -> Flows;
     fn content(&self) -> Arc<Content>;
+    /// Starts one, of all hops or of one, where it can touch nothing of this node.
+    fn drill(&self, hop: Option<&str>) -> std::io::Result<drill::Playing>;
     /// What is wrong with the store's servers, and what they have lost, in words.
     async fn findings(&self) -> Result<Vec<String>>;
     /// Made again of its frozen inputs; nothing where that cannot be done.
@@ -62,15 +70,19 @@ pub struct AdminPorts {
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub dice: Arc<dyn Dice>,
+    pub tasks: Arc<dyn Tasks>,
+    pub due: Arc<dyn DueOrder>,
+    pub sso: Option<sso::Sso>,
 }
 
 pub struct Admin {
     pub ports: AdminPorts,
     /// Somebody has asked all nodes to read their configuration again.
     pub reload_asked: Arc<Notify>,
-    /// Each takes 19 MiB and a processor. By [`users::Asker`].
+    /// Each takes 19 MiB and a processor. By `login::Turn`.
     hashing: [Arc<Semaphore>; 2],
     users: Mutex<users::Seen>,
+    denials: Mutex<logs::Denials>,
     own: Mutex<pulse::Own>,
     overview: tokio::sync::Mutex<overview::Overview>,
 }
@@ -83,6 +95,7 @@ impl Admin {
             reload_asked: Arc::default(),
             hashing: [(); 2].map(|()| Arc::new(Semaphore::new(1))),
             users: Mutex::default(),
+            denials: Mutex::default(),
             own: Mutex::default(),
             overview: Default::default(),
         })

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use argon2::Argon2;
-use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
+use argon2::password_hash::{PasswordHasher, SaltString};
 use belfry_domain::{UnixMs, hex};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::logs::Log;
+use super::login::{Proof, Turn};
+use super::sso::Identity;
 use super::{Admin, Result, in_time, key, locked};
 use crate::ports::StoreError;
 use crate::ports::clock::Boot;
@@ -22,10 +23,9 @@ const MOST_SESSIONS: usize = 8;
 /// What another node has changed of a user holds here after this.
 const BELIEVED: Duration = Duration::from_secs(3);
 const FIRST_LINK: Duration = Duration::from_secs(3_600);
-/// Under one name, on all nodes together.
-const TRIES: (u32, Duration) = (5, Duration::from_secs(60));
+const FULL: &str = "There are as many users as there may be: remove one.";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
     Viewer,
@@ -66,8 +66,11 @@ impl Role {
 #[derive(Clone, Serialize, Deserialize)]
 struct User {
     role: Role,
-    /// Argon2id, as a PHC string.
+    /// Argon2id, as a PHC string; empty where there is a `subject`.
     password: String,
+    /// Whom an identity provider vouches for under this name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    subject: Option<String>,
     /// The hash of each token, and its end; newest first.
     sessions: Vec<(String, UnixMs)>,
 }
@@ -78,18 +81,6 @@ struct Users(BTreeMap<String, User>);
 impl Document for Users {
     fn kept_until(&self) -> Option<UnixMs> {
         None
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-struct Tries {
-    count: u32,
-    until: UnixMs,
-}
-
-impl Document for Tries {
-    fn kept_until(&self) -> Option<UnixMs> {
-        Some(self.until)
     }
 }
 
@@ -107,19 +98,13 @@ pub struct Session {
     pub rights: &'static [Right],
     /// What a page of another origin cannot know.
     pub csrf: String,
+    pub has_password: bool,
 }
 
-/// Strangers must use up neither the tries nor the turns of somebody with a session or an operator's key.
-#[derive(Clone, Copy)]
-pub enum Asker {
-    Stranger,
-    Known,
-}
-
-pub enum Login {
-    Token(String),
-    Wrong,
-    TooOften(Duration),
+#[derive(Serialize)]
+pub struct Listed {
+    role: Role,
+    has_password: bool,
 }
 
 pub struct UserChange {
@@ -135,34 +120,71 @@ fn digest(purpose: &str, token: &str) -> String {
     hex(&Sha256::digest(format!("{purpose} {token}")))
 }
 
+/// In lower case already.
+#[must_use]
+pub fn is_name(name: &str) -> bool {
+    (1..=64).contains(&name.len()) && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"._-+@'".contains(&it))
+}
+
+impl User {
+    fn open(&mut self, token: &str, now: UnixMs) {
+        self.sessions.insert(0, (digest("session", token), now.plus(SESSION)));
+        self.sessions.truncate(MOST_SESSIONS);
+    }
+}
+
 impl Users {
+    fn has_admin(&self) -> bool {
+        self.0.values().any(|user| user.role == Role::Admin)
+    }
+
+    /// A name is never taken over: neither from a user with a password, nor from another subject.
+    fn vouched(&mut self, it: &Identity, role: Role, now: UnixMs) -> std::result::Result<&mut User, &'static str> {
+        // Those of a provider are nothing without a session, and one person has one name.
+        self.0.retain(|name, user| match &user.subject {
+            Some(subject) if *subject == it.subject => *name == it.name,
+            Some(_) => user.role == Role::Admin || user.sessions.iter().any(|(_, until)| now < *until),
+            None => true,
+        });
+        if self.0.len() >= MOST_USERS && !self.0.contains_key(&it.name) {
+            return Err(FULL);
+        }
+        let new = User { role, password: String::new(), subject: Some(it.subject.clone()), sessions: Vec::new() };
+        let user = self.0.entry(it.name.clone()).or_insert(new);
+        if user.subject.as_ref() != Some(&it.subject) {
+            return Err("Another user has this name: an admin has to remove that one first.");
+        }
+        user.role = role;
+        Ok(user)
+    }
+
     fn session(&self, token: &str, now: UnixMs) -> Option<Session> {
         let hash = digest("session", token);
         let (name, user) =
             self.0.iter().find(|(_, user)| user.sessions.iter().any(|(of, until)| *of == hash && now < *until))?;
-        Some(Session { name: name.clone(), role: user.role, rights: user.role.rights(), csrf: digest("csrf", token) })
+        let (role, csrf, has_password) = (user.role, digest("csrf", token), user.subject.is_none());
+        Some(Session { name: name.clone(), role, rights: role.rights(), csrf, has_password })
     }
 
     /// `asked.password` is hashed.
     fn changed(mut self, asked: &UserChange) -> std::result::Result<Self, &'static str> {
-        if asked.only_as_first && !self.0.is_empty() {
+        if asked.only_as_first && self.has_admin() {
             return Err("This link has been used: sign in with a name and a password.");
         }
         let user = match (self.0.remove(&asked.name), asked.role, asked.password.clone()) {
             (_, None, _) => None,
-            (_, Some(role), Some(password)) => Some(User { role, password, sessions: Vec::new() }),
+            (_, Some(role), Some(password)) => Some(User { role, password, subject: None, sessions: Vec::new() }),
+            (Some(User { subject: Some(_), .. }), Some(_), None) => {
+                return Err("This user's role comes from the identity provider: change it there.");
+            }
             (Some(user), Some(role), None) => Some(User { role, ..user }),
             (None, Some(_), None) => return Err("A new user needs a password."),
         };
         self.0.extend(user.map(|user| (asked.name.clone(), user)));
         if self.0.len() > MOST_USERS {
-            return Err("There are as many users as there may be: remove one.");
+            return Err(FULL);
         }
-        if self.0.values().any(|user| user.role == Role::Admin) {
-            Ok(self)
-        } else {
-            Err("That is the last admin: make another first.")
-        }
+        if self.has_admin() { Ok(self) } else { Err("That is the last admin: make another first.") }
     }
 }
 
@@ -182,8 +204,14 @@ impl Admin {
         self.read_users().await.map(|_| said)
     }
 
-    pub async fn users(&self) -> Result<BTreeMap<String, Role>> {
-        Ok(self.read_users().await?.0.iter().map(|(name, user)| (name.clone(), user.role)).collect())
+    pub async fn users(&self) -> Result<BTreeMap<String, Listed>> {
+        let listed = |user: &User| Listed { role: user.role, has_password: user.subject.is_none() };
+        Ok(self.read_users().await?.0.iter().map(|(name, user)| (name.clone(), listed(user))).collect())
+    }
+
+    /// Its hash.
+    pub(super) async fn password_of(&self, name: &str) -> Result<Option<String>> {
+        Ok(self.read_users().await?.0.get(name).filter(|user| user.subject.is_none()).map(|user| user.password.clone()))
     }
 
     /// With the store away, who was signed in stays so: that is when the dashboard is needed.
@@ -201,11 +229,8 @@ impl Admin {
 
     /// What makes the first admin, while there is none.
     pub async fn first_token(&self) -> Result<Option<String>> {
-        Ok(self
-            .users()
-            .await?
-            .is_empty()
-            .then(|| self.ports.vault.token(key("first", ""), &self.ports.clock.now().plus(FIRST_LINK))))
+        let token = || self.ports.vault.token(key("first", ""), &self.ports.clock.now().plus(FIRST_LINK));
+        Ok((!self.read_users().await?.has_admin()).then(token))
     }
 
     #[must_use]
@@ -216,61 +241,41 @@ impl Admin {
     /// Why not, where it is not done.
     pub async fn change_user(&self, mut asked: UserChange) -> Result<Option<&'static str>> {
         if let Some(password) = asked.password.take() {
-            asked.password = Some(self.hashed(Asker::Known, password).await?);
+            asked.password = Some(self.hashed(Turn::Known, password).await?);
         }
         self.change_users(|users| users.clone().changed(&asked).map(|next| *users = next).err()).await
     }
 
-    /// Ends all its sessions, and leaves its role as it is by then.
-    pub async fn set_password(&self, name: &str, password: String) -> Result<()> {
-        let password = self.hashed(Asker::Known, password).await?;
-        self.change_users(|users| {
-            if let Some(user) = users.0.get_mut(name) {
-                (user.password, user.sessions) = (password.clone(), Vec::new());
-            }
-        })
-        .await
+    /// Ends all its sessions, and leaves its role as it is by then. Nothing where the old password is no longer its own.
+    pub async fn set_password(&self, old: Proof, password: String) -> Result<Option<Proof>> {
+        let hash = self.hashed(Turn::Known, password).await?;
+        let set = |users: &mut Users| {
+            let user = users.0.get_mut(&old.name).filter(|user| user.password == old.hash)?;
+            (user.password, user.sessions) = (hash.clone(), Vec::new());
+            Some(Proof { name: old.name.clone(), hash: hash.clone() })
+        };
+        self.change_users(set).await
     }
 
-    pub async fn log_in(&self, asker: Asker, name: &str, password: String) -> Result<Login> {
-        let (now, of_tries) = (self.ports.clock.now(), key("tries", &format!("{} {name}", asker as u8)).into());
-        let kept = self.read_users().await?.0.get(name).map(|user| user.password.clone());
-        // The slow part first: it bounds what strangers can have written. It takes as long for a name that there is not.
-        let is_right = match kept.clone() {
-            Some(kept) => {
-                self.slowly(asker, move || {
-                    Some(
-                        Argon2::default().verify_password(password.as_bytes(), &PasswordHash::new(&kept).ok()?).is_ok(),
-                    )
-                })
-                .await?
-            }
-            None => self.hashed(asker, password).await.map(|_| false)?,
-        };
-        let count = |tries: &mut Option<Tries>| {
-            tries.take_if(|it| it.until <= now);
-            let it = tries.get_or_insert(Tries { count: 0, until: now.plus(TRIES.1) });
-            let wait = (it.count >= TRIES.0).then(|| it.until.since(now));
-            it.count += u32::from(!is_right);
-            (wait, it.count)
-        };
-        let (wait, wrong) = self.ports.vault.change(of_tries, count).await?;
-        if wait.is_none() && wrong == TRIES.0 && kept.is_some() {
-            self.write(Log::Audit, &self.line(name, "held up for a minute", "wrong passwords")).await?;
-        }
-        match wait {
-            Some(wait) => return Ok(Login::TooOften(wait)),
-            None if !is_right => return Ok(Login::Wrong),
-            None => {}
-        }
-        let token = hex(&self.random());
+    /// A session's token; nothing where the password has changed since it was given.
+    pub async fn open(&self, proof: &Proof) -> Result<Option<String>> {
+        let (token, now) = (hex(&self.random()), self.ports.clock.now());
         let open = |users: &mut Users| {
-            let user = users.0.get_mut(name).filter(|user| Some(&user.password) == kept.as_ref())?;
-            user.sessions.insert(0, (digest("session", &token), now.plus(SESSION)));
-            user.sessions.truncate(MOST_SESSIONS);
-            Some(Login::Token(token.clone()))
+            users.0.get_mut(&proof.name).filter(|user| user.password == proof.hash).map(|user| user.open(&token, now))
         };
-        Ok(self.change_users(open).await?.unwrap_or(Login::Wrong))
+        Ok(self.change_users(open).await?.map(|()| token))
+    }
+
+    /// A session's token, or why there is none. The role holds for the user's other sessions too.
+    pub async fn open_vouched(&self, it: &Identity, role: Role) -> Result<std::result::Result<String, &'static str>> {
+        let (token, now) = (hex(&self.random()), self.ports.clock.now());
+        let open = |users: &mut Users| users.vouched(it, role, now).map(|user| user.open(&token, now));
+        Ok(self.change_users(open).await?.map(|()| token))
+    }
+
+    /// The provider gives it no role any more: its sessions end.
+    pub async fn forget(&self, it: &Identity) -> Result<()> {
+        self.change_users(|users| users.0.retain(|_, user| user.subject.as_ref() != Some(&it.subject))).await
     }
 
     pub async fn log_out(&self, token: &str) -> Result<()> {
@@ -279,13 +284,13 @@ impl Admin {
             .await
     }
 
-    fn random(&self) -> Vec<u8> {
+    pub(super) fn random(&self) -> Vec<u8> {
         [(); 4].map(|()| self.ports.dice.roll().to_be_bytes()).concat()
     }
 
-    async fn hashed(&self, asker: Asker, password: String) -> Result<String> {
+    pub(super) async fn hashed(&self, turn: Turn, password: String) -> Result<String> {
         let salt = self.random();
-        self.slowly(asker, move || {
+        self.slowly(turn, move || {
             Some(
                 Argon2::default()
                     .hash_password(password.as_bytes(), &SaltString::encode_b64(&salt).ok()?)
@@ -296,13 +301,13 @@ impl Admin {
         .await
     }
 
-    async fn slowly<T: Send + 'static>(
+    pub(super) async fn slowly<T: Send + 'static>(
         &self,
-        asker: Asker,
+        turn: Turn,
         work: impl FnOnce() -> Option<T> + Send + 'static,
     ) -> Result<T> {
         // It goes with the work, which goes on when its request is dropped.
-        let turn = Arc::clone(&self.hashing[asker as usize]).acquire_owned().await;
+        let turn = Arc::clone(&self.hashing[turn as usize]).acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || (work(), turn).0).await;
         done.ok().flatten().ok_or_else(|| StoreError::Corrupt("the hash of a password".into()))
     }

@@ -8,8 +8,10 @@ use belfry_domain::Delivery;
 use super::parts::Parts;
 use super::render::Templates;
 use super::stores::{self, Stores};
+use crate::admin::drill::Playing;
+use crate::admin::sso::{Issuer, Sso};
 use crate::admin::{Admin, AdminPorts, StorePlace, Surroundings};
-use crate::config::{Config, StoreKind};
+use crate::config::{Config, OidcConfig, StoreKind};
 use crate::content::Content;
 use crate::engine::{Render, RenderFault};
 use crate::machine::MachineDice;
@@ -45,6 +47,10 @@ impl Surroundings for Around {
         self.templates.content()
     }
 
+    fn drill(&self, hop: Option<&str>) -> std::io::Result<Playing> {
+        super::drill::play(hop)
+    }
+
     async fn findings(&self) -> Result<Vec<String>, StoreError> {
         self.stores.findings().await
     }
@@ -59,6 +65,26 @@ impl Surroundings for Around {
 }
 
 impl Parts {
+    #[cfg(feature = "oidc")]
+    fn issuer(&self, config: OidcConfig) -> Option<Box<dyn Issuer>> {
+        use crate::admin::oidc::{OpenId, Registration};
+        let OidcConfig { issuer, client_id, client_secret, scopes, ca, .. } = config;
+        Some(Box::new(OpenId::new(Registration { issuer, client_id, client_secret, scopes, ca }, self.clock.clone())))
+    }
+
+    /// The configuration has refused it.
+    #[cfg(not(feature = "oidc"))]
+    fn issuer(&self, _: OidcConfig) -> Option<Box<dyn Issuer>> {
+        None
+    }
+
+    fn sso(&self, config: &OidcConfig) -> Option<Sso> {
+        let OidcConfig { label, name_claim, role_claim, roles, .. } = config.clone();
+        let known = |(role, values): (String, _)| Some((serde_json::from_value(role.into()).ok()?, values));
+        let roles = roles.into_iter().filter_map(known).collect();
+        Some(Sso { issuer: self.issuer(config.clone())?, label, name_claim, role_claim, roles })
+    }
+
     /// With its pulse started.
     pub(super) fn admin(&self, config: &Config) -> Arc<Admin> {
         let (at, shared) = match config.store.kind {
@@ -82,6 +108,9 @@ impl Parts {
             vault: self.vault.clone(),
             clock: self.clock.clone(),
             dice: Arc::new(MachineDice),
+            tasks: self.tasks.clone(),
+            due: self.stores.due.clone(),
+            sso: config.oidc.as_ref().and_then(|it| self.sso(it)),
         });
         self.tasks.start("pulse", Box::pin(admin.clone().pulse()));
         admin

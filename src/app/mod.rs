@@ -1,6 +1,7 @@
 //! The composition: the only place that names concrete stores and channels.
 
 mod dashboard;
+mod drill;
 pub mod events;
 mod front;
 mod keys;

@@ -63,6 +63,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
     for (key, what) in config.codes.contradictions().into_iter().chain(config.wrong_events()) {
         checks.refuse(&key, what);
     }
+    for (key, what) in config.oidc.iter().flat_map(super::OidcConfig::contradictions) {
+        checks.refuse(&key, what);
+    }
     checks.found
 }
 

@@ -25,6 +25,7 @@ mod escalation;
 mod events;
 mod layers;
 mod notes;
+mod oidc;
 mod paces;
 mod problem;
 mod reading;
@@ -42,6 +43,7 @@ pub use codes::CodesConfig;
 pub use events::{SinkConfig, SourceConfig};
 pub use layers::{DEFAULTS, ENV_PREFIX, Sources};
 pub use notes::Note;
+pub use oidc::OidcConfig;
 pub use problem::{ConfigErrors, Origin, Problem};
 pub use sections::{
     ChannelConfig, EncryptionConfig, EngineConfig, EnvironmentConfig, HttpConfig, LimitConfig, LinksConfig, LogConfig,
@@ -67,6 +69,7 @@ const SECTIONS: &[&str] = &[
     "templates",
     "links",
     "encryption",
+    "oidc",
     "codes",
     "outbox",
     "log",
@@ -92,6 +95,7 @@ pub struct Config {
     pub templates: TemplatesConfig,
     pub links: LinksConfig,
     pub encryption: EncryptionConfig,
+    pub oidc: Option<OidcConfig>,
     pub codes: CodesConfig,
     pub outbox: OutboxConfig,
     pub log: LogConfig,
@@ -169,6 +173,7 @@ impl Config {
         let templates = reading.section("templates");
         let links = reading.section("links");
         let encryption = reading.section("encryption");
+        let oidc = layers::find(&reading.tree, "oidc").is_some().then(|| reading.section("oidc")).flatten();
         let codes = reading.section("codes");
         let outbox = reading.section("outbox");
         let log = reading.section("log");
@@ -191,6 +196,7 @@ impl Config {
             templates: templates?,
             links: links?,
             encryption: encryption?,
+            oidc,
             codes: codes?,
             outbox: outbox?,
             log: log?,
@@ -310,6 +316,7 @@ impl Config {
             ("store", self.store != next.store),
             ("encryption", self.encryption.keys() != next.encryption.keys()),
             ("transports, sinks, and what sources read", !self.same_queues(next)),
+            ("oidc", self.oidc != next.oidc),
             ("engine", self.engine != next.engine),
             ("log", self.log != next.log),
         ];

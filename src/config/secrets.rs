@@ -37,6 +37,11 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
             filling.report(if file.is_some() { "keys_file" } else { "keys" }, wrong);
         }
     }
+    if let Some(it) = &mut config.oidc {
+        let mut filling = Filling { at: "oidc".into(), origin, problems: &mut problems };
+        filling.secret("client_secret", &mut it.client_secret, it.client_secret_file.as_deref());
+        filling.text("ca", &mut it.ca, it.ca_file.as_deref());
+    }
     for (name, it) in &mut config.transports {
         let mut filling = Filling { at: format!("transports.{name}"), origin, problems: &mut problems };
         filling.password(&mut it.password, it.password_file.as_deref());

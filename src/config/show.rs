@@ -110,6 +110,9 @@ impl Config {
         if self.store.redis.password.is_some() {
             password("store.redis.password".into(), self.store.redis.password_file.as_ref());
         }
+        if let Some(oidc) = self.oidc.as_ref().filter(|it| it.client_secret.is_some()) {
+            password("oidc.client_secret".into(), oidc.client_secret_file.as_ref());
+        }
         for (name, provider) in &self.providers {
             if let ProviderKind::Smtp(smtp) = &provider.kind
                 && let Some(receipts) = &smtp.receipts

@@ -29,24 +29,28 @@
 </div>
 <Load from={() => get("/admin/api/users")}>
   {#snippet children(users)}<Table heads={["Name", "Role", "Action"]} rows={Object.entries(users)}>
-      {#snippet row([name, value])}<td>{name}</td><td>{value}<small>{ROLES[value]}</small></td>
+      {#snippet row([name, { role: value, has_password }])}<td>
+          {name}{#if !has_password}<small>by the identity provider, which gives the role</small>{/if}
+        </td><td>{value}<small>{ROLES[value]}</small></td>
         <td>
           <div class="row">
-            <Act
-              {...ofUsers}
-              label="Change"
-              fields={[
-                { ...role, value },
-                { ...password, optional: true },
-              ]}
-              body={({ why, ...given }) => ({ name, ...given })}
-              says="A new password signs {name} out."
-            /><Act
+            {#if has_password}<Act
+                {...ofUsers}
+                label="Change"
+                fields={[
+                  { ...role, value },
+                  { ...password, optional: true },
+                ]}
+                body={({ why, ...given }) => ({ name, ...given })}
+                says="A new password signs {name} out."
+              />{/if}<Act
               {...ofUsers}
               danger
               label="Remove"
               body={() => ({ name, role: "none" })}
-              says="{name} is signed out for good."
+              says="{name} is signed out {has_password
+                ? 'for good'
+                : 'now, and can come back while the provider gives a role'}."
             />
           </div>
         </td>{/snippet}

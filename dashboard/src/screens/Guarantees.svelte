@@ -1,8 +1,10 @@
-<!-- The page that the fault-injection tests write. -->
+<!-- The drill, and the page that the fault-injection tests write. -->
 <script>
+  import Drill from "../parts/Drill.svelte";
   import Load from "../parts/Load.svelte";
   import Table from "../parts/Table.svelte";
-  import { get } from "../app.svelte.js";
+  import { app, get, link } from "../app.svelte.js";
+  const isDrill = app.route[1] === "drill";
   const blocks = (page) =>
     page
       .replace(/<!--.*?-->|[*`]|^# .*?\n/gs, "")
@@ -18,12 +20,20 @@
     );
 </script>
 
-<Load from={() => get("/admin/api/guarantees")}>
-  {#snippet children(page)}{#each blocks(page) as block}
-      {#if block.startsWith("|")}<Table heads={cells(block)[0]} rows={cells(block).slice(2)}>
-          {#snippet row(all)}{#each all as cell}<td>{cell}</td>{/each}{/snippet}
-        </Table>
-      {:else if block.startsWith("#")}<h2>{block.replace(/^#+/, "")}</h2>{:else}<p>
-          {block.replace(/^- /, "")}
-        </p>{/if}{/each}{/snippet}
-</Load>
+<div class="row tabs">
+  <a href={link("guarantees")} aria-current={!isDrill}>What is guaranteed</a><a
+    href={link("guarantees", "drill")}
+    aria-current={isDrill}
+  >
+    Watch a drill
+  </a>
+</div>
+{#if isDrill}<Drill />{:else}<Load from={() => get("/admin/api/guarantees")}>
+    {#snippet children(page)}{#each blocks(page) as block}
+        {#if block.startsWith("|")}<Table heads={cells(block)[0]} rows={cells(block).slice(2)}>
+            {#snippet row(all)}{#each all as cell}<td>{cell}</td>{/each}{/snippet}
+          </Table>
+        {:else if block.startsWith("#")}<h2>{block.replace(/^#+/, "")}</h2>{:else}<p>
+            {block.replace(/^- /, "")}
+          </p>{/if}{/each}{/snippet}
+  </Load>{/if}

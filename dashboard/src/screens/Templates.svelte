@@ -1,24 +1,24 @@
 <script>
-  import { app, get, link } from "../app.svelte.js";
+  import { app, get, link, may } from "../app.svelte.js";
   import Act from "../parts/Act.svelte";
   import Badge from "../parts/Badge.svelte";
   import Load from "../parts/Load.svelte";
   import Message from "../parts/Message.svelte";
+  import TemplateCounts from "../parts/TemplateCounts.svelte";
   const [, name, wanted] = app.route;
 </script>
 
 <Load from={() => get("/admin/api/templates")}>
   {#snippet children(all)}
     {@const it = all.find((one) => one.name === name) ?? all[0]}
-    <div class="tabs">
-      {#each all as one}<a href={link("templates", one.name)} aria-current={one === it}>{one.name}</a>{/each}
-    </div>
     {#if it}{@const locale = wanted ?? it.locale}
+      <TemplateCounts {all} chosen={it} />
+      <h2>{it.name}</h2>
       <p>{it.description}</p>
       {#each it.lint as finding}<p>
           <Badge state={finding.level} /> <code>{finding.file}:{finding.line}</code>
           {finding.message}
-        </p>{:else}<p><Badge tone="good" text="Lint finds nothing" /></p>{/each}
+        </p>{/each}
       <Load from={() => get(`/admin/api/templates/${it.name}`)}>
         {#snippet children(samples)}
           {@const { email, ...others } = samples[locale] ?? {}}
@@ -39,7 +39,7 @@
                 body={() => ({ locale })}
                 says="The sample goes to {app.user.name}."
                 then={({ id }) => void (location.hash = link("notification", id))}
-              />{/if}
+              />{:else if email && may("edit")}<small>Tests go to a user whose name is a mail address.</small>{/if}
           </div>
           {#if !Object.keys(samples[locale] ?? {}).length}<p class="empty">
               Give it a sample.json to see it here.

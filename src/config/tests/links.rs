@@ -14,6 +14,7 @@ pub fn without_files(mut tree: toml::Table) -> toml::Table {
         assert!(redis.remove(key).is_some(), "{key}");
     }
     assert!(tree["links"].as_table_mut().unwrap().remove("keys_file").is_some());
+    assert!(tree.remove("oidc").is_some());
     tree
 }
 

@@ -14,6 +14,10 @@ const READ: Calls = &[
             "GET /admin/api/history/{id}",
             "GET /admin/api/refused",
             "GET /admin/api/guarantees",
+            "GET /admin/api/drill",
+            "GET /admin/api/due/{id}",
+            "GET /admin/api/outbox",
+            "GET /v1/outbox/misbehaviour",
             "GET /admin/api/templates",
             "GET /admin/api/templates/{id}",
             "GET /admin/api/providers/{id}",
@@ -65,6 +69,10 @@ const DONE: Calls = &[
     (
         Right::Operate,
         &[
+            "POST /admin/api/drill",
+            "POST /admin/api/outbox/{id}",
+            "DELETE /v1/outbox",
+            "PUT /v1/outbox/misbehaviour",
             "POST /admin/api/messages/{id}",
             "POST /admin/api/addresses",
             "POST /admin/api/reload",

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -11,8 +12,8 @@ use belfry_domain::UnixMs;
 use serde_json::Value;
 
 use crate::admin::Admin;
-use crate::admin::logs::Log;
-use crate::admin::users::Session;
+use crate::admin::logs::{Denied, Log};
+use crate::admin::users::{Right, Session};
 use crate::http::api::Shared;
 use crate::http::keys;
 use crate::http::problem::{Code, Problem};
@@ -20,7 +21,8 @@ use crate::ports::admin::{ApiKey, Can};
 
 pub(super) const COOKIE: &str = "belfry_session=";
 const SENDING: [&str; 3] = ["/v1/notifications", "/v1/notifications/batch", "/v1/codes"];
-/// The members of a request whose values the audit keeps: none is an address or a secret.
+/// The members of a request whose values the audit keeps: none is a secret, and none an address unless a caller names its
+/// recipients so.
 const KEPT: &[&str] = &[
     "what",
     "name",
@@ -43,6 +45,8 @@ const KEPT: &[&str] = &[
     "rate",
     "asked_by",
     "deliveries",
+    "recipient",
+    "hop",
     "to",
 ];
 
@@ -51,9 +55,14 @@ fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
 }
 
 pub(super) fn token(headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, COOKIE)
+}
+
+/// `name` ends in `=`.
+pub(super) fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     // By bytes: another application on this host may have a cookie that is no ASCII.
     let mut each = headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    each.find_map(|one| str::from_utf8(one).ok()?.trim().strip_prefix(COOKIE))
+    each.find_map(|one| str::from_utf8(one).ok()?.trim().strip_prefix(name))
 }
 
 pub(super) async fn gate(
@@ -101,6 +110,31 @@ fn watch(admin: &Admin, route: &str, bearer: &str, response: &Response) {
     }
 }
 
+/// What a session may do of this request: the key that it acts by, and its reason where it is audited. Or why it may not.
+fn admitted(
+    api: &Shared,
+    session: &Session,
+    route: &str,
+    parts: &Parts,
+) -> Result<(ApiKey, Option<String>), &'static str> {
+    let needs =
+        super::calls::needs(&format!("{} {route}", parts.method)).filter(|(right, _)| session.rights.contains(right));
+    let (_, is_audited) = needs.ok_or("Your role does not allow that.")?;
+    if (is_audited || parts.method != Method::GET)
+        && text(&parts.headers, "belfry-csrf").map(keys::hash) != Some(keys::hash(&session.csrf))
+    {
+        return Err("Belfry-Csrf is not that of this session: load the page again.");
+    }
+    let owner = text(&parts.headers, "belfry-owner").unwrap_or("default/live");
+    let key = key_of(api, session, owner).ok_or("There is no such tenant and environment.")?;
+    let why = percent_encoding::percent_decode_str(text(&parts.headers, "belfry-why").unwrap_or_default())
+        .decode_utf8_lossy();
+    if is_audited && why.trim().is_empty() {
+        return Err("Say why, in Belfry-Why: it is audited.");
+    }
+    Ok((key, is_audited.then(|| why.into())))
+}
+
 async fn by_session(
     api: &Shared,
     admin: &Admin,
@@ -109,32 +143,24 @@ async fn by_session(
     next: Next,
 ) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
-    let (nobody, forbidden) =
-        (|| Problem::new(Code::Unauthenticated, "Sign in."), |why| Problem::new(Code::Forbidden, why));
+    let nobody = || Problem::new(Code::Unauthenticated, "Sign in.");
     let session =
         api.stored("users", admin.session(token(&parts.headers).ok_or_else(nobody)?)).await?.ok_or_else(nobody)?;
-    let needs =
-        super::calls::needs(&format!("{} {route}", parts.method)).filter(|(right, _)| session.rights.contains(right));
-    let (_, is_audited) = needs.ok_or_else(|| forbidden("Your role does not allow that."))?;
-    if (is_audited || parts.method != Method::GET)
-        && text(&parts.headers, "belfry-csrf").map(keys::hash) != Some(keys::hash(&session.csrf))
-    {
-        return Err(forbidden("Belfry-Csrf is not that of this session: load the page again."));
-    }
-    let owner = text(&parts.headers, "belfry-owner").unwrap_or("default/live").to_owned();
-    parts
-        .extensions
-        .insert(key_of(api, &session, &owner).ok_or_else(|| forbidden("There is no such tenant and environment."))?);
+    let (key, why) = match admitted(api, &session, route, &parts) {
+        Ok(admitted) => admitted,
+        Err(why) => {
+            // By its route: a path that is closed to sessions may hold an address.
+            admin.denied(Denied::User(&session.name), &format!("{} {route}", parts.method), why).await;
+            return Err(Problem::new(Code::Forbidden, why));
+        }
+    };
+    let owner = format!("{}/{}", key.tenant, key.environment);
+    parts.extensions.insert(key);
     parts.extensions.insert(session.clone());
-    if !is_audited {
-        return Ok(next.run(Request::from_parts(parts, body)).await);
-    }
-
-    let why = percent_encoding::percent_decode_str(text(&parts.headers, "belfry-why").unwrap_or_default())
-        .decode_utf8_lossy();
-    if why.trim().is_empty() {
-        return Err(forbidden("Say why, in Belfry-Why: it is audited."));
-    }
+    let Some(why) = why else {
+        let response = next.run(Request::from_parts(parts, body)).await;
+        return if session.rights.contains(&Right::Help) { Ok(response) } else { super::masks::masked(response).await };
+    };
     let body =
         tokio::time::timeout(api.deps.limits.body_deadline, to_bytes(body, 64 * 1024)).await.ok().and_then(Result::ok);
     let body = body.ok_or_else(|| Problem::new(Code::BadBody, "The body is too large, or did not come."))?;

@@ -2,8 +2,8 @@
 
 use axum::Json;
 use axum::extract::{Extension, Request, State};
-use belfry_domain::DeliveryId;
 use belfry_domain::timeline::Hop;
+use belfry_domain::{DeliveryId, Notification};
 use serde_json::{Value, json};
 
 use super::{Answer, Desk};
@@ -26,7 +26,12 @@ use crate::intake::stored::{Asker, Stored};
 use crate::ports::message::Rendered;
 use crate::ports::sms::sms_segments;
 
-fn shown(mut message: Rendered) -> Value {
+/// Also the codes that callers make themselves, as far as they can be told.
+pub(super) fn is_code(of: &Notification) -> bool {
+    of.class == "code" || of.keep_content_ms == 0 || of.template.as_ref().is_some_and(|it| it.name == "login_code")
+}
+
+pub(super) fn shown(mut message: Rendered) -> Value {
     let segments = if let Rendered::Sms { text } = &message { Some(sms_segments(text)) } else { None };
     if let Rendered::Email(mail) = &mut message {
         mail.attachments.iter_mut().for_each(|it| it.base64.clear());
@@ -50,10 +55,7 @@ pub(super) async fn reveal(
         (&record.notification, record.deliveries.iter().find(|it| it.id == id).ok_or_else(Problem::not_found)?);
     let purged = || Problem::new(Code::ContentPurged, "Its content is no longer kept.");
     let inputs = api.stored("read", api.deps.deliveries.inputs(of.id)).await?;
-    // Also the codes that callers make themselves, as far as they can be told.
-    let is_code =
-        of.class == "code" || of.keep_content_ms == 0 || of.template.as_ref().is_some_and(|it| it.name == "login_code");
-    if is_code || inputs.as_deref().is_some_and(Inputs::hold_code) {
+    if is_code(of) || inputs.as_deref().is_some_and(Inputs::hold_code) {
         return Err(Problem::new(Code::Forbidden, "Login codes are shown to nobody."));
     }
     api.stored("read", admin.ports.around.message(delivery, &inputs.ok_or_else(purged)?))
@@ -93,19 +95,27 @@ async fn beside(work: impl FnOnce() -> Value + Send + 'static) -> Answer {
     tokio::task::spawn_blocking(work).await.map(Json).map_err(|_| Problem::new(Code::Internal, "Rendering broke off."))
 }
 
+fn finding(it: &Finding) -> Value {
+    json!({"level": it.level.to_string(), "file": it.file, "line": it.line, "message": it.message})
+}
+
 pub(super) async fn templates(State(api): State<Shared>, admin: Desk) -> Answer {
     let content = admin.ports.around.content();
     let classes =
         (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.unsubscribe)).collect();
     beside(move || {
-let findings = lint_content(&content, &classes);
-let told = |it: &Finding| json!({"level": it.level.to_string(), "file": it.file, "line": it.line, "message": it.message});
-let one = |name: &str| {
-let (meta, lint) = (content.meta(name)?, Value::from_iter(findings.iter().filter(|it| it.template == name).map(told)));
-Some(json!({"name": name, "description": meta.description, "channels": meta.channels, "locale": meta.locale, "lint": lint}))
-};
-content.names().filter_map(one).collect()
-}).await
+        let findings = lint_content(&content, &classes);
+        let one = |name: &str| {
+            let meta = content.meta(name)?;
+            let lint = Value::from_iter(findings.iter().filter(|it| it.template == name).map(finding));
+            let (description, channels, locale) = (&meta.description, &meta.channels, &meta.locale);
+            Some(
+                json!({"name": name, "description": description, "channels": channels, "locale": locale, "lint": lint}),
+            )
+        };
+        content.names().filter_map(one).collect()
+    })
+    .await
 }
 
 /// By locale and channel.

@@ -2,11 +2,16 @@
 
 mod calls;
 mod codes;
+mod drill;
+mod due;
 mod gate;
 mod installation;
+mod masks;
 mod messages;
+mod outbox;
 mod providers;
 mod rules;
+mod sso;
 mod users;
 
 use std::sync::Arc;
@@ -35,7 +40,13 @@ pub(super) fn around(routes: Router<Shared>, api: &Shared, admin: Arc<Admin>) ->
         )
         .route("/admin/app.js", get(async || file("text/javascript", include_str!("../../../dashboard/dist/app.js"))))
         .route("/admin/app.css", get(async || file("text/css", include_str!("../../../dashboard/dist/app.css"))))
-        .route("/admin/login", post(users::log_in))
+        .route("/admin/login", get(sso::offered).post(users::log_in))
+        .route("/admin/oidc/start", get(sso::start))
+        .route("/admin/oidc/back", get(sso::back))
+        .route("/admin/api/drill", get(drill::latest).post(drill::start))
+        .route("/admin/api/due/{id}", get(due::due))
+        .route("/admin/api/outbox", get(outbox::list))
+        .route("/admin/api/outbox/{id}", post(outbox::open))
         .route("/admin/api/session", get(users::session).delete(users::log_out))
         .route("/admin/api/password", post(users::change_password))
         .route("/admin/api/users", get(users::list).post(users::change))

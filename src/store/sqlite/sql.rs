@@ -126,7 +126,6 @@ statements! {
     LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 AND substr(name, 1, length(?2)) = ?2 ORDER BY id";
     FIRST_DUE = "SELECT state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 AND due_at <= ?4 ORDER BY due_at LIMIT ?5";
-    LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 ORDER BY id";
     DUE_AFTER = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 LIMIT ?4)";
     GET_COUNT = "SELECT n FROM counts WHERE name = ?1";

@@ -1,23 +1,6 @@
 const assert = require("node:assert/strict");
 
-const WAYS_OUT = ["", '">', "'>", "</title>", "</textarea>", "</script>", "-->", "`${", "</iframe>", "]]>"];
-const TAGS = [
-  "img src=//evil.test/a onerror",
-  "svg onload",
-  "iframe onload",
-  "details open ontoggle",
-  "input autofocus onfocus",
-  "video src=//evil.test/b onerror",
-  "body onload",
-  "a href=javascript:alert(1) onclick",
-  "script src=//evil.test/c onerror",
-  "link rel=stylesheet href=//evil.test/d onerror",
-];
-const CORPUS = WAYS_OUT.flatMap((out) =>
-  TAGS.flatMap((tag) => [tag, tag.toUpperCase()].map((it) => `${out}<${it}=alert(1) evil>`)),
-);
-
-async function roles({ url, link, api, twice, KEY, PASSWORD }) {
+async function roles({ url, link, api, send, twice, until, KEY, PASSWORD }) {
   const ask = (call, headers, body) =>
     fetch(url + call.split(" ")[1], {
       method: call.split(" ")[0],
@@ -26,8 +9,9 @@ async function roles({ url, link, api, twice, KEY, PASSWORD }) {
     });
   const status = async (...asked) => (await ask(...asked)).status;
   async function signIn(name) {
-    const cookie = (await ask("POST /admin/login", {}, { name, password: PASSWORD })).headers.get("set-cookie");
-    assert.match(cookie, /HttpOnly; SameSite=Strict/);
+    const set = (await ask("POST /admin/login", {}, { name, password: PASSWORD })).headers.getSetCookie();
+    for (const line of set) assert.match(line, /SameSite=Strict.*HttpOnly/);
+    const cookie = set.map((line) => line.split(";")[0]).join("; ");
     return {
       cookie,
       "belfry-csrf": (await (await ask("GET /admin/api/session", { cookie })).json()).user.csrf,
@@ -40,6 +24,20 @@ async function roles({ url, link, api, twice, KEY, PASSWORD }) {
     await ask("POST /admin/api/users", all.admin, { name: role, role, password: PASSWORD });
     all[role] = await signIn(role);
   }
+  const read = async (...asked) => (await ask(...asked)).json();
+  const audit = async () =>
+    (await read("GET /admin/api/audit", all.admin)).data
+      .map((it) => `${it.who}|${it.what}|${it.why}|${it.status}`)
+      .join("\n");
+  assert.match(await audit(), /^the first link\|make ada@shop.test an admin\|\|204$/m);
+
+  await api("POST", "/v1/codes", { recipient: "hal@example.com", purpose: "login", to: { email: "hal@example.com" } });
+  const outbox = await until("a code in the outbox", async () => {
+    const rows = await read("GET /admin/api/outbox", all.viewer);
+    return rows.some((it) => it.code) && rows;
+  });
+  assert.doesNotMatch(JSON.stringify(outbox), /\w@example|1042/);
+  const opening = (isCode) => `POST /admin/api/outbox/${outbox.find((it) => it.code === isCode).seq}`;
   const message = (of) => `POST /admin/api/messages/${of.deliveries[0].id}`;
   for (const [call, who, body] of [
     ["GET /v1/notifications", "admin viewer support editor operator"],
@@ -47,6 +45,10 @@ async function roles({ url, link, api, twice, KEY, PASSWORD }) {
     [`POST /v1/notifications/${twice}/cancel`, "admin support operator", {}],
     [message(await api("GET", `/v1/notifications/${twice}`)), "admin operator"],
     [message((await api("GET", "/v1/notifications?class=code")).data[0]), ""],
+    [opening(false), "admin operator"],
+    [opening(true), ""],
+    ["PUT /v1/outbox/misbehaviour", "admin operator", {}],
+    ["POST /admin/api/drill", "admin operator", { hop: "none" }],
     ["POST /v1/pauses", "admin operator", {}],
     ["POST /admin/api/templates/receipt", "admin editor", {}],
     ["POST /admin/api/users", "admin", {}],
@@ -68,6 +70,37 @@ async function roles({ url, link, api, twice, KEY, PASSWORD }) {
     "the last admin",
   );
   assert(!(await (await ask("GET /admin/api/audit", all.admin)).text()).includes(PASSWORD));
+
+  // Who helps nobody is told no recipient's name, and no metadata.
+  const named = {
+    class: "receipt",
+    to: { recipient: "ann" },
+    metadata: { of: "ann" },
+    content: { subject: "s", text: "t" },
+  };
+  const id = await send(named);
+  for (const [role, recipient, metadata] of [
+    ["viewer", "a…"],
+    ["editor", "a…"],
+    ["support", "ann", named.metadata],
+  ])
+    for (const it of [
+      await read(`GET /v1/notifications/${id}`, all[role]),
+      (await read("GET /v1/notifications", all[role])).data[0],
+    ])
+      assert.deepEqual([it.recipient, it.metadata], [recipient, metadata], role);
+
+  await ask("POST /v1/codes/unlock", all.support, { recipient: "cy", purpose: "login" });
+  const written = await audit();
+  assert.match(written, /^support\|POST \/v1\/codes\/unlock .*recipient="cy"/m);
+  assert.match(written, /^viewer\|POST \/v1\/pauses\|Denied: Your role.*\|403$/m);
+  assert.match(written, /^ada@shop.test\|POST \/admin\/api\/reload\|Denied: Belfry-Csrf/m);
+  assert.match(written, /^viewer\|GET \/v1\/inbox\/\{recipient\}\|/m);
+  // Who is denied in a loop does not fill it.
+  for (let tries = 0; tries < 30; tries++) await ask("GET /admin/api/users", all.viewer);
+  const newest = await audit();
+  assert.match(newest, /^viewer\|GET \/admin\/api\/users\|Denied \(no more/);
+  assert(newest.match(/^viewer\|GET \/admin\/api\/users/gm).length < 30);
 
   await ask("POST /admin/api/users", all.admin, { name: "support", role: "none" });
   await ask("DELETE /admin/api/session", all.viewer);
@@ -94,48 +127,42 @@ async function roles({ url, link, api, twice, KEY, PASSWORD }) {
   for (let tries = 0; tries < 5; tries++) assert.equal(await logIn({ password: "a guess" }), 403);
   assert.equal(await logIn({}), 429);
   assert.equal(await logIn({ first: "x" }, KEY), 204, "strangers do not lock the way back in");
+
+  // Nor a browser that has signed in under that name before; its own guesses do.
+  const asAda = (cookie, password = PASSWORD) =>
+    status("POST /admin/login", { cookie }, { name: "ada@shop.test", password });
+  for (let tries = 0; tries < 5; tries++) await asAda("", "a guess");
+  const [own, anothers] = [all.admin, all.viewer].map((it) => it.cookie.split("; ")[1]);
+  const renamed = `${own.split("=")[0]}=${anothers.split("=")[1]}`;
+  assert.deepEqual([await asAda(""), await asAda(renamed), await asAda(own)], [429, 429, 204]);
+  for (let tries = 0; tries < 5; tries++) assert.equal(await asAda(own, "a guess"), 403);
+  assert.equal(await asAda(own), 429);
+
+  await logIn({ name: "a-password-in-the-wrong-field" });
+  const denied = await audit();
+  assert.match(denied, /^a stranger\|sign in as ada@shop.test\|Denied: wrong password: held up/m);
+  assert.match(denied, /^a stranger\|make an admin\|/m);
+  assert.match(denied, /^the first link\|make operator an admin\|\|409$/m);
+  assert.match(denied, /^a stranger\|sign in as a name that no user has\|/m);
 }
 
-async function markup({ page, api, send, sees, click, open, find, act }) {
-  const ran = [];
-  page.on("dialog", (dialog) => ran.push(dialog.dismiss()));
-  await page.route(/evil\.test/, (route) => ran.push(route.abort()));
-  const isText = async (text) => {
-    await sees(text);
-    assert.equal(await page.locator("[evil]").count(), 0);
-  };
-  const mail = (text) => ({
-    class: "receipt",
-    to: { email: "x@example.com" },
-    reference: text,
-    group: text,
-    scope: text,
-    content: { subject: text, text },
+/** A lane's views, from the due index. */
+async function waiting({ api, open, sees, picture }) {
+  await api("POST", "/v1/notifications", {
+    class: "transactional",
+    to: { email: "gil+sim-temporary@example.com" },
+    content: { subject: "s", text: "t" },
   });
-  assert.equal(CORPUS.length, 200);
-  for (const text of CORPUS) await send(mail(text));
-  await open("notifications");
-  for (const last of [199, 149, 99, 49]) await isText(CORPUS[last]).then(() => click("Further"));
-
-  const [text] = CORPUS;
-  const id = await send({
-    ...mail(text),
-    content: { subject: text, text, html: `<p>Hello</p><script>alert(1)</script>${CORPUS.toReversed().join("\n")}` },
-  });
-  await api("POST", "/v1/suppressions", { channel: "email", address: "y@example.com", note: text });
-  await api("POST", "/v1/keys", { name: text, can: ["read"] });
-  await open(`notification/${id}`);
-  await act("Show what was sent", text);
-  await page.frameLocator("iframe").getByText("Hello").waitFor();
-  await act("Stop group", text);
-  await isText(text);
-  await find(text);
-  for (const screen of ["find", "overview", "stop", "recipients", "access", "audit"])
-    await open(screen).then(() => isText(text));
-  assert.deepEqual(ran, []);
+  await open("notifications/retrying");
+  await sees("g…@example.com");
+  // The sale's 120 are of one moment: they are one page, and none of them is retrying.
+  await sees("more are due at that very moment");
+  await picture("retrying");
+  await open("notifications/stuck");
+  await sees("Nothing is stuck");
 }
 
 require("./stage.cjs")(async (stage) => {
-  await markup(stage);
+  await waiting(stage);
   await roles(stage);
-});
+}, 'classes.transactional.retry = { base = "1h", cap = "1h" }');

@@ -70,6 +70,13 @@ async function apple() {
   return { port: await listening(server), mend: () => give(right) };
 }
 
+/** One more node on the same store, which has to be Redis. */
+async function another(more = "") {
+  fs.writeFileSync(`${folder}/another.toml`, `${fs.readFileSync(`${folder}/belfry.toml`)}\n${more}`);
+  const child = start(program, "--output", "json", "serve", "--port", "0", "--config", "another.toml");
+  return { child, url: (await said(child, /"(http:[^"]+)\/admin\/outbox"/))[1] };
+}
+
 async function servers(settings) {
   const [probe, apns] = [require("node:net").createServer(), await apple()];
   const port = await listening(probe);
@@ -201,8 +208,10 @@ function gestures(page, url) {
   };
 }
 
+// `settings`: further lines of the configuration, or what makes them.
 module.exports = async (play, settings = "") => {
-  const it = await servers(await settings);
+  const it = await servers(await (settings instanceof Function ? settings(listening, folder) : settings));
+  it.another = another;
   it.api = async (method, path, body, key = crypto.randomUUID()) => {
     const answer = await fetch(it.url + path, {
       method,

@@ -1,0 +1,114 @@
+//! `[oidc]`: signing in to the dashboard at an identity provider.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use reqwest::Url;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use secrecy::{ExposeSecret as _, SecretString};
+use serde::{Deserialize, Serialize};
+
+const ROLES: [&str; 5] = ["viewer", "support", "editor", "operator", "admin"];
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct OidcConfig {
+    pub issuer: String,
+    pub client_id: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret_file: Option<PathBuf>,
+    /// Filled from `client_secret_file`, or given by environment; never printed.
+    #[serde(default, skip_serializing)]
+    pub client_secret: Option<SecretString>,
+    #[serde(default = "scopes")]
+    pub scopes: Vec<String>,
+    #[serde(default = "name_claim")]
+    pub name_claim: String,
+    #[serde(default = "role_claim")]
+    pub role_claim: String,
+    /// The values of `role_claim` that give each role.
+    pub roles: BTreeMap<String, Vec<String>>,
+    #[serde(default = "label")]
+    pub label: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+    /// Filled from `ca_file`.
+    #[serde(skip)]
+    pub ca: Option<String>,
+}
+
+fn scopes() -> Vec<String> {
+    vec!["email".into(), "profile".into()]
+}
+
+fn name_claim() -> String {
+    "email".into()
+}
+
+fn role_claim() -> String {
+    "groups".into()
+}
+
+fn label() -> String {
+    "single sign-on".into()
+}
+
+impl PartialEq for OidcConfig {
+    fn eq(&self, other: &Self) -> bool {
+        let all = |it: &Self| {
+            let secret = it.client_secret.as_ref().map(|secret| secret.expose_secret().to_owned());
+            (serde_json::to_value(it).ok(), secret, it.ca.clone())
+        };
+        all(self) == all(other)
+    }
+}
+
+fn is_issuer(text: &str) -> bool {
+    let Ok(url) = Url::parse(text) else { return false };
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
+    (text.starts_with("https://") || text.starts_with("http://") && is_here)
+        && url.username().is_empty()
+        && url.query().or(url.fragment()).or(url.password()).is_none()
+}
+
+impl OidcConfig {
+    /// Each key that is wrong, and what would be right.
+    pub(super) fn contradictions(&self) -> Vec<(String, String)> {
+        if !cfg!(feature = "oidc") {
+            return vec![("oidc".into(), "needs a Belfry that was built with `--features oidc`".into())];
+        }
+        let is_scope = |it: &String| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_graphic());
+        let is_pem = |text: &str| CertificateDer::from_pem_slice(text.as_bytes()).is_ok();
+        let all = [
+            (
+                "issuer",
+                is_issuer(&self.issuer),
+                "expected an address such as \"https://login.example.com\"; http only on loopback",
+            ),
+            ("client_id", !self.client_id.is_empty(), "must not be empty"),
+            ("scopes", self.scopes.iter().all(is_scope), "expected one word each, such as [\"email\", \"groups\"]"),
+            ("name_claim", !self.name_claim.is_empty(), "must name a claim, such as \"email\""),
+            ("role_claim", !self.role_claim.is_empty(), "must name a claim, such as \"groups\""),
+            ("label", (1..=40).contains(&self.label.chars().count()), "must have 1 to 40 characters"),
+            (
+                "roles",
+                self.roles.values().any(|all| !all.is_empty()),
+                "gives nobody a role; expected such as { admin = [\"belfry-admins\"] }",
+            ),
+            ("ca_file", self.ca.as_deref().is_none_or(is_pem), "holds no certificate; expected PEM"),
+        ];
+        let unknown = self.roles.keys().filter(|role| !ROLES.contains(&role.as_str()));
+        all.into_iter()
+            .filter(|(_, is_right, _)| !is_right)
+            .map(|(key, _, what)| (format!("oidc.{key}"), what.into()))
+            .chain(
+                unknown.map(|role| {
+                    (format!("oidc.roles.{role}"), format!("no such role; there are {}", ROLES.join(", ")))
+                }),
+            )
+            .collect()
+    }
+}

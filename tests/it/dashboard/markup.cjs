@@ -1,0 +1,194 @@
+// 200 strings in every field that a caller, a user or a provider writes and a screen shows: each has to be seen as text.
+const assert = require("node:assert/strict");
+
+const WAYS_OUT = ["", '">', "'>", "</title>", "</textarea>", "</script>", "-->", "`${", "</iframe>", "]]>"];
+const TAGS = [
+  "img src=//evil.test/a onerror",
+  "svg onload",
+  "iframe onload",
+  "details open ontoggle",
+  "input autofocus onfocus",
+  "video src=//evil.test/b onerror",
+  "body onload",
+  "a href=javascript:alert(1) onclick",
+  "script src=//evil.test/c onerror",
+  "link rel=stylesheet href=//evil.test/d onerror",
+];
+const CORPUS = WAYS_OUT.flatMap((out) =>
+  TAGS.flatMap((tag) => [tag, tag.toUpperCase()].map((it) => `${out}<${it}=alert(1) evil>`)),
+);
+/** With the field's name before it, so that each field is known to have been shown. */
+const of = (field, at) => `${field}:${CORPUS[at]}`;
+const all = (...fields) => fields.flatMap((field) => CORPUS.map((_, at) => of(field, at)));
+
+async function each(does, numbers = [...CORPUS.keys()]) {
+  const done = [];
+  for (let from = 0; from < numbers.length; from += 25)
+    done.push(...(await Promise.all(numbers.slice(from, from + 25).map(does))));
+  return done;
+}
+
+/** Refuses the mail for `x<number>@…` in the words of that number. */
+async function mailServer(listening) {
+  const server = require("node:net").createServer((socket) => {
+    let [number, inBody] = [];
+    const say = (line) => socket.write(`${line}\r\n`);
+    say("220 here");
+    require("node:readline")
+      .createInterface({ input: socket, crlfDelay: Infinity })
+      .on("error", () => {})
+      .on("line", (line) => {
+        if (inBody && line !== ".") return;
+        if (line.startsWith("RCPT")) number = line.match(/<x(\d+)@/)?.[1];
+        if (inBody) say(number ? `554 5.6.0 ${of("answer", number)}` : "250 ok");
+        else say(line === "DATA" ? "354 go on" : "250 ok");
+        inBody = !inBody && line === "DATA";
+      });
+  });
+  return `channels.email.providers = ["mail"]
+    channels.sms.providers = ["outbox"]
+    providers.mail = { kind = "smtp", url = "smtp://127.0.0.1:${await listening(server)}", from = "shop@example.com" }`;
+}
+
+const request = (at) => ({
+  class: "receipt",
+  to: { email: `x${at}@example.com`, recipient: of("recipient", at) },
+  ...Object.fromEntries(["reference", "group", "scope", "collapse", "unique"].map((it) => [it, of(it, at)])),
+  metadata: { [of("member", at)]: of("metadata", at) },
+  channels: ["email"],
+  content: { subject: of("subject", at), text: of("text", at) },
+});
+
+const file = (at) => of("file", at).replaceAll("/", "");
+/** Ten strings in each of its parts. */
+function message(number) {
+  const ten = Array.from({ length: 10 }, (_, at) => number * 10 + at);
+  const [subject, text] = ["subject", "text"].map((field) => ten.map((at) => of(field, at)).join(" "));
+  const attachments = ten.map((at) => ({ filename: file(at), content_type: "text/plain", base64: "aGk=" }));
+  return { class: "receipt", to: { email: "x@example.com" }, content: { subject, text, attachments } };
+}
+
+// In the page, where a step takes no round trip.
+function watcher() {
+  window.evil = 0;
+  new MutationObserver(() => (evil += document.querySelectorAll("[evil]").length)).observe(document, {
+    childList: true,
+    subtree: true,
+  });
+  const text = () => document.querySelector("main").textContent;
+  window.comes = async (what, so = () => what.every((it) => text().includes(it))) => {
+    for (const end = Date.now() + 60_000; !so(); await new Promise((on) => setTimeout(on, 8)))
+      if (Date.now() > end) throw new Error(`never shown: ${what.filter((it) => !text().includes(it)).slice(0, 3)}`);
+  };
+  /** Goes through all pages of the list on this screen. */
+  window.listed = async (left) => {
+    const further = () => [...document.querySelectorAll("main button")].find((it) => it.innerText === "Further");
+    while (left.length) {
+      await comes(left, () => left.some((it) => text().includes(it)));
+      left = left.filter((it) => !text().includes(it));
+      further()?.click();
+    }
+  };
+}
+
+async function markup({ url, page, api, send, until, sees, open, find, act }) {
+  const ran = [];
+  page.on("dialog", (dialog) => ran.push(dialog.dismiss()));
+  await page.route(/evil\.test/, (route) => ran.push(route.abort()));
+  await page.evaluate(watcher);
+  // Drawing is most of its time.
+  await page.setViewportSize({ width: 900, height: 240 });
+  const lists = (screen, ...fields) => open(screen).then(() => page.evaluate((it) => listed(it), all(...fields)));
+  const { user } = await page.evaluate(() => fetch("/admin/api/session").then((it) => it.json()));
+  const [{ name, value }] = await page.context().cookies(url);
+  const ask = async (method, path, headers, body) => {
+    headers = { "content-type": "application/json", "idempotency-key": crypto.randomUUID(), ...headers };
+    const answer = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
+    assert(answer.ok, `${path}: ${await answer.text()}`);
+  };
+  const session = { cookie: `${name}=${value}`, "belfry-csrf": user.csrf };
+  assert.equal(new Set(CORPUS).size, 200);
+
+  // Requests, and what the provider answers.
+  const ids = await each((at) => send(request(at), `key-${at}`));
+  for (const id of ids)
+    await until("refused", async () => (await api("GET", `/v1/notifications/${id}`)).state === "failed");
+  await lists("notifications/failed", "reference", "group");
+  await page.evaluate(
+    async (all) => {
+      for (const [id, texts] of all) await comes(((location.hash = `default/live/notification/${id}`), texts));
+    },
+    ids.map((id, at) => [id, ["recipient", "reference", "group", "scope", "answer"].map((it) => of(it, at))]),
+  );
+  await find(of("reference", 0));
+  await sees(of("group", 0));
+
+  // Messages, in the outbox.
+  const bearer = {
+    authorization: `Bearer ${(await api("POST", "/v1/keys", { environment: "test", can: ["send"] })).key}`,
+  };
+  await each((number) => ask("POST", "/v1/notifications", bearer, message(number)), [...Array(20).keys()]);
+  const shown = await page.evaluate(async () => {
+    location.hash = "default/test/outbox";
+    const [buttons, shown] = [() => document.querySelectorAll("tbody button"), []];
+    const card = () => document.querySelector("main section:has(dl)");
+    await comes(["twenty"], () => buttons().length === 20);
+    for (const button of buttons()) {
+      const before = card();
+      button.click();
+      await comes(["a message"], () => card() && card() !== before);
+      shown.push(card().textContent);
+    }
+    return shown.join();
+  });
+  for (const text of [...all("subject", "text"), ...CORPUS.map((_, at) => file(at))])
+    assert(shown.includes(text), text);
+  await act("Empty it");
+  await sees("Nothing yet");
+  // All of them as the HTML of one mail.
+  const html = `<p>Hello</p><script>alert(1)</script>${CORPUS.toReversed().join("\n")}`;
+  await open(
+    `notification/${await send({ class: "receipt", to: { email: "y@example.com" }, content: { subject: "s", text: "t", html } })}`,
+  );
+  await act("Show what was sent");
+  await page.frameLocator("iframe").getByText("Hello").waitFor();
+
+  // What users and their keys write.
+  await each((at) =>
+    api("POST", "/v1/suppressions", { channel: "email", address: `z${at}@example.com`, note: of("note", at) }),
+  );
+  await lists("recipients", "note");
+  await each((at) => api("POST", "/v1/keys", { name: of("key", at), can: ["read"] }));
+  await lists("access", "key");
+  const later = { class: "receipt", content: { subject: "s", text: "t" } };
+  await each((at) => api("POST", "/v1/broadcasts", { name: of("broadcast", at), notification: later }));
+  await lists("planned", "broadcast");
+  await each((at) =>
+    ask(
+      "POST",
+      "/v1/pauses",
+      { ...session, "belfry-why": encodeURIComponent(of("reason", at)) },
+      { what: "group", name: of("paused", at), why: of("why", at) },
+    ),
+  );
+  await lists("stop", "paused", "why");
+  await lists("audit", "reason");
+  // The overview has the newest hundred.
+  for (const from of [0, 50, 100, 150]) {
+    const numbers = [...CORPUS.keys()].slice(from, from + 50);
+    await open("nodes");
+    await each(
+      (at) => ask("POST", "/admin/api/notes", { ...session, "belfry-why": "a note" }, { why: of("mark", at) }),
+      numbers,
+    );
+    await open("overview");
+    await page.evaluate(
+      (it) => comes(it),
+      numbers.map((at) => of("mark", at)),
+    );
+  }
+  await sees("Paused: group paused:");
+  assert.deepEqual([ran, await page.evaluate(() => evil)], [[], 0]);
+}
+
+require("./stage.cjs")(markup, mailServer);

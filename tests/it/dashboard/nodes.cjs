@@ -1,0 +1,103 @@
+// Two nodes on one Redis, as behind a balancer: whichever is asked tells the same.
+const assert = require("node:assert/strict");
+const fs = require("node:fs");
+
+require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, open, picture, KEY, PASSWORD }) => {
+  const second = await another();
+  const ask = (at, call, headers, body) =>
+    fetch(at + call.split(" ")[1], {
+      method: call.split(" ")[0],
+      body: JSON.stringify(body),
+      headers: { "content-type": "application/json", "belfry-why": "a test", ...headers },
+    });
+  const read = async (...asked) => (await ask(...asked)).json();
+  const logIn = (at, name, password = PASSWORD) => ask(at, "POST /admin/login", {}, { name, password });
+  async function signIn(at, name) {
+    const cookie = (await logIn(at, name)).headers.getSetCookie()[0].split(";")[0];
+    return { cookie, "belfry-csrf": (await read(at, "GET /admin/api/session", { cookie })).user.csrf };
+  }
+
+  await open("nodes");
+  await until(
+    "both are shown",
+    async () =>
+      (await page
+        .locator("tbody tr")
+        .getByText(/^node-/)
+        .count()) === 2,
+  );
+
+  // What one has counted, the other shows: 6 of the shop's, and 3 more with a repeat.
+  const data = JSON.parse(fs.readFileSync("templates/order_shipped/sample.json"));
+  for (const key of ["a", "b", "c", "c"]) {
+    const body = { class: "receipt", template: "order_shipped", data, to: { email: "fay@example.com" } };
+    await ask(second.url, "POST /v1/notifications", { authorization: `Bearer ${KEY}`, "idempotency-key": key }, body);
+  }
+  const ada = await signIn(second.url, "ada@shop.test");
+  const counted = async (name) =>
+    (await read(url, "GET /admin/api/history/60", ada)).steps.reduce(
+      (all, it) => all + (it[`template/order_shipped/${name}`] ?? 0),
+      0,
+    );
+  await until(
+    "all are counted",
+    async () => `${await Promise.all(["asked", "accepted", "failed"].map(counted))}` === "9,8,1",
+  );
+  await open("templates");
+  await page.getByRole("row", { name: /^order_shipped 9 8 1 0 0/ }).waitFor();
+
+  // A user of one is a user of the other, tries are counted together, and a removal reaches both.
+  await ask(url, "POST /admin/api/users", ada, { name: "bo", role: "operator", password: PASSWORD });
+  const bo = await signIn(second.url, "bo");
+  for (const at of [url, second.url, url, second.url, url])
+    assert.equal((await logIn(at, "bo", "a guess")).status, 403);
+  assert.equal((await logIn(second.url, "bo")).status, 429);
+
+  // The drill leaves nothing in the store.
+  const before = (await api("GET", "/v1/notifications?limit=1")).data[0].id;
+  assert.equal((await ask(url, "POST /admin/api/drill", bo, { hop: "--redis" })).status, 422);
+  await open("guarantees/drill");
+  await sees("None has been run");
+  await click("Run the drill");
+  await page.getByLabel("Faults at").selectOption("balancer");
+  await page.locator("dialog").getByRole("button", { name: "Run the drill" }).click();
+  await sees("With all guards on no promise was broken");
+  assert.equal(await page.getByRole("row", { name: /the proxy repeats it.* 1 copy .*\d copies/ }).count(), 2);
+  await page.evaluate(require("axe-core").source);
+  assert.deepEqual(await page.evaluate(async () => (await axe.run()).violations.map((it) => it.id)), []);
+  await picture("drill");
+  assert.equal((await api("GET", "/v1/notifications?limit=1")).data[0].id, before);
+
+  // One at a time in all, watched from a node that does not play it. It is a child that knows nothing of the installation.
+  const start = async (at) => (await ask(at, "POST /admin/api/drill", bo, {})).status;
+  assert.deepEqual((await Promise.all([1, 2, 3].map(() => start(second.url)))).sort(), [200, 409, 409]);
+  assert.equal(await start(url), 409);
+  await sees(/[1-9]\d* of \d+ played/);
+  const told = (pid, name) => {
+    try {
+      return fs.readFileSync(`/proc/${pid}/${name}`, "utf8");
+    } catch {
+      return "";
+    }
+  };
+  const child = fs.readdirSync("/proc").find((pid) => told(pid, "status").includes(`PPid:\t${second.child.pid}\n`));
+  assert.match(told(child, "environ"), /^TMPDIR=[^\0]*\0$/);
+  await picture("drill-playing");
+
+  await ask(url, "POST /admin/api/users", ada, { name: "bo", role: "none" });
+  await until("bo is out", async () => (await ask(second.url, "GET /admin/api/session", bo)).status === 401);
+  await open("audit");
+  await page.getByRole("row", { name: /bo POST \/admin\/api\/drill .*a test 200/ }).waitFor();
+
+  second.child.kill("SIGTERM");
+  await open("nodes");
+  await until(
+    "one is left",
+    async () =>
+      (await page
+        .locator("tbody tr")
+        .getByText(/^node-/)
+        .count()) === 1,
+  );
+  await until("its drill has ended with it", () => !told(child, "cmdline"));
+});
