@@ -1,4 +1,4 @@
-//! What a server costs that has nothing to do, and how soon it is ready.
+//! What a server costs that has nothing to do, how soon it is ready, and how soon its dashboard is.
 
 use std::time::{Duration, Instant};
 
@@ -37,6 +37,10 @@ pub(crate) async fn measure(plan: &Plan, kind: StoreKind, report: &mut Report) -
         pending.rounds.push((mib, 1.0));
     }
     report.add([memory, ready_after, pending]);
+    let mut server = Server::belfry(full.folder.path(), &format!("{LISTEN}{}", full.config()?)).await?;
+    ready(&server.address).await?;
+    crate::dashboard::measure(&server.address, &name(&format!("{records} records")), plan.rounds, report).await?;
+    server.end().await?;
     full.stop().await
 }
 

@@ -13,6 +13,7 @@ mod broadcast;
 mod broker;
 mod child;
 mod code;
+mod dashboard;
 mod delivered;
 mod events;
 mod group_commit;
