@@ -76,7 +76,9 @@ fn page(sections: &[Section]) -> String {
 
 #[test]
 fn the_page_is_what_the_defaults_make() {
-    let page = page(&sections::read(DEFAULTS));
+    // From the disk, so that the page can be made anew by tests that were built before the file changed.
+    let defaults = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/config/default.toml")).unwrap();
+    let page = page(&sections::read(&defaults));
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(FILE, &page).unwrap();
     }
