@@ -3,6 +3,7 @@
 //! `docs/ARCHITECTURE.md` is the map of this crate.
 
 pub mod admin;
+pub mod alerts;
 pub mod app;
 pub mod channel;
 pub mod cli;

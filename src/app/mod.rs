@@ -14,6 +14,7 @@ pub mod restored;
 mod roles;
 mod steering;
 mod stores;
+pub mod watching;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -32,8 +33,8 @@ use crate::engine::Engine;
 use crate::facts::{Fact, FactSink, Start};
 use crate::http::Drain;
 use crate::http::server::ServerLimits;
-use crate::machine::{MachineClock, MachineDice, MachineTasks};
-use crate::ports::clock::{Clock, Dice};
+use crate::machine::{MachineClock, MachineTasks};
+use crate::ports::clock::Clock;
 use crate::ports::pauses::Board;
 use crate::telemetry::{Names, Recorder};
 use crate::walker::Walker;
@@ -81,6 +82,7 @@ pub struct RunningApp {
     content: watch::Sender<Arc<Content>>,
     limit: watch::Sender<Option<Pace>>,
     queues: events::Queues,
+    watching: watching::Watching,
     drain: Drain,
     serving: JoinSet<()>,
     grace: Duration,
@@ -100,6 +102,7 @@ pub async fn start(config: Config, options: StartOptions) -> anyhow::Result<Runn
 ///
 /// # Errors
 /// As [`start`], and those of `listening`.
+#[expect(clippy::too_many_lines, reason = "the order of a start is read in one place")]
 pub async fn start_telling(
     config: Config,
     options: StartOptions,
@@ -114,6 +117,7 @@ pub async fn start_telling(
     let watch = Arc::new(Watch::new(recorder.clone(), clock.clone()));
     let front = Front::open(&config, listener, address, roles, &watch);
     listening(address);
+    let watching = watching::Watching::start(&config, &recorder).await?;
     let around = Surroundings { clock: clock.clone(), watch: watch.clone(), patient: true, begins: true };
     let stores = Stores::open(&config, options.ephemeral, around).await?;
     // Before anything of this node could claim.
@@ -124,7 +128,7 @@ pub async fn start_telling(
     let vault = parts::vault(&config, &stores).await?;
     let providers = Providers::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipts);
     let parts = Parts {
-        node: format!("node-{:08x}", MachineDice.roll() >> 32),
+        node: watching.alerts.node.clone(),
         roles,
         steering: Steering::open(providers.policy(&config, address)?, vault.clone()).await?,
         content: watch::Sender::new(Arc::new(content)),
@@ -138,6 +142,7 @@ pub async fn start_telling(
         stores,
     };
     providers::tell_certificates(&parts.steering.in_force.borrow(), &*parts.recorder);
+    watching.opened(&config, &parts);
     let first_key = parts.first_key(&config).await?;
     // Before anything is done by its clock.
     parts.take_part().await;
@@ -163,6 +168,7 @@ pub async fn start_telling(
         content,
         limit,
         queues,
+        watching,
         drain: front.drain,
         serving: front.serving,
     })
@@ -174,7 +180,7 @@ pub async fn start_telling(
 /// # Errors
 /// Every problem, by key.
 pub fn check(config: &Config) -> Result<(), ConfigErrors> {
-    load_content(config).map(drop)
+    load_content(config).and(watching::plan(config)).map(drop)
 }
 
 fn names(config: &Config) -> Names {
@@ -264,12 +270,14 @@ impl RunningApp {
         let fixed = self.config.lock().unwrap_or_else(PoisonError::into_inner).needs_restart(&next);
         anyhow::ensure!(fixed.is_empty(), "these keys need a restart: {}", fixed.join(", "));
         let policy = self.providers.policy(&next, self.address)?;
+        let alerts = watching::plan(&next)?;
         render::keep_current(&content, self.stores.installation.as_ref()).await?;
         self.recorder.set_names(names(&next));
         providers::tell_certificates(&policy, &*self.recorder);
         self.content.send_replace(Arc::new(content));
         self.steering.configure(policy);
         self.queues.transports.send_replace(next.transports.clone());
+        self.watching.alerts.plan.send_replace(Arc::new(alerts));
         self.limit.send_replace(next.limit());
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = next;
         self.engine.reset_circuits();
@@ -331,7 +339,7 @@ impl RunningApp {
         tokio::time::timeout(SETTLE_GRACE, self.queues.stopping.closed()).await.ok();
         let broken_off = self.engine.in_flight();
         self.tasks.end().await;
-        self.admin.leave().await;
+        tokio::join!(self.admin.leave(), self.watching.stop());
         self.stores.close().await;
         self.recorder.record(&Fact::Stopped { took: MachineClock.boot().saturating_sub(began), broken_off });
     }

@@ -11,6 +11,7 @@ use crate::config::{Config, ConfigErrors, Sources};
 
 mod about;
 mod act;
+mod alerts;
 mod broadcast;
 mod cancel;
 mod check_config;
@@ -41,6 +42,7 @@ mod sources;
 mod spans;
 mod status;
 mod suppressions;
+mod systemd;
 mod templates;
 mod terminal;
 mod vapid;
@@ -96,6 +98,9 @@ enum Command {
     Doctor,
     /// Ask a server whether it is ready; for container health checks
     Health(health::HealthArgs),
+    /// Try out whether alerts arrive
+    #[command(subcommand)]
+    Alerts(alerts::AlertsCommand),
     /// Create, list and revoke API keys
     #[command(subcommand)]
     Keys(keys::KeysCommand),
@@ -201,6 +206,7 @@ fn run(shell: &Shell, command: Command) -> anyhow::Result<Exit> {
         Command::Explain(args) => runtime()?.block_on(explain::run(shell, &args)),
         Command::Doctor => runtime()?.block_on(doctor::run(shell)),
         Command::Health(args) => runtime()?.block_on(health::run(shell, &args)),
+        Command::Alerts(command) => runtime()?.block_on(alerts::run(shell, &command)),
         Command::Keys(command) => runtime()?.block_on(keys::run(shell, command)),
         Command::Restored(args) => runtime()?.block_on(restored::run(shell, &args)),
         Command::Schedules(command) => runtime()?.block_on(schedules::run(shell, &command)),

@@ -10,10 +10,10 @@ use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 
-use super::Shell;
 use super::exit::{Exit, Failure};
 use super::local::LocalDir;
 use super::terminal::{Colour, Format, Look, colour_on_stderr, print, print_json};
+use super::{Shell, systemd};
 use crate::app::{AllRoles, Role, Roles, RunningApp, StartOptions, start_telling};
 use crate::config::{BOOTSTRAP_KEY, Config, LogFormat, StoreKind};
 use crate::telemetry::start_logging;
@@ -40,6 +40,7 @@ pub async fn run(shell: &Shell, args: &ServeArgs) -> anyhow::Result<Exit> {
     start_logging(&config.log, colour_on_stderr())?;
     // Before anything is announced: a signal that comes right after has to find its listener.
     let mut signals = Signals::new().context("cannot listen for signals")?;
+    let _watchdog = systemd::starting();
     let options = StartOptions {
         ephemeral: args.ephemeral,
         port: args.port,
@@ -69,8 +70,10 @@ pub async fn run(shell: &Shell, args: &ServeArgs) -> anyhow::Result<Exit> {
     }
     announce(shell, &config, &running, dir.as_ref()).await?;
     signals.reload_asked = running.admin.reload_asked.clone();
+    systemd::ready();
     let signal = until_asked_to_end(shell, &running, &mut signals).await;
     running.tell_end_asked(signal);
+    systemd::stopping();
     tokio::select! {
         biased;
         () = running.stop() => Ok(Exit::Ok),
@@ -120,6 +123,7 @@ async fn until_asked_to_end(shell: &Shell, running: &RunningApp, signals: &mut S
             return signal;
         }
         let sources = shell.sources.clone();
+        systemd::reloading();
         // Either end is told by the application itself, as a fact.
         let mut reload = std::pin::pin!(running.reload(move || Config::load(&sources)));
         let mut again = false;
@@ -130,7 +134,10 @@ async fn until_asked_to_end(shell: &Shell, running: &RunningApp, signals: &mut S
                     end @ Asked::End(_) => break end,
                     Asked::Reload => again = true,
                 },
-                _ = &mut reload => break if again { Asked::Reload } else { signals.next().await },
+                done = &mut reload => {
+                    systemd::reloaded(done.is_ok());
+                    break if again { Asked::Reload } else { signals.next().await };
+                }
             }
         };
     }

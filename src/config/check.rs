@@ -52,6 +52,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
     for (key, what) in super::regions::contradictions(&config.region) {
         checks.refuse(&key, what);
     }
+    for (key, what) in config.traces.contradictions().into_iter().chain(config.wrong_alerts()) {
+        checks.refuse(&key, what);
+    }
     for (name, environment) in &config.environments {
         checks.environment(name, environment);
     }

@@ -17,6 +17,7 @@ use crate::ports::policy::{EnvironmentRule, OUTBOX, Route};
 use crate::ports::routes::EventRoute;
 use crate::transport::TransportConfig;
 
+mod alerts;
 mod caps;
 mod check;
 mod class;
@@ -34,9 +35,11 @@ mod routes;
 mod secrets;
 mod sections;
 mod show;
+mod traces;
 mod variables;
 
 pub use crate::ports::near::near_match;
+pub use alerts::{AlertTarget, AlertsConfig, LaneAges};
 pub use caps::{CapConfig, CountedBy};
 pub use class::{ClassConfig, DefaultsConfig, QuietHoursConfig, RetryConfig};
 pub use codes::CodesConfig;
@@ -51,6 +54,7 @@ pub use sections::{
     SqliteConfig, StoreConfig, StoreKind, TemplatesConfig, WarmUpConfig,
 };
 pub use show::Shown;
+pub use traces::TracesConfig;
 
 use reading::Reading;
 
@@ -73,6 +77,8 @@ const SECTIONS: &[&str] = &[
     "codes",
     "outbox",
     "log",
+    "traces",
+    "alerts",
     "channels",
     "providers",
     "environments",
@@ -99,6 +105,8 @@ pub struct Config {
     pub codes: CodesConfig,
     pub outbox: OutboxConfig,
     pub log: LogConfig,
+    pub traces: TracesConfig,
+    pub alerts: AlertsConfig,
     pub channels: BTreeMap<ChannelKind, ChannelConfig>,
     pub providers: BTreeMap<String, ProviderConfig>,
     pub environments: BTreeMap<String, EnvironmentConfig>,
@@ -177,6 +185,7 @@ impl Config {
         let codes = reading.section("codes");
         let outbox = reading.section("outbox");
         let log = reading.section("log");
+        let (traces, alerts) = (reading.section("traces"), reading.section("alerts"));
         let channels = channels(reading);
         let providers = named(reading, "providers", provider);
         let environments = named(reading, "environments", |reading, key| reading.section(key));
@@ -200,6 +209,8 @@ impl Config {
             codes: codes?,
             outbox: outbox?,
             log: log?,
+            traces: traces?,
+            alerts: alerts?,
             channels,
             providers,
             environments,
@@ -319,6 +330,7 @@ impl Config {
             ("oidc", self.oidc != next.oidc),
             ("engine", self.engine != next.engine),
             ("log", self.log != next.log),
+            ("traces", !self.traces.is_same(&next.traces)),
         ];
         fixed.into_iter().filter(|(_, changed)| *changed).map(|(key, _)| key).collect()
     }

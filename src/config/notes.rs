@@ -21,12 +21,19 @@ impl Config {
     /// What to look at, by key.
     #[must_use]
     pub fn notes(&self) -> Vec<Note> {
-        self.links_lead_nowhere().into_iter().chain(self.alike()).chain(self.unused()).collect()
+        self.links_lead_nowhere()
+            .into_iter()
+            .chain(self.alike())
+            .chain(self.unused())
+            .chain(self.alerts_need_what_fails())
+            .collect()
     }
 
     /// Providers that get nothing, while what they were meant for goes to the outbox.
     fn unused(&self) -> impl Iterator<Item = Note> {
-        let is_named = |name: &String| self.channels.values().any(|channel| channel.providers.contains(name));
+        let is_named = |name: &String| {
+            self.sends_alerts(name) || self.channels.values().any(|channel| channel.providers.contains(name))
+        };
         let unused = self
             .providers
             .iter()

@@ -42,6 +42,7 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
         filling.secret("client_secret", &mut it.client_secret, it.client_secret_file.as_deref());
         filling.text("ca", &mut it.ca, it.ca_file.as_deref());
     }
+    fill_watching(config, origin, &mut problems);
     for (name, it) in &mut config.transports {
         let mut filling = Filling { at: format!("transports.{name}"), origin, problems: &mut problems };
         filling.password(&mut it.password, it.password_file.as_deref());
@@ -77,6 +78,21 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
         }
     }
     problems
+}
+
+fn fill_watching(config: &mut Config, origin: &dyn Fn(&str) -> Origin, problems: &mut Vec<Problem>) {
+    let (traces, mut filling) = (&mut config.traces, Filling { at: "traces".into(), origin, problems });
+    filling.secret("headers", &mut traces.headers, traces.headers_file.as_deref());
+    filling.text("ca", &mut traces.ca, traces.ca_file.as_deref());
+    for (name, it) in &mut config.alerts.to {
+        filling.at = format!("alerts.to.{name}");
+        // Whoever has the address of a chat's webhook can write there.
+        let is_chat = config.providers.get(&it.provider).is_some_and(|it| matches!(it.kind, ProviderKind::Chat(_)));
+        let is_url = it.address.as_ref().is_some_and(|address| address.expose_secret().contains("://"));
+        if it.address_file.is_some() || is_chat && is_url {
+            filling.secret("address", &mut it.address, it.address_file.as_deref());
+        }
+    }
 }
 
 /// What else than a password may have got into its file, where nobody would see it.

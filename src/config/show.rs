@@ -113,6 +113,9 @@ impl Config {
         if let Some(oidc) = self.oidc.as_ref().filter(|it| it.client_secret.is_some()) {
             password("oidc.client_secret".into(), oidc.client_secret_file.as_ref());
         }
+        if self.traces.headers.is_some() {
+            password("traces.headers".into(), self.traces.headers_file.as_ref());
+        }
         for (name, provider) in &self.providers {
             if let ProviderKind::Smtp(smtp) = &provider.kind
                 && let Some(receipts) = &smtp.receipts

@@ -8,7 +8,7 @@ use belfry_domain::caps::Cap;
 use belfry_domain::delivery::{DeferWhy, ParkWhy};
 
 use belfry_domain::timeline::ClaimMark;
-use belfry_domain::{Class, Delivery, Event, Lane, Outcome, UnixMs, Why, WhyCode};
+use belfry_domain::{ChannelKind, Class, Delivery, Event, Lane, Outcome, UnixMs, Why, WhyCode};
 use futures::FutureExt;
 
 use super::calls::Slot;
@@ -44,6 +44,7 @@ pub(super) async fn run(
     place: Place,
     (permit, paced): (Permit, Option<PacedCall>),
 ) {
+    let traced = shared.deps.facts.tracer().map(|tracer| (tracer, shared.deps.clock.now()));
     let policy = shared.policy();
     let class = shared.class_of(&claim.delivery);
     let provider = policy.providers.get(&claim.delivery.lane.provider);
@@ -83,20 +84,25 @@ pub(super) async fn run(
     // The provider is free for the next while this is written.
     let settling = shared.permits.settling();
     drop(permit);
-    if let Some((held, event)) = to_settle {
-        let bounced = suppressions::bounced(&shared, &held.delivery, &event);
-        let settled = shared.settle(held, event).await;
-        if let (Some(template), Settled::Done(next)) = (&claim.notification.template, &settled)
-            && !next.state.waiting()
-        {
-            let (template, state) = (template.name.clone(), Some(next.state.name()));
-            shared.deps.facts.record(&Fact::Templated { template, state });
-        }
-        if let (Some(entry), Settled::Done(_)) = (bounced, settled) {
-            shared.suppress(&Owner::of(&claim.notification), entry).await;
-        }
-    }
+    let left = match to_settle {
+        Some((held, event)) => write_down(&shared, &claim, held, event).await,
+        None => None,
+    };
+    traced.inspect(|(tracer, began)| tracer.claimed(&claim, *began, left.as_deref()));
     drop((place, settling));
+}
+
+/// Settles, and does what follows from that. The delivery as it is left, where it was written.
+async fn write_down(shared: &Shared, claim: &Claim, held: Held<'_>, event: Event) -> Option<Box<Delivery>> {
+    let bounced = suppressions::bounced(shared, &held.delivery, &event);
+    let Settled::Done(next) = shared.settle(held, event).await else { return None };
+    if let Some(template) = claim.notification.template.as_ref().filter(|_| !next.state.waiting()) {
+        shared.deps.facts.record(&Fact::Templated { template: template.name.clone(), state: Some(next.state.name()) });
+    }
+    if let Some(entry) = bounced {
+        shared.suppress(&Owner::of(&claim.notification), entry).await;
+    }
+    Some(next)
 }
 
 fn verdict(claim: &Claim, now: UnixMs) -> Verdict {
@@ -311,7 +317,11 @@ impl<'a> Work<'a> {
     ) -> Event {
         let clock = &self.shared.deps.clock;
         let started = clock.boot();
-        let call = Call::new(self.gate(&held.delivery));
+        let (mut call, tracer) = (Call::new(self.gate(&held.delivery)), self.shared.deps.facts.tracer());
+        if out.channel == ChannelKind::Webhook {
+            let callers = || self.claim.notification.traceparent.clone();
+            call.traceparent = tracer.and_then(|tracer| tracer.of_call(self.claim)).or_else(callers);
+        }
         let mut cut_off = self.shared.cut_off.subscribe();
         let sending = AssertUnwindSafe(self.send(out, &call, places)).catch_unwind();
         let outcome = tokio::select! {
@@ -328,6 +338,7 @@ impl<'a> Work<'a> {
             }
         };
         let took = clock.boot().saturating_sub(started);
+        tracer.inspect(|tracer| tracer.called(self.claim, took, &outcome));
         self.shared.calls.took(&held.delivery.lane.provider, took);
         service.iter().for_each(|service| self.receiver_took(service, took));
         let outcome = self.heard(outcome, &held.delivery, (&out.address, aimed)).await;

@@ -34,6 +34,8 @@ mod sweeper;
 mod tokens;
 mod unknowns;
 
+pub use self::pauses::nothing_goes;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -92,7 +92,8 @@ fn tell(shared: &Shared, seen: &Seen, told: &mut Option<usize>) {
 /// Whether nothing of what may be in a lane can go out: pauses hold each class of its priority on each channel that the
 /// provider serves. What was accepted under another configuration, and is neither, waits with the rest until the pause
 /// ends; the lane of a provider that no channel names may hold anything.
-pub(super) fn nothing_goes(policy: &Policy, pauses: &[Pause], lane: &Lane, now: UnixMs) -> bool {
+#[must_use]
+pub fn nothing_goes(policy: &Policy, pauses: &[Pause], lane: &Lane, now: UnixMs) -> bool {
     // Of all tenants: a lane is everybody's.
     if !pauses.iter().any(|pause| pause.tenant.is_none() && !pause.is_over(now)) {
         return false;

@@ -116,6 +116,7 @@ impl Shared {
             .iter()
             .find_map(|fact| if let StepFact::FailedOver { from, .. } = fact { Some(from.clone()) } else { None });
         for fact in facts {
+            self.deps.facts.tracer().inspect(|tracer| tracer.stepped(delivery, &fact));
             self.deps.facts.record(&Fact::Stepped {
                 notification: delivery.notification,
                 delivery: delivery.id,

@@ -3,10 +3,12 @@
 //! provider's words.
 
 mod news;
+mod tracer;
 
 use std::time::Duration;
 
 pub use self::news::*;
+pub use self::tracer::{Arrived, Tracer, WatchNews};
 use crate::ports::StoreError;
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Depths;
@@ -213,6 +215,7 @@ pub enum Fact {
         took: Duration,
         broken_off: usize,
     },
+    Watch(WatchNews),
     Reloaded,
     /// The configuration says something that holds together and is probably not meant; told at each start and reload.
     ConfigNoted {
@@ -233,4 +236,9 @@ pub enum Fact {
 /// Takes facts. One real implementation (log and metrics) and the simulation's.
 pub trait FactSink: Send + Sync + 'static {
     fn record(&self, fact: &Fact);
+
+    /// Nothing while traces are off.
+    fn tracer(&self) -> Option<&dyn Tracer> {
+        None
+    }
 }

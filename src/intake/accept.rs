@@ -19,7 +19,7 @@ use super::links::Linker;
 use super::plan::{Arrival, Setting, identity, plan};
 use super::stored::Asker;
 use super::submission::{Against, Refusal, business_key, read, read_anywhere};
-use crate::facts::{Fact, FactSink};
+use crate::facts::{Arrived, Fact, FactSink};
 use crate::ports::StoreError;
 use crate::ports::clock::{Clock, Dice};
 use crate::ports::deliveries::{Accepted, Deliveries, NewNotification};
@@ -305,7 +305,11 @@ impl Intake {
         let facts = self.end_unwanted(&mut batch).await;
         self.gather(&mut batch).await?;
         let asked: Vec<Asked> = batch.iter().zip(facts).map(|(new, facts)| Asked::of(new, facts)).collect();
+        let traced = self.ports.facts.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(Arrived::of))));
         let accepted = self.ports.deliveries.accept(batch).await?;
+        if let Some((tracer, arrived)) = traced {
+            arrived.iter().zip(&accepted).for_each(|(arrived, found)| tracer.accepted(arrived, found));
+        }
         if accepted.len() != asked.len() {
             return Err(short_answer());
         }

@@ -119,6 +119,7 @@ impl Intake {
             match self.ports.deliveries.apply(vec![next.clone()]).await?.pop() {
                 Some(Written::Done) => {
                     for fact in facts {
+                        self.ports.facts.tracer().inspect(|tracer| tracer.stepped(&next, &fact));
                         self.ports.facts.record(&stepped(&next, fact));
                     }
                     return Ok(Step::Written(Box::new(next)));

@@ -33,12 +33,14 @@ pub struct Call {
     committed: Arc<AtomicBool>,
     /// What a webhook's receiver answered with a failure, for its owner. It may quote the message: no timeline gets it.
     pub response: OnceLock<String>,
+    /// For a webhook's receiver: of this call where it is traced, else the caller's.
+    pub traceparent: Option<String>,
 }
 
 impl Call {
     #[must_use]
     pub fn new(gate: Arc<dyn LeaseGate>) -> Self {
-        Self { gate, committed: Arc::new(AtomicBool::new(false)), response: OnceLock::new() }
+        Self { gate, committed: Arc::new(AtomicBool::new(false)), response: OnceLock::new(), traceparent: None }
     }
 
     /// To be called right before the first byte that could have an effect (the request, the final

@@ -50,6 +50,7 @@ pub mod store_news;
 pub mod support;
 pub mod suppressions;
 pub mod tally;
+pub mod troubles;
 pub mod vault;
 pub mod wishes;
 

@@ -98,6 +98,8 @@ pub(super) fn write(fact: &Fact) {
         Fact::Stopped { took, broken_off } => {
             info!(target: SERVER, fact = "stopped", took_ms = millis(*took), broken_off, "stopped");
         }
+        // Told where it is counted.
+        Fact::Watch(_) => {}
         Fact::Reloaded => info!(target: CONFIG, fact = "reloaded", "the configuration was reloaded"),
         Fact::ConfigNoted { key, what } => config_noted(key, what),
         Fact::ReloadRefused { problem } => reload_refused(problem),

@@ -15,6 +15,7 @@ use super::flows::FlowWatch;
 use super::labels::{Label, Names, method, status};
 use super::pace::PaceGauges;
 use super::schedules::ScheduleCounts;
+use super::troubles::WatchCounts;
 use crate::facts::{Fact, ProviderNews};
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Depths;
@@ -27,6 +28,7 @@ pub(super) struct Metrics {
     paces: PaceGauges,
     schedules: ScheduleCounts,
     pub flows: FlowWatch,
+    pub watch: WatchCounts,
     names: RwLock<Names>,
 }
 
@@ -42,9 +44,10 @@ impl Metrics {
         let schedules = ScheduleCounts::default();
         schedules.register(&mut registry);
         let flows = FlowWatch::new(&mut registry);
+        let watch = WatchCounts::new(&mut registry);
         let build = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "This build", build);
-        Self { registry, families, depth, paces, schedules, flows, names: RwLock::new(names) }
+        Self { registry, families, depth, paces, schedules, flows, watch, names: RwLock::new(names) }
     }
 
     pub fn set_names(&self, names: Names) {
@@ -64,6 +67,8 @@ impl Metrics {
     }
 
     fn set_depths(&self, depths: &Depths, now: UnixMs) {
+        // Of the end of a failure that no loop has met nobody else tells.
+        self.families.store_up.set(1);
         self.depth.set(depths, now, &self.names.read().unwrap_or_else(PoisonError::into_inner));
     }
 
@@ -119,7 +124,7 @@ impl Metrics {
                 all.checks.get_or_create(&[("reason", reason.name().into())]).inc();
             }
             Fact::Flow(..) | Fact::Redrive { .. } => {}
-            Fact::StoreRecovered => {
+            Fact::StoreRecovered | Fact::Started(_) => {
                 all.store_up.set(1);
             }
             Fact::Store(news) => self.store_news(news),
@@ -136,12 +141,12 @@ impl Metrics {
             Fact::Measured { depths, at } => self.set_depths(depths, *at),
             Fact::Purged { contents, records, tombstones } => self.purged(*contents, *records, *tombstones),
             // A page that answers says as much, and `doctor` what is noted.
-            Fact::Started(_)
-            | Fact::CodesUnlocked { .. }
+            Fact::CodesUnlocked { .. }
             | Fact::EndAsked { .. }
             | Fact::Draining { .. }
             | Fact::Stopped { .. }
             | Fact::ConfigNoted { .. } => {}
+            Fact::Watch(_) => {}
             Fact::Reloaded => self.reload("done"),
             Fact::ReloadRefused { problem: _ } => self.reload("refused"),
             Fact::HttpAnswered { route, method: verb, status: code, took } => {
@@ -252,8 +257,11 @@ impl Metrics {
             StoreNews::Unreadable { .. } => {
                 self.families.unreadable.inc();
             }
-            // Nobody reads metrics of what does not listen yet.
-            StoreNews::Awaited { .. } | StoreNews::Astray { .. } => {}
+            StoreNews::Awaited { .. } => {
+                self.families.store_up.set(0);
+            }
+            // The node is not ready then.
+            StoreNews::Astray { .. } => {}
             StoreNews::ClockSkew { ms } => {
                 self.families.skew.set(*ms);
             }

@@ -1,7 +1,7 @@
 //! Log lines and metrics: what facts become. Lines may carry ids; neither lines nor labels ever
 //! carry an address, a message, a secret or a provider's own words.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::{ParseError, Targets};
@@ -9,7 +9,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 use crate::config::{LogConfig, LogFormat};
-use crate::facts::{Fact, FactSink};
+use crate::facts::{Fact, FactSink, Tracer};
 use crate::ports::circuits::OpenCircuit;
 use crate::ports::clock::Clock;
 use crate::ports::flows::Flows;
@@ -30,11 +30,14 @@ mod schedules;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod traces;
+mod troubles;
 
 use circuits::Circuits;
 pub use labels::Names;
 use metrics::Metrics;
 use outages::Outages;
+pub use traces::TracesError;
 
 /// What [`Recorder::exposition`] is: OpenMetrics text.
 pub const EXPOSITION_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -45,6 +48,8 @@ pub struct Recorder {
     outages: Outages,
     circuits: Circuits,
     tallies: tally::Tallies,
+    troubles: troubles::Troubles,
+    traces: OnceLock<traces::Traces>,
     clock: Arc<dyn Clock>,
 }
 
@@ -58,6 +63,8 @@ impl Recorder {
             outages: Outages::new(clock.clone()),
             circuits,
             tallies: Default::default(),
+            troubles: Default::default(),
+            traces: OnceLock::new(),
             clock,
         }
     }
@@ -65,6 +72,7 @@ impl Recorder {
     /// After a reload.
     pub fn set_names(&self, names: Names) {
         self.circuits.keep(|provider| names.has_provider(provider));
+        self.troubles.forget_certificates();
         self.metrics.set_names(names);
     }
 
@@ -94,6 +102,10 @@ impl Recorder {
 }
 
 impl FactSink for Recorder {
+    fn tracer(&self) -> Option<&dyn Tracer> {
+        self.traces.get().map(|traces| traces as _)
+    }
+
     fn record(&self, fact: &Fact) {
         if self.outages.is_news(fact) {
             lines::write(fact);
@@ -101,6 +113,10 @@ impl FactSink for Recorder {
         self.metrics.count(fact);
         self.circuits.hear(fact);
         self.tallies.hear(fact);
+        self.troubles.hear(fact, &*self.clock);
+        if let Fact::Watch(news) = fact {
+            self.metrics.watch.hear(news, self.clock.boot());
+        }
         if let Fact::Flow(side, name, news) = fact {
             self.metrics.flows.hear(*side, name, news, self.clock.boot());
         }

@@ -22,6 +22,7 @@ mod http;
 mod inbox;
 mod kill;
 mod nodes;
+mod operating;
 mod outbox;
 mod peers;
 mod push;

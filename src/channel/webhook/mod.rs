@@ -129,10 +129,13 @@ impl Channel for WebhookChannel {
     }
 
     async fn send(&self, out: &Outgoing, call: &Call) -> Outcome {
-        let request = match self.request(out) {
+        let mut request = match self.request(out) {
             Ok(request) => request,
             Err(why) => return Outcome::Refused { why },
         };
+        if let Some(trace) = call.traceparent.as_ref().and_then(|trace| trace.parse().ok()) {
+            request.headers_mut().insert("traceparent", trace);
+        }
         match self.https.ask(request, &|| call.commit()).await {
             Ok(answer) => {
                 if let Some(body) = answer.body.as_ref().filter(|_| !answer.status.is_success()) {

@@ -1,5 +1,6 @@
 //! The built program, from outside.
 
+mod alerting;
 mod asking;
 mod broadcasting;
 mod cancelling;
@@ -16,6 +17,7 @@ mod serving;
 mod settings;
 mod starting;
 mod suppressing;
+mod systemd;
 mod terminal;
 mod usage;
 mod vapid;

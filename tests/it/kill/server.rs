@@ -63,8 +63,13 @@ impl Site {
 
     /// The same with more arguments.
     pub(crate) fn start_with(&self, more: &[&str]) -> Server {
+        self.start_program(Path::new(env!("CARGO_BIN_EXE_belfry")), more)
+    }
+
+    /// The same with another build.
+    pub(crate) fn start_program(&self, program: &Path, more: &[&str]) -> Server {
         let log = fs::File::options().create(true).append(true).open(self.folder().join("log")).unwrap();
-        let mut child = Command::new(env!("CARGO_BIN_EXE_belfry"))
+        let mut child = Command::new(program)
             .args(["serve", "--port", "0", "--config", "belfry.toml"])
             .args(more)
             .current_dir(self.folder())
@@ -123,6 +128,12 @@ pub(crate) struct Server {
 impl Server {
     pub(crate) fn client(&self) -> Client {
         Client::new(self.address)
+    }
+
+    pub(crate) fn resident_kib(&self) -> u64 {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
+        line.trim_end_matches("kB").trim().parse().unwrap()
     }
 
     pub(crate) fn signal(&self, signal: Signal) {

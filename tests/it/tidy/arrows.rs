@@ -11,6 +11,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("text_file", &[]),
     ("facts", &["ports"]),
     ("machine", &["ports"]),
+    // Neither the door nor the engine: they may be what it tells of.
+    ("alerts", &["ports", "facts"]),
     ("content", &["ports", "text_file"]),
     ("store", &["ports"]),
     ("transport", &["ports"]),
@@ -33,6 +35,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "app",
         &[
             "admin",
+            "alerts",
             "channel",
             "config",
             "content",
@@ -73,6 +76,10 @@ const LIBRARIES: &[(&str, &[&str])] = &[
     ("minijinja", &["src/content/"]),
     ("prometheus_client", &["src/telemetry.rs", "src/telemetry/"]),
     ("tracing_subscriber", &["src/telemetry.rs", "src/telemetry/"]),
+    ("opentelemetry", &["src/telemetry/"]),
+    ("opentelemetry_otlp", &["src/telemetry/"]),
+    ("opentelemetry_sdk", &["src/telemetry/"]),
+    ("sd_notify", &["src/cli/"]),
     ("figment", &["src/config/"]),
     ("anyhow", &["src/main.rs", "src/cli/", "src/app/"]),
 ];

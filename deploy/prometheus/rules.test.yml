@@ -1,0 +1,321 @@
+# promtool test rules deploy/prometheus/rules.test.yml
+#
+# For each alert a moment at which it is quiet, and one at which it fires, once.
+rule_files:
+  - rules.yml
+evaluation_interval: 1m
+tests:
+  - name: no node is scraped any more
+    interval: 1m
+    input_series:
+      - { series: 'belfry_build_info{job="belfry", instance="a"}', values: '1x5 stale' }
+    promql_expr_test:
+      - { eval_time: 5m, expr: 'ALERTS{alertname="BelfryAbsent", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 10m
+        expr: 'ALERTS{alertname="BelfryAbsent", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryAbsent", alertstate="firing", severity="critical"}' }
+
+  - name: one node stops answering
+    interval: 1m
+    input_series:
+      - { series: 'up{job="belfry", instance="a"}', values: '1x5 0x20' }
+    promql_expr_test:
+      - { eval_time: 8m, expr: 'ALERTS{alertname="BelfryNodeDown", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 12m
+        expr: 'ALERTS{alertname="BelfryNodeDown", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryNodeDown", alertstate="firing", job="belfry", severity="warning", instance="a"}' }
+
+  - name: a blip is nothing, and an outage on two nodes is one alert
+    interval: 1m
+    input_series:
+      - { series: 'belfry_store_available{job="belfry", instance="a"}', values: '1 0 1 1 0x10' }
+      - { series: 'belfry_store_available{job="belfry", instance="b"}', values: '1 0 1 1 0x10' }
+    promql_expr_test:
+      - { eval_time: 2m, expr: 'ALERTS{alertname="BelfryStoreAway", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 6m
+        expr: 'ALERTS{alertname="BelfryStoreAway", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryStoreAway", alertstate="firing", job="belfry", severity="critical"}' }
+
+  - name: the store goes back
+    interval: 1m
+    input_series:
+      - { series: 'belfry_store_went_back_total{job="belfry", instance="a"}', values: '0x5 1x10' }
+      - { series: 'belfry_store_went_back_total{job="belfry", instance="b"}', values: '0x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 4m, expr: 'ALERTS{alertname="BelfryStoreWentBack", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryStoreWentBack", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryStoreWentBack", alertstate="firing", job="belfry", severity="critical"}' }
+
+  - name: a record cannot be read
+    interval: 1m
+    input_series:
+      - { series: 'belfry_store_unreadable_total{job="belfry", instance="a"}', values: '0x5 1x10' }
+      - { series: 'belfry_store_unreadable_total{job="belfry", instance="b"}', values: '0x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 4m, expr: 'ALERTS{alertname="BelfryStoreUnreadable", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryStoreUnreadable", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryStoreUnreadable", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: nobody decides about a restore
+    interval: 1m
+    input_series:
+      - { series: 'belfry_held_after_restore{job="belfry", instance="a"}', values: '4x30' }
+      - { series: 'belfry_held_after_restore{job="belfry", instance="b"}', values: '4x30' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryHeldAfterRestore", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 16m
+        expr: 'ALERTS{alertname="BelfryHeldAfterRestore", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryHeldAfterRestore", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: a clock is ahead of the store's
+    interval: 1m
+    input_series:
+      - { series: 'belfry_store_clock_skew_milliseconds{job="belfry", instance="a"}', values: '0x5 -9000x20' }
+    promql_expr_test:
+      - { eval_time: 8m, expr: 'ALERTS{alertname="BelfryClockSkew", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 12m
+        expr: 'ALERTS{alertname="BelfryClockSkew", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryClockSkew", alertstate="firing", job="belfry", severity="warning", instance="a"}' }
+
+  - name: a circuit stays open on two nodes
+    interval: 1m
+    input_series:
+      - { series: 'belfry_circuit_open{job="belfry", instance="a", provider="main"}', values: '0 1x20' }
+      - { series: 'belfry_circuit_open{job="belfry", instance="b", provider="main"}', values: '0 1x20' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryCircuitOpen", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 7m
+        expr: 'ALERTS{alertname="BelfryCircuitOpen", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryCircuitOpen", alertstate="firing", job="belfry", severity="critical", provider="main"}' }
+
+  - name: codes wait; marketing may, and what is behind an open circuit is that alert's
+    interval: 1m
+    input_series:
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="main", priority="high"}', values: '0+60x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="b", provider="main", priority="high"}', values: '0+60x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="main", priority="low"}', values: '0+60x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="b", provider="main", priority="low"}', values: '0+60x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="texts", priority="high"}', values: '0+60x20' }
+      - { series: 'belfry_circuit_open{job="belfry", instance="b", provider="texts"}', values: '1x20' }
+    promql_expr_test:
+      - { eval_time: 2m, expr: 'ALERTS{alertname="BelfryLaneStuck", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 5m
+        expr: 'ALERTS{alertname="BelfryLaneStuck", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryLaneStuck", alertstate="firing", job="belfry", severity="critical", provider="main", priority="high"}' }
+
+  - name: an outcome stays unknown for more than an hour
+    interval: 1m
+    input_series:
+      - { series: 'belfry_oldest_unknown_seconds{job="belfry", instance="a"}', values: '0+60x90' }
+      - { series: 'belfry_oldest_unknown_seconds{job="belfry", instance="b"}', values: '0+60x90' }
+    promql_expr_test:
+      - { eval_time: 60m, expr: 'ALERTS{alertname="BelfryUnknownOutcomes", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 70m
+        expr: 'ALERTS{alertname="BelfryUnknownOutcomes", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryUnknownOutcomes", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: deliveries stay parked
+    interval: 1m
+    input_series:
+      - { series: 'belfry_parked_deliveries{job="belfry", instance="a"}', values: '2x30' }
+      - { series: 'belfry_parked_deliveries{job="belfry", instance="b"}', values: '2x30' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryParked", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 16m
+        expr: 'ALERTS{alertname="BelfryParked", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryParked", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: a tenth of mail fails; a hundredth of SMS is usual
+    interval: 1m
+    input_series:
+      - { series: 'belfry_deliveries_ended_total{job="belfry", instance="a", channel="email", class="receipt", state="failed"}', values: '0+10x40' }
+      - { series: 'belfry_deliveries_ended_total{job="belfry", instance="a", channel="email", class="receipt", state="accepted"}', values: '0+90x40' }
+      - { series: 'belfry_deliveries_ended_total{job="belfry", instance="a", channel="sms", class="code", state="failed"}', values: '0+10x40' }
+      - { series: 'belfry_deliveries_ended_total{job="belfry", instance="a", channel="sms", class="code", state="accepted"}', values: '0+990x40' }
+    promql_expr_test:
+      - { eval_time: 5m, expr: 'ALERTS{alertname="BelfryDeliveriesFailing", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 20m
+        expr: 'ALERTS{alertname="BelfryDeliveriesFailing", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryDeliveriesFailing", alertstate="firing", job="belfry", severity="warning", channel="email"}' }
+
+  - name: the first refusal counts, and is forgotten
+    interval: 1m
+    input_series:
+      - { series: 'belfry_setup_refusals_total{job="belfry", instance="a", provider="ios", why="third_party_refused"}', values: '_x5 1x40' }
+    promql_expr_test:
+      - { eval_time: 30m, expr: 'ALERTS{alertname="BelfrySetupRefused", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 7m
+        expr: 'ALERTS{alertname="BelfrySetupRefused", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfrySetupRefused", alertstate="firing", job="belfry", severity="warning", provider="ios", why="third_party_refused"}' }
+
+  - name: a certificate comes within 14 days of its end
+    interval: 1m
+    input_series:
+      - { series: 'belfry_certificate_end_timestamp_seconds{job="belfry", instance="a", provider="ios"}', values: '1210200x20' }
+      - { series: 'belfry_certificate_end_timestamp_seconds{job="belfry", instance="b", provider="ios"}', values: '1210200x20' }
+    promql_expr_test:
+      - { eval_time: 5m, expr: 'ALERTS{alertname="BelfryCertificateEnds", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 15m
+        expr: 'ALERTS{alertname="BelfryCertificateEnds", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryCertificateEnds", alertstate="firing", job="belfry", severity="warning", provider="ios"}' }
+
+  - name: a later repeat counts as the first does
+    interval: 1m
+    input_series:
+      - { series: 'belfry_repeats_near_window_total{job="belfry", instance="a", hop="queue"}', values: '1x30 2x10' }
+    promql_expr_test:
+      - { eval_time: 25m, expr: 'ALERTS{alertname="BelfryRepeatsNearWindow", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 35m
+        expr: 'ALERTS{alertname="BelfryRepeatsNearWindow", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryRepeatsNearWindow", alertstate="firing", job="belfry", severity="warning", hop="queue"}' }
+
+  - name: a caller goes on reusing keys
+    interval: 1m
+    input_series:
+      - { series: 'belfry_fingerprint_mismatches_total{job="belfry", instance="a", hop="http"}', values: '0+5x40' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryKeysReused", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 25m
+        expr: 'ALERTS{alertname="BelfryKeysReused", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryKeysReused", alertstate="firing", job="belfry", severity="warning", hop="http"}' }
+
+  - name: the API fails; probes do not count
+    interval: 1m
+    input_series:
+      - { series: 'belfry_http_requests_total{job="belfry", instance="a", route="/readyz", method="GET", status="503"}', values: '0+100x40' }
+      - { series: 'belfry_http_requests_total{job="belfry", instance="a", route="/v1/notifications", method="POST", status="202"}', values: '0+90x40' }
+      - { series: 'belfry_http_requests_total{job="belfry", instance="a", route="/v1/notifications", method="POST", status="503"}', values: '0x15 10+10x25' }
+    promql_expr_test:
+      - { eval_time: 14m, expr: 'ALERTS{alertname="BelfryApiErrors", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 25m
+        expr: 'ALERTS{alertname="BelfryApiErrors", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryApiErrors", alertstate="firing", job="belfry", severity="critical"}' }
+
+  - name: claims lapse again and again
+    interval: 1m
+    input_series:
+      - { series: 'belfry_claims_lapsed_total{job="belfry", instance="a", provider="main", may_have_sent="yes"}', values: '0+1x50' }
+    promql_expr_test:
+      - { eval_time: 20m, expr: 'ALERTS{alertname="BelfryClaimsLapse", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 40m
+        expr: 'ALERTS{alertname="BelfryClaimsLapse", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryClaimsLapse", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: a task panics
+    interval: 1m
+    input_series:
+      - { series: 'belfry_task_panics_total{job="belfry", instance="a", task="attempt"}', values: '_x5 1x40' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryTaskPanicked", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 7m
+        expr: 'ALERTS{alertname="BelfryTaskPanicked", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryTaskPanicked", alertstate="firing", job="belfry", severity="warning", task="attempt"}' }
+
+  - name: a broker is away
+    interval: 1m
+    input_series:
+      - { series: 'belfry_source_healthy{job="belfry", instance="a", source="orders"}', values: '1 0x20' }
+      - { series: 'belfry_source_healthy{job="belfry", instance="b", source="orders"}', values: '1 0x20' }
+      - { series: 'belfry_sink_healthy{job="belfry", instance="a", sink="audit"}', values: '1x20' }
+      - { series: 'belfry_sink_healthy{job="belfry", instance="b", sink="audit"}', values: '1x20' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryFlowTroubled", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 7m
+        expr: 'ALERTS{alertname="BelfryFlowTroubled", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryFlowTroubled", alertstate="firing", job="belfry", severity="warning", source="orders"}' }
+
+  - name: a sink loses events
+    interval: 1m
+    input_series:
+      - { series: 'belfry_source_lost_total{job="belfry", instance="a", source="orders"}', values: '0x20' }
+      - { series: 'belfry_sink_lost_total{job="belfry", instance="a", sink="audit"}', values: '0x5 3x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryEventsLost", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryEventsLost", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryEventsLost", alertstate="firing", job="belfry", severity="critical", sink="audit"}' }
+
+  - name: an event is not accepted
+    interval: 1m
+    input_series:
+      - { series: 'belfry_source_events_total{job="belfry", instance="a", source="orders", fate="accepted"}', values: '0+9x20' }
+      - { series: 'belfry_source_events_total{job="belfry", instance="a", source="orders", fate="dead_letter"}', values: '_x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryDeadLetters", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryDeadLetters", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryDeadLetters", alertstate="firing", job="belfry", severity="warning", source="orders", fate="dead_letter"}' }
+
+  - name: two nodes refuse a reload
+    interval: 1m
+    input_series:
+      - { series: 'belfry_reloads_total{job="belfry", instance="a", result="done"}', values: '0+1x20' }
+      - { series: 'belfry_reloads_total{job="belfry", instance="b", result="done"}', values: '0+1x20' }
+      - { series: 'belfry_reloads_total{job="belfry", instance="a", result="refused"}', values: '_x5 1x10' }
+      - { series: 'belfry_reloads_total{job="belfry", instance="b", result="refused"}', values: '_x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryReloadRefused", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryReloadRefused", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryReloadRefused", alertstate="firing", job="belfry", severity="warning", result="refused"}' }
+
+  - name: an alert does not arrive
+    interval: 1m
+    input_series:
+      - { series: 'belfry_alerts_total{job="belfry", instance="a", result="sent"}', values: '0+1x20' }
+      - { series: 'belfry_alerts_total{job="belfry", instance="a", result="failed"}', values: '_x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryAlertsFailing", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryAlertsFailing", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryAlertsFailing", alertstate="firing", job="belfry", severity="warning", result="failed"}' }
+
+  - name: workers are added for no wait that is behind a circuit, a pace or a pause
+    interval: 1m
+    input_series:
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="main", priority="low"}', values: '40x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="b", provider="main", priority="low"}', values: '40x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="broken", priority="high"}', values: '900x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="b", provider="broken", priority="high"}', values: '900x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="a", provider="paced", priority="low"}', values: '900x20' }
+      - { series: 'belfry_lane_oldest_due_seconds{job="belfry", instance="b", provider="paced", priority="low"}', values: '900x20' }
+      - { series: 'belfry_circuit_open{job="belfry", instance="a", provider="broken"}', values: '1x20' }
+      - { series: 'belfry_circuit_open{job="belfry", instance="a", provider="main"}', values: '0x20' }
+      - { series: 'belfry_pace_calls_per_second{job="belfry", instance="a", provider="paced"}', values: '5x20' }
+      - { series: 'belfry_pauses{job="belfry", instance="a"}', values: '0x5 1x10' }
+      - { series: 'belfry_pauses{job="belfry", instance="b"}', values: '0x5 1x10' }
+    promql_expr_test:
+      - eval_time: 3m
+        expr: belfry:lane_age_to_scale:seconds
+        exp_samples:
+          - { value: 40, labels: 'belfry:lane_age_to_scale:seconds{job="belfry"}' }
+      - eval_time: 10m
+        expr: belfry:lane_age_to_scale:seconds
+        exp_samples:
+          - { value: 0, labels: 'belfry:lane_age_to_scale:seconds{job="belfry"}' }

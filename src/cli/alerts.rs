@@ -1,0 +1,35 @@
+//! `alerts`: whether those who are to be told of trouble can be reached.
+
+use clap::Subcommand;
+use serde_json::json;
+
+use super::Shell;
+use super::exit::{Exit, Failure};
+use super::terminal::{Format, print, print_json, table_of_sentences};
+use crate::app::watching;
+use crate::machine::MachineClock;
+
+#[derive(Subcommand)]
+pub enum AlertsCommand {
+    /// Send a test message to each of [alerts.to], from here; needs neither server nor store
+    Test,
+}
+
+pub async fn run(shell: &Shell, AlertsCommand::Test: &AlertsCommand) -> anyhow::Result<Exit> {
+    let tried = watching::plan(&shell.config()?)?.try_out(&MachineClock).await;
+    if tried.is_empty() {
+        return Err(Failure::new(Exit::Configuration, "alerts.to: nobody is told; add an [alerts.to.<name>]").into());
+    }
+    match shell.look.format {
+        Format::Json => {
+            let all =
+                tried.iter().map(|(to, done)| json!({"to": to, "sent": done.is_ok(), "why": done.as_ref().err()}));
+            print_json(&json!({"data": all.collect::<Vec<_>>()}))?;
+        }
+        Format::Table => {
+            let rows = tried.iter().map(|(to, done)| vec![to.clone(), done.clone().err().unwrap_or("sent".into())]);
+            print(&table_of_sentences(&shell.look, &["to", "result"], &rows.collect::<Vec<_>>()))?;
+        }
+    }
+    Ok(if tried.iter().all(|(_, done)| done.is_ok()) { Exit::Ok } else { Exit::Failed })
+}

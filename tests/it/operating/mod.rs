@@ -1,0 +1,17 @@
+//! What operators watch Belfry by: traces, alerts, metrics, and the rules and dashboards made of them.
+
+mod alerts;
+mod incidents;
+mod pack;
+mod series;
+mod traces;
+
+use serde_json::{Value, json};
+
+/// Of the standard's own examples.
+const SIGNING_KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+
+fn mail(class: &str, to: &str) -> Value {
+    json!({"class": class, "to": {"email": to}, "reference": "private-reference",
+        "content": {"subject": "private subject", "text": "private text"}})
+}
