@@ -31,7 +31,7 @@ USER 10001:10001
 WORKDIR /var/lib/belfry
 VOLUME /var/lib/belfry
 EXPOSE 8090
-# SIGTERM drains: open calls get 25 s (`shutdown_grace`), so the stop must wait longer.
+# SIGTERM drains: open calls get 25 s (`shutdown_grace`), so the stop must wait longer (--stop-timeout 40).
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s --retries=3 CMD ["belfry", "health"]
 ENTRYPOINT ["belfry"]

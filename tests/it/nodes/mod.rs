@@ -18,3 +18,4 @@ mod scenarios;
 mod servers;
 mod storm;
 mod under;
+mod upgrade;

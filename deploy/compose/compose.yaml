@@ -1,0 +1,73 @@
+# Two nodes of Belfry on one Redis that answers only what it has on its disk. See docs/deploy.md.
+#
+#   printf 'BELFRY_BOOTSTRAP_KEY=%s\nREDIS_PASSWORD=%s\n' "$(openssl rand -hex 24)" "$(openssl rand -hex 24)" >.env
+#   docker compose up -d                      # 127.0.0.1:8090 and :8091
+#   docker compose --profile observe up -d    # and Prometheus (:9090) with Grafana (:3000)
+name: belfry
+
+x-node: &node
+  build: ../..
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  # Longer than engine.shutdown_grace and the writing down that follows it.
+  stop_grace_period: 40s
+  environment:
+    BELFRY_CONFIG: /etc/belfry/belfry.toml
+    BELFRY_BOOTSTRAP_KEY: ${BELFRY_BOOTSTRAP_KEY:?32 to 128 characters, in .env}
+    BELFRY__STORE__REDIS__PASSWORD: ${REDIS_PASSWORD:?in .env}
+  volumes:
+    - ./belfry.toml:/etc/belfry/belfry.toml:ro
+  # On Redis a node writes only its own address, for `belfry health`.
+  tmpfs:
+    - /var/lib/belfry:uid=10001,gid=10001,mode=0700,size=1m
+  depends_on:
+    redis:
+      condition: service_healthy
+
+services:
+  belfry-1:
+    <<: *node
+    ports: ["127.0.0.1:8090:8090"]
+
+  belfry-2:
+    <<: *node
+    ports: ["127.0.0.1:8091:8090"]
+
+  redis:
+    image: redis:7.4-alpine
+    restart: unless-stopped
+    command: [redis-server, /etc/redis/redis.conf, --requirepass, "${REDIS_PASSWORD:?in .env}"]
+    environment:
+      REDISCLI_AUTH: ${REDIS_PASSWORD:?in .env}
+    volumes:
+      - ./redis.conf:/etc/redis/redis.conf:ro
+      - redis:/data
+    healthcheck:
+      test: [CMD-SHELL, redis-cli ping | grep -q PONG]
+      interval: 2s
+      retries: 60
+
+  prometheus:
+    profiles: [observe]
+    image: prom/prometheus:v2.53.0
+    restart: unless-stopped
+    ports: ["127.0.0.1:9090:9090"]
+    volumes:
+      - ../prometheus:/etc/prometheus:ro
+      - prometheus:/prometheus
+
+  grafana:
+    profiles: [observe]
+    image: grafana/grafana:11.1.0
+    restart: unless-stopped
+    ports: ["127.0.0.1:3000:3000"]
+    volumes:
+      - ./grafana/datasource.yml:/etc/grafana/provisioning/datasources/belfry.yml:ro
+      - ./grafana/dashboards.yml:/etc/grafana/provisioning/dashboards/belfry.yml:ro
+      - ../grafana:/etc/grafana/belfry:ro
+
+volumes:
+  redis:
+  prometheus:

@@ -1,0 +1,112 @@
+{{- $secret := required "secret.name: give the Secret that holds the bootstrap key" .Values.secret.name -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "belfry.metadata" . | nindent 2 }}
+spec:
+  {{- if not .Values.autoscaling.enabled }}
+  replicas: {{ .Values.replicas }}
+  {{- end }}
+  # A version that refuses the store or the configuration replaces no node.
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+  selector:
+    matchLabels:
+      {{- include "belfry.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "belfry.selector" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ .Values.config | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ add .Values.shutdownGraceSeconds 20 }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ toJson .Values.affinity }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "belfry.selector" . | nindent 14 }}
+      containers:
+        - name: belfry
+          image: "{{ required "image.repository: say where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [serve]
+          ports:
+            - { name: http, containerPort: 8090 }
+          env:
+            - { name: BELFRY_CONFIG, value: /etc/belfry/belfry.toml }
+            - { name: BELFRY__HTTP__LISTEN, value: "0.0.0.0:8090" }
+            - { name: BELFRY__ENGINE__SHUTDOWN_GRACE, value: "{{ .Values.shutdownGraceSeconds }}s" }
+            - { name: BELFRY__STORE__KIND, value: redis }
+            - name: BELFRY__STORE__REDIS__URL
+              value: {{ required "redis.url: give a Redis, such as redis://redis:6379" .Values.redis.url | quote }}
+            - { name: BELFRY__STORE__REDIS__DURABILITY, value: {{ .Values.redis.durability | quote }} }
+            {{- with .Values.secret.redisPassword }}
+            - { name: BELFRY__STORE__REDIS__PASSWORD_FILE, value: "/run/secrets/belfry/{{ . }}" }
+            {{- end }}
+            - name: BELFRY_BOOTSTRAP_KEY
+              valueFrom:
+                secretKeyRef: { name: {{ $secret | quote }}, key: {{ .Values.secret.bootstrapKey | quote }} }
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          # /livez answers while a start waits for its store: an outage restarts nobody.
+          startupProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 2
+            failureThreshold: 30
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 3
+            failureThreshold: 2
+          # Until the Service has stopped sending requests here.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - { name: config, mountPath: /etc/belfry, readOnly: true }
+            - { name: secret, mountPath: /run/secrets/belfry, readOnly: true }
+            - { name: state, mountPath: /var/lib/belfry }
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap: { name: {{ include "belfry.name" . }} }
+        - name: secret
+          # 0440
+          secret: { secretName: {{ $secret | quote }}, defaultMode: 288 }
+        - name: state
+          emptyDir: { sizeLimit: 1Mi }
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}

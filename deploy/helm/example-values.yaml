@@ -1,0 +1,39 @@
+# An installation with mail, alerts to a chat, traces and autoscaling.
+image:
+  repository: registry.example.com/belfry
+redis:
+  url: redis+sentinel://sentinel-0.redis:26379,sentinel-1.redis:26379,sentinel-2.redis:26379/main
+  durability: replicas:1
+secret:
+  name: belfry
+  redisPassword: redis-password
+autoscaling:
+  enabled: true
+serviceMonitor:
+  enabled: true
+config: |
+  [http]
+  public_url = "https://notify.example.com"
+
+  [log]
+  format = "json"
+
+  [channels.email]
+  providers = ["main"]
+
+  [providers.main]
+  kind = "smtp"
+  url = "smtp://belfry@mail.example.com:587"
+  password_file = "/run/secrets/belfry/smtp-password"
+  from = "Shop <no-reply@example.com>"
+
+  [providers.chats]
+  kind = "chat"
+
+  [alerts.to.ops]
+  provider = "chats"
+  address_file = "/run/secrets/belfry/ops-chat"
+
+  [traces]
+  endpoint = "http://otel-collector.monitoring:4318"
+  sample = 0.05

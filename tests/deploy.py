@@ -1,0 +1,149 @@
+"""Lints deploy/ with the tools of those who would run it, and has Belfry check the configurations. See scripts/check-deploy."""
+
+import fnmatch
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+
+import yaml
+
+PROGRAM = str(Path(sys.argv[1]).resolve())
+KEY = "a-bootstrap-key-of-0123456789-abcdef"
+CHART = "deploy/helm/belfry"
+RULES = "deploy/prometheus/rules.yml"
+# After the grace a node writes down what was broken off, and leaves.
+AFTER_GRACE = 10
+
+
+def run(*words, fails=False, **more):
+    done = subprocess.run([str(word) for word in words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **more)
+    assert (done.returncode != 0) == fails, f"{words}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+    return done
+
+
+def settings(folder, text, env):
+    """What counts in a configuration that Belfry takes without a note."""
+    file = folder / "belfry.toml"
+    file.write_text(text)
+    done = run(PROGRAM, "check-config", "--output", "json", env={**env, "BELFRY_CONFIG": str(file)}, cwd=folder)
+    told = json.loads(done.stdout)
+    assert not told["notes"] and not told["unread_variables"], told
+    return {one["key"]: one["value"] for one in told["settings"]}
+
+
+def seconds(span):
+    return int(span.removesuffix("s"))
+
+
+def image_env():
+    return dict(re.findall(r"(BELFRY__\w+)=(\S+)", Path("Dockerfile").read_text()))
+
+
+def image(folder):
+    """Of the files that .dockerignore lets through cargo can read the workspace, and all that is embedded is among them."""
+    patterns = Path(".dockerignore").read_text().split()
+
+    def is_sent(path):
+        fits = [one for one in patterns if any(fnmatch.fnmatch(path, one.lstrip("!") + end) for end in ("", "/*"))]
+        return not fits or fits[-1].startswith("!")
+
+    for path in filter(is_sent, run("git", "ls-files").stdout.splitlines()):
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, folder / path)
+    run("cargo", "metadata", "--no-deps", "--offline", "--format-version=1", "--manifest-path", folder / "Cargo.toml")
+    for source in (folder / "src").rglob("*.rs"):
+        for name in re.findall(r'include_(?:str|bytes)!\("([^"]+)"\)', source.read_text().split("#[cfg(test)]\nmod tests {")[0]):
+            assert (source.parent / name).exists() or "tests" in str(source), f".dockerignore keeps {name} from {source}"
+    text = Path("Dockerfile").read_text()
+    features = tomllib.loads(Path("Cargo.toml").read_text())["features"]
+    assert set(re.search(r"--features (\S+)", text)[1].split(",")) <= set(features)
+    # No shell stands between the signal and the program.
+    assert 'ENTRYPOINT ["belfry"]' in text and re.search(r"^USER [1-9]", text, re.M)
+    settings(folder, "", {**image_env(), "BELFRY_BOOTSTRAP_KEY": KEY})
+
+
+def prometheus(_):
+    run("promtool", "check", "config", "deploy/prometheus/prometheus.yml")
+    run("promtool", "test", "rules", "deploy/prometheus/rules.test.yml")
+    tested = Path("deploy/prometheus/rules.test.yml").read_text()
+    for rule in yaml.safe_load(Path(RULES).read_text())["groups"][0]["rules"]:
+        assert (rule.get("alert") or rule["record"]) in tested, f"no test of {rule}"
+
+
+def grafana(folder):
+    queries = []
+    for file in Path("deploy/grafana").glob("*.json"):
+        panels = json.loads(file.read_text())["panels"]
+        assert len({panel["id"] for panel in panels}) == len(panels), file
+        queries += [one["expr"].replace("$__rate_interval", "5m") for panel in panels for one in panel["targets"]]
+    rules = [{"record": f"query:{number}", "expr": query} for number, query in enumerate(queries)]
+    assert rules
+    (folder / "queries.yml").write_text(json.dumps({"groups": [{"name": "dashboards", "rules": rules}]}))
+    run("promtool", "check", "rules", folder / "queries.yml")
+
+
+def systemd(folder):
+    text = Path("deploy/systemd/belfry.service").read_text()
+    unit = folder / "belfry.service"
+    unit.write_text(text.replace("/usr/local/bin/belfry", PROGRAM).replace("/bin/kill", "/bin/true"))
+    # It only warns of a key that it does not know.
+    said = run("systemd-analyze", "verify", unit).stderr
+    assert "belfry.service" not in said, said
+    run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+    found = settings(folder, Path("deploy/systemd/belfry.toml").read_text(), {})
+    assert seconds(re.search(r"TimeoutStopSec=(\S+)", text)[1]) >= seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
+
+
+def compose(folder):
+    env = {**os.environ, "BELFRY_BOOTSTRAP_KEY": KEY, "REDIS_PASSWORD": "a-password"}
+    words = ["docker-compose", "--file", "deploy/compose/compose.yaml", "--profile", "observe", "config", "--format", "json"]
+    services = json.loads(run(*words, env=env).stdout)["services"]
+    for volume in (volume for service in services.values() for volume in service["volumes"]):
+        assert volume["type"] != "bind" or Path(volume["source"]).exists(), volume
+    for node in (services["belfry-1"], services["belfry-2"]):
+        found = settings(folder, Path(node["volumes"][0]["source"]).read_text(), {**image_env(), **node["environment"]})
+        assert found["store.kind"] == "redis" and node["read_only"]
+        assert seconds(node["stop_grace_period"]) >= seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
+
+
+def helm(folder):
+    assert "secret.name" in run("helm", "template", "shop", CHART, fails=True).stderr
+    least = ["--set", "image.repository=example.com/belfry,redis.url=redis://redis:6379,secret.name=belfry"]
+    most = ["--values", "deploy/helm/example-values.yaml", "--set-file", f"prometheusRule.rules={RULES}"]
+    secrets = {"redis-password": "a-password", "smtp-password": "a-password", "ops-chat": "https://hooks.slack.com/services/x"}
+    for name, text in secrets.items():
+        (folder / name).write_text(text)
+    for values in (least, most):
+        run("helm", "lint", "--strict", CHART, *values)
+        rendered = run("helm", "template", "shop", CHART, *values).stdout
+        made = {one["kind"]: one for one in yaml.safe_load_all(rendered) if one}
+        # There is no schema of the Prometheus Operator's kinds.
+        own = [one for one in made.values() if "coreos" not in one["apiVersion"]]
+        (folder / "all.yaml").write_text(yaml.safe_dump_all(own))
+        run("kubernetes-validate", "--strict", folder / "all.yaml")
+        pod = made["Deployment"]["spec"]["template"]["spec"]
+
+        def here(text):
+            return text.replace("/run/secrets/belfry", str(folder))
+
+        env = {one["name"]: here(one.get("value", KEY)) for one in pod["containers"][0]["env"]}
+        found = settings(folder, here(made["ConfigMap"]["data"]["belfry.toml"]), {**image_env(), **env})
+        assert found["store.kind"] == "redis" and "PodDisruptionBudget" in made
+        assert pod["terminationGracePeriodSeconds"] > seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
+    assert made["PrometheusRule"]["spec"] == yaml.safe_load(Path(RULES).read_text())
+    assert {"HorizontalPodAutoscaler", "ServiceMonitor"} <= set(made) and "replicas" not in made["Deployment"]["spec"]
+
+
+for check, tool in [(image, None), (prometheus, None), (grafana, None), (systemd, None), (compose, "docker-compose"), (helm, "helm")]:
+    if tool and not shutil.which(tool):
+        print(f"{tool} is not installed (conda-forge has it): deploy/{check.__name__} NOT checked")
+        continue
+    with tempfile.TemporaryDirectory() as name:
+        check(Path(name))
+    print(f"ok: {check.__name__}")
