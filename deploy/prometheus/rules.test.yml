@@ -270,6 +270,18 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryDeadLetters", alertstate="firing", job="belfry", severity="warning", source="orders", fate="dead_letter"}' }
 
+  - name: a mailbox of bounces cannot be read
+    interval: 1m
+    input_series:
+      - { series: 'belfry_mailbox_away{job="belfry", instance="a", provider="main"}', values: '0 1x30' }
+      - { series: 'belfry_mailbox_away{job="belfry", instance="b", provider="main"}', values: '0 1x30' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryMailboxAway", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 17m
+        expr: 'ALERTS{alertname="BelfryMailboxAway", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryMailboxAway", alertstate="firing", job="belfry", severity="warning", provider="main"}' }
+
   - name: two nodes refuse a reload
     interval: 1m
     input_series:

@@ -267,6 +267,16 @@ groups:
           description: "`belfry dead-letters list` says why. Mend the route or the sender, then redrive them."
           runbook: docs/runbooks.md#dead_letters
 
+      - alert: BelfryMailboxAway
+        expr: max without (instance, pod) (belfry_mailbox_away) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The mailbox of bounces of {{ $labels.provider }} cannot be read."
+          description: "Bounces and complaints wait there and suppress nobody meanwhile. The log says why."
+          runbook: docs/runbooks.md#mailbox_away
+
       - alert: BelfryReloadRefused
         expr: |
           sum without (instance, pod) (

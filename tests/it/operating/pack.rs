@@ -10,6 +10,7 @@ use belfry::ports::StoreError;
 use belfry::ports::certificate::CertificateEnd;
 use belfry::ports::deliveries::{Depths, LaneDepth};
 use belfry::ports::flows::{FlowNews, Side};
+use belfry::ports::mail_receipts::ReceiptNews;
 use belfry::ports::troubles::TroubleKind;
 use belfry::telemetry::{Names, Recorder};
 use belfry_domain::breaker::OpenWhy;
@@ -43,6 +44,7 @@ fn facts() -> Vec<Fact> {
             news: ProviderNews::Certificate(CertificateEnd::seen(UnixMs(1), UnixMs(0))),
         },
         Fact::Paced { provider: main(), pace: Pace::new(1, took, None).unwrap(), warming: None },
+        Fact::Provider { provider: main(), news: ProviderNews::Receipts(ReceiptNews::Mailbox(None)) },
         Fact::Capped { cap: main(), suppressed: true },
         Fact::StoreUnavailable { verb: "claim", why: StoreError::Unavailable(main()) },
         Fact::Measured { depths: Depths { lanes: vec![lane], ..Depths::default() }, at: UnixMs(0) },
