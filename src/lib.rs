@@ -19,6 +19,7 @@ pub mod ops;
 pub mod ports;
 pub mod queues;
 pub mod schedules;
+pub mod smtp_in;
 pub mod store;
 pub mod telemetry;
 pub mod text_file;

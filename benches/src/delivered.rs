@@ -110,6 +110,7 @@ pub(crate) fn policy(classes: Vec<Class>, channel: Arc<dyn Channel>, concurrency
         links: LinkPolicy::default(),
         codes: Default::default(),
         inbox_origins: Vec::new(),
+        doors: Default::default(),
         regions: Default::default(),
         sources: BTreeMap::new(),
         keep_record: DAY * 15,

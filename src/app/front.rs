@@ -3,14 +3,16 @@
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::{Role, Roles, server_limits};
 use crate::admin::Admin;
 use crate::config::Config;
-use crate::facts::{Fact, FactSink};
+use crate::facts::{Fact, FactSink, SmtpNews};
 use crate::http;
 use crate::http::Drain;
 use crate::http::server::{Current, Server};
@@ -71,10 +73,26 @@ pub(super) struct Front {
     pub current: Current,
     pub drain: Drain,
     pub serving: JoinSet<()>,
+    /// Where mail is taken, if it is.
+    pub smtp: Option<SocketAddr>,
+    /// Until the start is over: with its most connections, and the grace.
+    door: Option<(TcpListener, usize, Duration)>,
 }
 
 impl Front {
-    pub fn open(config: &Config, listener: TcpListener, address: SocketAddr, roles: Roles, watch: &Arc<Watch>) -> Self {
+    pub async fn open(
+        config: &Config,
+        listener: TcpListener,
+        address: SocketAddr,
+        roles: Roles,
+        watch: &Arc<Watch>,
+    ) -> anyhow::Result<Self> {
+        let (mail, mut door, mut smtp) = (&config.doors.smtp, None, None);
+        if mail.enabled && roles.has(Role::Api) {
+            let bound = TcpListener::bind(mail.listen).await.context(format!("doors.smtp.listen: {}", mail.listen))?;
+            smtp = Some(bound.local_addr()?);
+            door = Some((bound, mail.max_connections.into(), config.engine.shutdown_grace.0));
+        }
         let drain = Drain::default();
         let server =
             Server { limits: server_limits(config), drain: drain.clone(), facts: Arc::clone(&watch.recorder) as _ };
@@ -93,11 +111,20 @@ impl Front {
         serving.spawn(async move {
             server.serve_current(listener, router).await;
         });
-        Self { current, drain, serving }
+        Ok(Self { current, drain, serving, smtp, door })
     }
 
     /// The start is over.
-    pub fn answer(&self, roles: Roles, deps: http::Deps, admin: &Arc<Admin>) {
+    pub fn answer(&mut self, roles: Roles, deps: http::Deps, admin: &Arc<Admin>) {
+        if let Some(((listener, most, grace), address)) = self.door.take().zip(self.smtp) {
+            deps.facts.record(&Fact::SmtpIn(SmtpNews::Listening(address)));
+            self.serving.spawn(crate::smtp_in::serve(
+                listener,
+                Arc::new(http::api::Api::new(deps.clone())),
+                most,
+                grace,
+            ));
+        }
         self.current.replace(if roles.has(Role::Api) {
             http::with_dashboard(deps, admin.clone())
         } else {

@@ -24,14 +24,12 @@ use std::time::Duration;
 use anyhow::Context as _;
 use belfry_domain::Pace;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinSet;
 
 use crate::admin::Admin;
 use crate::config::{Config, ConfigErrors, Note, Problem, StoreKind};
 use crate::content::{Content, TemplateProblem};
 use crate::engine::Engine;
 use crate::facts::{Fact, FactSink, Start};
-use crate::http::Drain;
 use crate::http::server::ServerLimits;
 use crate::machine::{MachineClock, MachineTasks};
 use crate::ports::clock::Clock;
@@ -83,8 +81,7 @@ pub struct RunningApp {
     limit: watch::Sender<Option<Pace>>,
     queues: events::Queues,
     watching: watching::Watching,
-    drain: Drain,
-    serving: JoinSet<()>,
+    front: Front,
     grace: Duration,
 }
 
@@ -115,7 +112,7 @@ pub async fn start_telling(
     let (address, clock) = (listener.local_addr()?, Arc::new(MachineClock));
     let recorder = Arc::new(Recorder::new(names(&config), clock.clone()));
     let watch = Arc::new(Watch::new(recorder.clone(), clock.clone()));
-    let front = Front::open(&config, listener, address, roles, &watch);
+    let mut front = Front::open(&config, listener, address, roles, &watch).await?;
     listening(address);
     let watching = watching::Watching::start(&config, &recorder).await?;
     let around = Surroundings { clock: clock.clone(), watch: watch.clone(), patient: true, begins: true };
@@ -169,8 +166,7 @@ pub async fn start_telling(
         limit,
         queues,
         watching,
-        drain: front.drain,
-        serving: front.serving,
+        front,
     })
 }
 
@@ -240,6 +236,12 @@ fn server_limits(config: &Config) -> ServerLimits {
 }
 
 impl RunningApp {
+    /// Where mail is taken by SMTP, if it is.
+    #[must_use]
+    pub const fn smtp(&self) -> Option<SocketAddr> {
+        self.front.smtp
+    }
+
     /// Swaps classes, providers, routes, secrets and templates for those that are read now, all or
     /// nothing. Open circuits get a fresh look. Either end is a fact. Whoever no longer waits drops it:
     /// nothing has changed then.
@@ -327,13 +329,13 @@ impl RunningApp {
     pub async fn stop(mut self) {
         let began = MachineClock.boot();
         self.recorder.record(&Fact::Draining { calls: self.engine.in_flight(), grace: self.grace });
-        self.drain.begin();
+        self.front.drain.begin();
         self.queues.stopping.send_replace(true);
         self.walker.iter().for_each(Walker::stop);
         self.stores.leave(&self.admin.ports.node).await;
         tokio::join!(self.engine.drain(self.grace, SETTLE_GRACE), async {
             // The listener's task only ends by itself: its end says nothing more.
-            while self.serving.join_next().await.is_some() {}
+            while self.front.serving.join_next().await.is_some() {}
         });
         // What is left unacknowledged comes again, but only after its `ack_wait`.
         tokio::time::timeout(SETTLE_GRACE, self.queues.stopping.closed()).await.ok();

@@ -87,6 +87,7 @@ impl Providers {
             links: config.link_policy(listening),
             codes: config.codes.rules(),
             inbox_origins: config.inbox_origins(),
+            doors: config.doors.rules(),
             regions: config.region.clone(),
             sources: config.source_rules(),
             keep_record: parts.keep_record,

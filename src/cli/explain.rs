@@ -148,6 +148,7 @@ fn attempt(entry: &EntryView, provider: &str) -> String {
 fn via(hop: Option<&str>) -> &'static str {
     match hop {
         Some("queue") => "as an event from a queue",
+        Some("smtp") => "by SMTP",
         Some("batch") => "in a batch",
         Some("broadcast") => "as a row of a broadcast",
         Some("unique") => "by its business key",

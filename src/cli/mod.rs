@@ -38,6 +38,7 @@ mod routes;
 mod schedules;
 mod send;
 mod serve;
+mod shadow;
 mod sources;
 mod spans;
 mod status;
@@ -127,6 +128,9 @@ enum Command {
     /// Try out what events from queues become
     #[command(subcommand)]
     Routes(routes::RoutesCommand),
+    /// Run beside an old system, sending nothing, and compare
+    #[command(subcommand)]
+    Shadow(shadow::ShadowCommand),
     /// Check and try out templates
     #[command(subcommand)]
     Templates(templates::TemplatesCommand),
@@ -215,6 +219,7 @@ fn run(shell: &Shell, command: Command) -> anyhow::Result<Exit> {
         Command::Suppressions(command) => runtime()?.block_on(suppressions::run(shell, &command)),
         Command::Sources(command) => runtime()?.block_on(sources::run(shell, &command)),
         Command::DeadLetters(command) => runtime()?.block_on(dead_letters::run(shell, &command)),
+        Command::Shadow(command) => runtime()?.block_on(shadow::run(shell, &command)),
         Command::Routes(command) => runtime()?.block_on(routes::run(shell, &command)),
         Command::Drill(args) => runtime()?.block_on(drill::run(shell, &args)),
         Command::Demo(args) => runtime()?.block_on(demo::run(shell, &args)),

@@ -238,6 +238,7 @@ impl Told<'_> {
             "api": format!("{}/v1", self.url),
             "dashboard": format!("{}/admin", self.url),
             "outbox": format!("{}/admin/outbox", self.url),
+            "smtp": running.smtp().map(|address| address.to_string()),
             "api_key": self.key,
             "api_key_file": self.file,
         })

@@ -65,6 +65,11 @@ pub struct Page {
 
 impl Page {
     #[must_use]
+    pub fn into_found(self) -> Vec<NotificationView> {
+        self.found
+    }
+
+    #[must_use]
     pub fn found(&self) -> &[NotificationView] {
         &self.found
     }

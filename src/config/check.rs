@@ -49,7 +49,9 @@ pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[
             checks.refuse(&key, what);
         }
     }
-    for (key, what) in super::regions::contradictions(&config.region) {
+    for (key, what) in
+        super::regions::contradictions(&config.region).into_iter().chain(super::doors::contradictions(config))
+    {
         checks.refuse(&key, what);
     }
     for (key, what) in config.traces.contradictions().into_iter().chain(config.wrong_alerts()) {

@@ -22,6 +22,7 @@ mod caps;
 mod check;
 mod class;
 mod codes;
+mod doors;
 mod escalation;
 mod events;
 mod layers;
@@ -29,6 +30,7 @@ mod notes;
 mod oidc;
 mod paces;
 mod problem;
+mod provider;
 mod reading;
 mod regions;
 mod routes;
@@ -43,6 +45,7 @@ pub use alerts::{AlertTarget, AlertsConfig, LaneAges};
 pub use caps::{CapConfig, CountedBy};
 pub use class::{ClassConfig, DefaultsConfig, QuietHoursConfig, RetryConfig};
 pub use codes::CodesConfig;
+pub use doors::{DoorsConfig, SmtpDoorConfig};
 pub use events::{SinkConfig, SourceConfig};
 pub use layers::{DEFAULTS, ENV_PREFIX, Sources};
 pub use notes::Note;
@@ -83,6 +86,7 @@ const SECTIONS: &[&str] = &[
     "providers",
     "environments",
     "region",
+    "doors",
     "classes",
     "caps",
     "transports",
@@ -110,6 +114,7 @@ pub struct Config {
     pub channels: BTreeMap<ChannelKind, ChannelConfig>,
     pub providers: BTreeMap<String, ProviderConfig>,
     pub environments: BTreeMap<String, EnvironmentConfig>,
+    pub doors: DoorsConfig,
     pub region: crate::ports::regions::Regions,
     pub classes: BTreeMap<String, ClassConfig>,
     pub caps: BTreeMap<String, CapConfig>,
@@ -187,8 +192,9 @@ impl Config {
         let log = reading.section("log");
         let (traces, alerts) = (reading.section("traces"), reading.section("alerts"));
         let channels = channels(reading);
-        let providers = named(reading, "providers", provider);
+        let providers = named(reading, "providers", provider::read);
         let environments = named(reading, "environments", |reading, key| reading.section(key));
+        let doors = reading.section("doors");
         let region = reading.section("region");
         let classes = named(reading, "classes", |reading, key| reading.section(key));
         let caps = named(reading, "caps", |reading, key| reading.section(key));
@@ -214,6 +220,7 @@ impl Config {
             channels,
             providers,
             environments,
+            doors: doors?,
             region: region?,
             classes,
             caps,
@@ -324,6 +331,7 @@ impl Config {
             ("http.write_timeout", self.http.write_timeout != next.http.write_timeout),
             ("http.idle_timeout", self.http.idle_timeout != next.http.idle_timeout),
             ("http.max_connections", self.http.max_connections != next.http.max_connections),
+            ("doors.smtp: enabled, listen, max_connections", self.doors.smtp.listener() != next.doors.smtp.listener()),
             ("store", self.store != next.store),
             ("encryption", self.encryption.keys() != next.encryption.keys()),
             ("transports, sinks, and what sources read", !self.same_queues(next)),
@@ -361,39 +369,6 @@ fn named<T>(
 ) -> BTreeMap<String, T> {
     let names = reading.names(section);
     names.into_iter().filter_map(|name| Some((name.clone(), read(reading, &format!("{section}.{name}"))?))).collect()
-}
-
-/// `kind` is read by itself: a tagged enum would lose the keys in its errors.
-fn provider(reading: &mut Reading, key: &str) -> Option<ProviderConfig> {
-    let kind_key = format!("{key}.kind");
-    let kind = layers::find(&reading.tree, &kind_key).and_then(|value| value.as_str().map(str::to_owned));
-    layers::remove(&mut reading.tree, &kind_key);
-    let pace_key = format!("{key}.pace");
-    let pace = layers::find(&reading.tree, &pace_key).is_some().then(|| reading.section(&pace_key)).flatten();
-    layers::remove(&mut reading.tree, &pace_key);
-    let kind = match kind.as_deref() {
-        Some("smtp") => reading.section(key).map(Box::new).map(ProviderKind::Smtp),
-        Some("apns") => reading.section(key).map(Box::new).map(ProviderKind::Apns),
-        Some("fcm") => reading.section(key).map(Box::new).map(ProviderKind::Fcm),
-        Some("web_push") => reading.section(key).map(Box::new).map(ProviderKind::WebPush),
-        Some("twilio") => reading.section(key).map(Box::new).map(ProviderKind::Twilio),
-        Some("http_sms") => reading.section(key).map(Box::new).map(ProviderKind::HttpSms),
-        Some("chat") => reading.section(key).map(Box::new).map(ProviderKind::Chat),
-        Some("webhook") => reading.section(key).map(Box::new).map(ProviderKind::Webhook),
-        Some("inbox") => reading.section(key).map(ProviderKind::Inbox),
-        Some("outbox") => reading.section(key).map(ProviderKind::Outbox),
-        Some(other) => {
-            let near = near_match(other, KINDS);
-            let hint = near.map(|near| format!("; did you mean \"{near}\"?")).unwrap_or_default();
-            reading.report(&kind_key, format!("expected one of {}{hint}", KINDS.join(", ")));
-            None
-        }
-        None => {
-            reading.report(key, format!("lacks the key \"kind\": one of {}", KINDS.join(", ")));
-            None
-        }
-    };
-    Some(ProviderConfig { pace, kind: kind? })
 }
 
 #[cfg(test)]

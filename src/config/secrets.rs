@@ -37,6 +37,7 @@ pub(super) fn fill(config: &mut Config, origin: &dyn Fn(&str) -> Origin) -> Vec<
             filling.report(if file.is_some() { "keys_file" } else { "keys" }, wrong);
         }
     }
+    Filling { at: "doors".into(), origin, problems: &mut problems }.doors(&mut config.doors);
     if let Some(it) = &mut config.oidc {
         let mut filling = Filling { at: "oidc".into(), origin, problems: &mut problems };
         filling.secret("client_secret", &mut it.client_secret, it.client_secret_file.as_deref());
@@ -128,6 +129,16 @@ impl Filling<'_> {
             let at = format!("{}.receipts.imap", self.at);
             let mut within = Filling { at, origin: self.origin, problems: &mut *self.problems };
             within.password(&mut imap.password, imap.password_file.as_deref());
+        }
+    }
+
+    fn doors(&mut self, doors: &mut super::DoorsConfig) {
+        if let (Some(certificate), Some(key)) = (&doors.smtp.certificate_file, &doors.smtp.key_file) {
+            doors.smtp.pem = self.read("smtp.certificate_file", certificate).zip(self.read("smtp.key_file", key));
+        }
+        for (name, target) in &mut doors.targets {
+            target.listed =
+                target.to_file.as_ref().and_then(|path| self.read(&format!("targets.{name}.to_file"), path));
         }
     }
 

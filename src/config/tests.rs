@@ -119,6 +119,8 @@ fn the_embedded_file_names_every_key_and_no_other() {
         ("remember", keys_of::<RememberConfig>()),
         ("templates", keys_of::<TemplatesConfig>()),
         ("links", keys_of::<LinksConfig>()),
+        ("doors", keys_of::<DoorsConfig>()),
+        ("doors.smtp", keys_of::<SmtpDoorConfig>()),
         ("region", keys_of::<crate::ports::regions::Regions>()),
         ("outbox", keys_of::<OutboxConfig>()),
         ("log", keys_of::<LogConfig>()),

@@ -198,6 +198,7 @@ mod tests {
             links: LinkPolicy::default(),
             codes: Default::default(),
             inbox_origins: Vec::new(),
+            doors: Default::default(),
             regions: Default::default(),
             sources: BTreeMap::new(),
             keep_record: Duration::ZERO,

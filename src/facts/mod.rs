@@ -3,11 +3,13 @@
 //! provider's words.
 
 mod news;
+mod smtp_in;
 mod tracer;
 
 use std::time::Duration;
 
 pub use self::news::*;
+pub use self::smtp_in::SmtpNews;
 pub use self::tracer::{Arrived, Tracer, WatchNews};
 use crate::ports::StoreError;
 use crate::ports::channel::Service;
@@ -119,6 +121,7 @@ pub enum Fact {
         name: String,
         why: DisabledWhy,
     },
+    SmtpIn(SmtpNews),
     CodeChecked {
         reason: Reason,
     },

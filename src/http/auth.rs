@@ -61,7 +61,18 @@ impl Api {
         if let Some(key) = parts.extensions.get::<ApiKey>() {
             return Ok(key.clone());
         }
-        let token = bearer(parts).ok_or_else(|| unauthenticated("Send `Authorization: Bearer <key>`."))?;
+        match bearer(parts) {
+            Some(token) => self.key_of(token).await,
+            None => {
+                let password = super::doors::password(parts);
+                self.key_of(&password.ok_or_else(|| unauthenticated("Send `Authorization: Bearer <key>`."))?).await
+            }
+        }
+    }
+
+    /// # Errors
+    /// 401, or 503 where the store cannot say.
+    pub async fn key_of(&self, token: &str) -> Result<ApiKey, Problem> {
         let hash = keys::hash(token);
         if let Some(bootstrap) = self.deps.bootstrap.as_ref().filter(|key| key.hash == hash) {
             return Ok(bootstrap.clone());

@@ -14,6 +14,7 @@ mod dead_letters;
 pub mod dead_tokens;
 pub mod decoding;
 mod deliveries;
+pub mod doors;
 pub mod drain;
 pub mod endpoints;
 pub mod filters;
@@ -142,6 +143,7 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(codes::unlock))
         .merge(endpoints::routes())
         .merge(inbox::routes())
+        .merge(doors::routes())
         .merge(dead_letters::routes())
         .merge(redrives::routes())
         .merge(sources::routes())

@@ -122,7 +122,7 @@ async fn stored_of(
     api.stored("recipient", api.deps.intake.stored(caller, names)).await
 }
 
-async fn off_thread<T: Send + 'static>(
+pub(super) async fn off_thread<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     tokio::task::spawn_blocking(work)

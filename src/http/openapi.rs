@@ -42,6 +42,7 @@ pub use problem_sets::*;
         (name = "schedules", description = "What is sent again and again, at times of a zone"),
         (name = "broadcasts", description = "One message to an audience of many"),
         (name = "codes", description = "Login codes: made, sent and checked here"),
+        (name = "doors", description = "Calls in other programs' forms: Apprise, Alertmanager, Grafana"),
         (name = "endpoints", description = "Registered receivers of webhooks"),
         (name = "inbox", description = "In-app messages; for an API key, or for a recipient's token in its place"),
         (name = "dead-letters", description = "Events that were not accepted, deliveries that failed, and their redrives"),

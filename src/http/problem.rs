@@ -94,6 +94,8 @@ codes! {
     KeyReused = "key_reused", UNPROCESSABLE_ENTITY, "The key, or `unique`, was used for another request";
     /// `intent_at` is older than repeats are remembered, so whether this is a repeat can no longer be known. It is not taken.
     TooOldToKnow = "too_old_to_know", UNPROCESSABLE_ENTITY, "Too old to know";
+    /// Of a call with several destinations some are refused, and the others are accepted; `errors` names the refused by their places.
+    PartlyRefused = "partly_refused", FAILED_DEPENDENCY, "Some destinations are refused";
     /// The key calls more often than `[http.limit]` lets it, counted by this node; a batch counts its items. Nothing was done; send the same request, with the same key, again after Retry-After.
     RateLimited = "rate_limited", TOO_MANY_REQUESTS, "Too many calls";
     /// As many codes were asked for as `[codes]` allows for one recipient and purpose. Those that were sent stay valid; ask again after Retry-After.

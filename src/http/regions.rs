@@ -31,7 +31,7 @@ const SENDING: [&str; 3] = ["/v1/notifications", "/v1/notifications/batch", "/v1
 
 /// Whether a route can be answered 421.
 pub(super) fn is_placed(route: &str) -> bool {
-    OF_RECIPIENTS.iter().chain(&OF_TENANTS).any(|start| route.starts_with(start))
+    OF_RECIPIENTS.iter().chain(&OF_TENANTS).chain(&super::doors::PATHS).any(|start| route.starts_with(start))
 }
 
 impl Problem {

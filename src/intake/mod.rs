@@ -16,6 +16,7 @@ pub mod codes;
 pub mod content_check;
 pub mod dead_letters;
 pub mod digests;
+pub mod doors;
 pub mod endpoints;
 pub mod events;
 pub mod fields;

@@ -15,6 +15,7 @@ pub mod clock;
 pub mod csv;
 pub mod deliveries;
 pub mod documents;
+pub mod doors;
 pub mod due;
 pub mod endpoints;
 pub mod events;

@@ -44,6 +44,7 @@ pub struct Policy {
     pub sources: BTreeMap<String, super::routes::SourceRules>,
     /// The pages that may read inboxes (CORS); `*`: any.
     pub inbox_origins: Vec<String>,
+    pub doors: super::doors::Doors,
     pub regions: super::regions::Regions,
     /// How long a record outlives its end.
     pub keep_record: Duration,
@@ -250,6 +251,7 @@ mod tests {
             links: LinkPolicy::default(),
             codes: Default::default(),
             inbox_origins: Vec::new(),
+            doors: Default::default(),
             regions: Default::default(),
             sources: BTreeMap::new(),
             keep_record: Duration::ZERO,

@@ -74,6 +74,7 @@ pub(super) fn write(fact: &Fact) {
         Fact::CodesUnlocked { by } => {
             warn!(target: INTAKE, fact = "codes_unlocked", by, "somebody got their tries back")
         }
+        Fact::SmtpIn(news) => super::smtp_in::write(*news),
         // Told where it changes.
         Fact::Flow(..) => {}
         Fact::Redrive { id, state, by } => super::flows::redrive(id, state, by.as_deref()),

@@ -26,6 +26,7 @@ pub(super) struct Metrics {
     families: Families,
     depth: DepthGauges,
     paces: PaceGauges,
+    smtp_in: super::smtp_in::SmtpCounts,
     schedules: ScheduleCounts,
     pub flows: FlowWatch,
     pub watch: WatchCounts,
@@ -39,6 +40,7 @@ impl Metrics {
         families.store_up.set(1);
         let depth = DepthGauges::default();
         depth.register(&mut registry);
+        let smtp_in = super::smtp_in::SmtpCounts::new(&mut registry);
         let paces = PaceGauges::default();
         paces.register(&mut registry);
         let schedules = ScheduleCounts::default();
@@ -47,7 +49,7 @@ impl Metrics {
         let watch = WatchCounts::new(&mut registry);
         let build = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "This build", build);
-        Self { registry, families, depth, paces, schedules, flows, watch, names: RwLock::new(names) }
+        Self { registry, families, depth, paces, smtp_in, schedules, flows, watch, names: RwLock::new(names) }
     }
 
     pub fn set_names(&self, names: Names) {
@@ -120,6 +122,7 @@ impl Metrics {
             Fact::EndpointDisabled { why, .. } => {
                 all.disabled.get_or_create(&[("why", why.name().into())]).inc();
             }
+            Fact::SmtpIn(news) => self.smtp_in.count(*news),
             Fact::CodeChecked { reason } => {
                 all.checks.get_or_create(&[("reason", reason.name().into())]).inc();
             }

@@ -27,6 +27,7 @@ mod outages;
 mod pace;
 mod receipts;
 mod schedules;
+mod smtp_in;
 mod tally;
 #[cfg(test)]
 mod tests;

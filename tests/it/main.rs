@@ -13,6 +13,7 @@ mod clients;
 mod codes;
 mod contract;
 mod dashboard;
+mod doors;
 mod drill;
 mod due;
 mod escalation;

@@ -36,6 +36,8 @@ named_enum!(
         Schedule = "schedule",
         /// The same event: published twice, redelivered, or replayed.
         Queue = "queue",
+        /// The same mail by SMTP again.
+        Smtp = "smtp",
     }
 );
 

@@ -158,6 +158,10 @@ problem_set!(
     PageProblems = [Code::MethodNotAllowed, Code::UnsupportedEncoding, Code::Internal]
 );
 problem_set!(
+    /// Of calls in other programs' forms.
+    DoorProblems = ALWAYS, BODY, [Code::BadIdempotencyKey, Code::NotFound, Code::KeyReused, Code::PartlyRefused]
+);
+problem_set!(
     /// Of login codes.
     CodeProblems = ALWAYS, BODY, KEYED, [Code::KeyReused, Code::TooManyCodes, Code::CodesLocked]
 );

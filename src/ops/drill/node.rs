@@ -198,6 +198,7 @@ fn policy(provider: Provider, off: Option<Guard>) -> Policy {
         links: LinkPolicy::default(),
         codes: Default::default(),
         inbox_origins: Vec::new(),
+        doors: Default::default(),
         regions: Default::default(),
         sources: [(queue::SOURCE.into(), queue::rules(off))].into(),
         keep_record: DAY * 15,

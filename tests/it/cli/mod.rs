@@ -11,7 +11,7 @@ mod preferring;
 mod reloading;
 mod restored;
 mod roles;
-mod running;
+pub mod running;
 mod scheduling;
 mod serving;
 mod settings;

@@ -46,6 +46,7 @@ pub fn policy() -> Policy {
         links: links(),
         codes: Default::default(),
         inbox_origins: Vec::new(),
+        doors: Default::default(),
         regions: Default::default(),
         sources: BTreeMap::new(),
         keep_record: 15 * DAY,

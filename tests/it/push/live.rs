@@ -100,6 +100,10 @@ impl Live {
         self.runtime.block_on(async { request.send().await.unwrap().status().as_u16() })
     }
 
+    pub fn smtp(&self) -> std::net::SocketAddr {
+        self.app().smtp().unwrap()
+    }
+
     pub fn url(&self) -> String {
         format!("http://{}", self.app().address)
     }

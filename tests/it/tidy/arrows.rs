@@ -26,6 +26,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("walker", &["ports", "facts", "intake"]),
     ("admin", &["ports", "content"]),
     ("http", &["admin", "ports", "facts", "intake", "content"]),
+    // `http` for keys, limits and the way of a letter, which are the same at every door.
+    ("smtp_in", &["ports", "facts", "intake", "http"]),
     // The lanes' depths, the clock their age is told by, and how lines should look.
     ("telemetry", &["facts", "ports", "config"]),
     // Each channel owns the type of its `[providers.<name>]`, the Redis store that of its section.
@@ -49,6 +51,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "schedules",
             "queues",
             "transport",
+            "smtp_in",
             "store",
             "telemetry",
             "walker",
@@ -72,6 +75,7 @@ const LIBRARIES: &[(&str, &[&str])] = &[
     ("rdkafka", &["src/transport/"]),
     ("tokio_postgres", &["src/transport/"]),
     ("axum", &["src/http/"]),
+    ("smtp_proto", &["src/smtp_in/"]),
     ("clap", &["src/cli/", "src/main.rs"]),
     ("minijinja", &["src/content/"]),
     ("prometheus_client", &["src/telemetry.rs", "src/telemetry/"]),

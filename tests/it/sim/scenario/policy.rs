@@ -48,6 +48,7 @@ impl Run {
             links: LinkPolicy::default(),
             codes: Default::default(),
             inbox_origins: Vec::new(),
+            doors: Default::default(),
             regions: Default::default(),
             sources: BTreeMap::new(),
             keep_record: Duration::from_secs(15 * 24 * 3600),
