@@ -39,6 +39,7 @@ impl Dir {
 }
 
 mod caps;
+mod doors;
 mod links;
 mod push;
 mod refusals;
@@ -119,9 +120,6 @@ fn the_embedded_file_names_every_key_and_no_other() {
         ("remember", keys_of::<RememberConfig>()),
         ("templates", keys_of::<TemplatesConfig>()),
         ("links", keys_of::<LinksConfig>()),
-        ("doors", keys_of::<DoorsConfig>()),
-        ("doors.smtp", keys_of::<SmtpDoorConfig>()),
-        ("region", keys_of::<crate::ports::regions::Regions>()),
         ("outbox", keys_of::<OutboxConfig>()),
         ("log", keys_of::<LogConfig>()),
         ("channels.email", keys_of::<ChannelConfig>()),

@@ -8,6 +8,7 @@
 
 mod answers;
 mod callbacks;
+mod doors;
 mod mutate;
 mod requests;
 mod texts;
