@@ -70,4 +70,10 @@ export async function suppressionsOf(address) {
   return (await unless422(call("POST", "/v1/suppressions/check", { body }))).data;
 }
 
+/** For a dialog: how much a pause would hold, in words. */
+export const wouldHold = (body) => async () => {
+  const { held, at_least } = await call("POST", "/admin/api/would-hold", { body });
+  return `Of what waits now it would hold ${held.toLocaleString("en")}${at_least ? " or more" : ""}.`;
+};
+
 export const signedIn = async () => Object.assign(app, await get("/admin/api/session"));

@@ -11,7 +11,7 @@ use super::{Admin, Result};
 use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
 use crate::ports::gatherings::DueSlot;
-use crate::ports::steering::{Order, Orders};
+use crate::ports::steering::Orders;
 
 /// So many waiting deliveries are looked at, in so long a time.
 const MOST_COUNTED: u64 = 5_000;
@@ -101,12 +101,11 @@ impl Admin {
     }
 
     /// All nodes go by it within seconds.
-    pub async fn order(&self, provider: &str, change: impl Fn(&mut Order) + Send + Sync) -> Result<()> {
+    pub async fn order<T: Send>(&self, change: impl Fn(&mut Orders) -> T + Send + Sync) -> Result<T> {
         let (vault, name) = (&self.ports.vault, Orders::key().into());
         if let Err(StoreError::Corrupt(_)) = vault.get::<Orders>(Orders::key()).await {
             vault.remove(name).await?;
         }
-        let of = |all: &mut Option<Orders>| change(all.get_or_insert_default().0.entry(provider.into()).or_default());
-        vault.change(name, of).await
+        vault.change(name, |all: &mut Option<Orders>| change(all.get_or_insert_default())).await
     }
 }

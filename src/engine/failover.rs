@@ -1,6 +1,6 @@
 //! Which other provider could take a delivery, by what this node has seen of them. Whether it goes is the domain's.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -24,6 +24,8 @@ pub(super) struct Standings {
     by_provider: Mutex<BTreeMap<String, Standing>>,
     /// The one call that tries out a provider whose circuit is open, while the rest goes elsewhere.
     trials: Calls,
+    /// Those that an operator wants tried: a standby, or one that is diverted, has no message of its own for that.
+    wished: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Default)]
@@ -36,6 +38,10 @@ struct Standing {
 impl Shared {
     fn standings(&self) -> MutexGuard<'_, BTreeMap<String, Standing>> {
         self.standings.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn wished(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.standings.wished.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn works(&self, provider: &str) -> bool {
@@ -81,7 +87,7 @@ impl Work<'_> {
         if self.peers.is_empty() || delivery.gathers().is_some() || !goes_now() {
             return Ok(None);
         }
-        if let Some(to) = self.diverted(delivery, seen) {
+        if let Some(to) = self.ordered(delivery, seen) {
             return Err(Event::FailedOver { first: Box::new(Event::Released), to });
         }
         let held = shared.hold_for(BEHIND_CIRCUIT, DeferWhy::Breaker);
@@ -97,12 +103,26 @@ impl Work<'_> {
         }
     }
 
-    /// Only what the domain will let go: what it kept here would be claimed again at once, for ever.
-    fn diverted(&self, delivery: &Delivery, seen: &Seen) -> Option<Elsewhere> {
-        let is_diverted = self.peers.iter().any(|it| it.diverted && it.provider == delivery.lane.provider);
-        let may_leave = is_diverted && !delivery.maybe_sent && !delivery.is_reported_taken();
-        let to = may_leave.then(|| self.elsewhere(Cause::Diverted, delivery, seen))??;
-        (!delivery.has_left(&to.provider)).then_some(to)
+    /// Where an operator wants it. Only what the domain will let go: what it kept here would be claimed again at once,
+    /// for ever.
+    fn ordered(&self, delivery: &Delivery, seen: &Seen) -> Option<Elsewhere> {
+        let own = &delivery.lane.provider;
+        if delivery.maybe_sent || delivery.is_reported_taken() {
+            return None;
+        }
+        let fresh = |cause, only| self.among(only, cause, delivery, seen).filter(|to| !delivery.has_left(&to.provider));
+        let mut wished = self.shared.wished();
+        wished.retain(|provider| !self.shared.works(provider));
+        if wished.remove(own) {
+            return None;
+        }
+        let mut to_try = self.peers.iter().filter(|it| wished.contains(&it.provider));
+        if let Some(to) = to_try.find_map(|it| fresh(Cause::Trial, Some(it.provider.as_str()))) {
+            wished.remove(&to.provider);
+            return Some(to);
+        }
+        drop(wished);
+        self.peers.iter().any(|it| it.diverted && it.provider == *own).then(|| fresh(Cause::Diverted, None))?
     }
 
     /// What came of a call, and where it could go next.
@@ -127,6 +147,11 @@ impl Work<'_> {
     }
 
     fn elsewhere(&self, cause: Cause, delivery: &Delivery, seen: &Seen) -> Option<Elsewhere> {
+        self.among(None, cause, delivery, seen)
+    }
+
+    /// `only` that one; else any that is not diverted.
+    fn among(&self, only: Option<&str>, cause: Cause, delivery: &Delivery, seen: &Seen) -> Option<Elsewhere> {
         // Whoever told one of our numbers to stop must not hear from another because that one is out of order.
         if self.peers.is_empty() || seen.of(delivery.id)?.suppressions.iter().any(|it| it.sender.is_some()) {
             return None;
@@ -137,7 +162,8 @@ impl Work<'_> {
             let subject = Subject { provider, ..Subject::of(delivery, &self.claim.notification, self.class) };
             pause::held_until(pauses.rules(), &subject, rules.pause_exempt, shared.deps.clock.now()).is_some()
         };
-        let others = self.peers.iter().filter(|it| it.provider != delivery.lane.provider && !it.diverted);
+        let is_meant = |it: &Route| only.map_or(!it.diverted, |only| it.provider == only);
+        let others = self.peers.iter().filter(|it| it.provider != delivery.lane.provider && is_meant(it));
         let usable = others.filter(|it| shared.may_work(&it.provider) && !is_paused(&it.provider));
         let faults = |name: &str| [delivery.has_left(name), !shared.works(name), shared.is_slow(name)];
         let ranked: Vec<_> = usable.map(|it| (it, faults(&it.provider))).collect();

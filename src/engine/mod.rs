@@ -271,6 +271,7 @@ impl Engine {
     /// Where its circuit is open one call is tried now, instead of after the circuit's wait.
     pub fn try_one(&self, provider: &str) {
         self.shared.health.hasten(provider, self.shared.deps.clock.boot());
+        self.shared.wished().insert(provider.to_owned());
         self.shared.nudge.notify_one();
     }
 

@@ -26,6 +26,7 @@ pub const FILTERS: &[&str] = &[
     "template_version",
     "accepted_from",
     "accepted_until",
+    "except_classes",
     "asked_by",
     "event_id",
     "trace_id",
@@ -63,6 +64,9 @@ pub struct Search {
     /// Accepted before.
     #[schema(format = DateTime, nullable = false, required = false)]
     pub accepted_until: Option<String>,
+    /// Of none of these classes.
+    #[schema(min_items = 1, max_items = 64, nullable = false, required = false)]
+    pub except_classes: Option<Vec<String>>,
     /// Public name of the API key that asked, or the name of a source of events.
     #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
     pub asked_by: Option<String>,
@@ -121,6 +125,9 @@ pub struct Filter {
     /// Accepted before.
     #[schema(format = DateTime, nullable = false, required = false)]
     pub accepted_until: Option<String>,
+    /// Of none of these classes.
+    #[schema(min_items = 1, max_items = 64, nullable = false, required = false)]
+    pub except_classes: Option<Vec<String>>,
     /// Public name of the API key that asked, or the name of a source of events.
     #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
     pub asked_by: Option<String>,
@@ -182,6 +189,7 @@ pub(super) fn read(api: &Api, caller: &Caller, object: &Object<'_, '_>, problems
         group,
         address_hash,
         recipient,
+        except_classes: except_classes(object, problems),
         asked_by,
         event_id,
         trace_id,
@@ -193,6 +201,15 @@ pub(super) fn read(api: &Api, caller: &Caller, object: &Object<'_, '_>, problems
         ids,
         ..Query::of(owner)
     }
+}
+
+fn except_classes(object: &Object<'_, '_>, problems: &mut Problems) -> Vec<String> {
+    let items = object.list("except_classes", 64, problems);
+    // Else it would pass for the one filter that a cancellation has to have.
+    if items.is_empty() && object.has("except_classes") {
+        problems.add(object.at("except_classes"), "must hold 1 to 64 names of classes");
+    }
+    items.into_iter().filter_map(|(pointer, node)| text(node, &pointer, line(64), problems)).collect()
 }
 
 /// The notifications that `keys` or `unique` name, each once.

@@ -44,6 +44,7 @@ pub const SEARCH: &[&str] = &[
     "template_version",
     "accepted_from",
     "accepted_until",
+    "except_classes",
     "asked_by",
     "event_id",
     "trace_id",

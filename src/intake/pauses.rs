@@ -178,14 +178,27 @@ impl Pausing {
         let kept = standing.at(now).filter(|one| reaches(own, one)).cloned();
         let mut all: Vec<Counted> = kept.map(|kept| Counted { kept, held: 0, at_least: false }).collect();
         all.sort_by_key(|one| (one.kept.pause.since, one.kept.id()));
-        if !all.is_empty() && !self.count(&mut all, &standing.exempt).await {
+        if !all.is_empty() && !self.count(&mut all, &standing.exempt, Delivery::waits_for_pause).await {
             all.iter_mut().for_each(|one| one.at_least = true);
         }
         Ok(all)
     }
 
+    /// What a pause that is not set would hold of all that waits, due or not.
+    pub async fn would_hold(&self, kept: KeptPause) -> Counted {
+        let mut all = [Counted { kept, held: 0, at_least: false }];
+        let is_whole = self.count(&mut all, &exempt_of(&(self.policy)()), |_, _| true).await;
+        let [counted] = all;
+        Counted { at_least: !is_whole, ..counted }
+    }
+
     /// Whether all was looked at.
-    async fn count(&self, all: &mut [Counted], exempt: &BTreeSet<String>) -> bool {
+    async fn count(
+        &self,
+        all: &mut [Counted],
+        exempt: &BTreeSet<String>,
+        counts: fn(&Delivery, UnixMs) -> bool,
+    ) -> bool {
         let until = self.clock.boot() + COUNTING;
         let whole = all
             .iter()
@@ -195,7 +208,7 @@ impl Pausing {
             let Some(page) = self.page(after.as_deref(), whole, until).await else { return false };
             looked += page.waiting.len();
             let now = self.clock.now();
-            for (it, of) in page.waiting.iter().filter(|(it, _)| it.waits_for_pause(now)) {
+            for (it, of) in page.waiting.iter().filter(|(it, _)| counts(it, now)) {
                 let (subject, exempt) = (subject_of(it, of.as_ref()), exempt.contains(&it.class));
                 let held = all.iter_mut().filter(|one| one.kept.pause.holds(&subject, exempt, now));
                 held.for_each(|one| one.held += 1);

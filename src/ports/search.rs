@@ -34,6 +34,8 @@ pub struct Query {
     /// The notification's state.
     pub state: Option<StateName>,
     pub class: Option<String>,
+    /// Of none of these.
+    pub except_classes: Vec<String>,
     pub channel: Option<ChannelKind>,
     pub group: Option<String>,
     /// That a delivery was accepted with, whatever token its device has had since.
@@ -70,6 +72,7 @@ impl Query {
             reference: None,
             state: None,
             class: None,
+            except_classes: Vec::new(),
             channel: None,
             group: None,
             address_hash: None,
@@ -109,6 +112,7 @@ impl Query {
         let same = |asked: &Option<String>, is: Option<&String>| asked.as_ref().is_none_or(|asked| Some(asked) == is);
         let template = it.template.as_ref();
         same(&self.class, Some(&it.class))
+            && !self.except_classes.contains(&it.class)
             && same(&self.reference, it.reference.as_ref())
             && same(&self.asked_by, it.asked_by.as_ref())
             && same(&self.event_id, it.event_id.as_ref())

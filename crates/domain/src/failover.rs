@@ -18,6 +18,7 @@ named_enum!(
         CircuitOpen = "circuit_open",
         Slow = "slow",
         Diverted = "diverted",
+        Trial = "trial",
     }
 );
 
@@ -30,6 +31,7 @@ impl Cause {
             Self::CircuitOpen => "nothing goes through there",
             Self::Slow => "calls are slow there",
             Self::Diverted => "an operator has diverted it",
+            Self::Trial => "an operator wanted the other tried",
         }
     }
 }

@@ -37,6 +37,9 @@
   <form {onsubmit}>
     <h2>{asking.label}</h2>
     <p>{asking.says}</p>
+    {#if asking.counts}<p aria-live="polite">
+        <b>{#await asking.counts()}Counting…{:then words}{words}{:catch error}{error.message}{/await}</b>
+      </p>{/if}
     {#each asking.fields ?? [] as { label, options, optional, ...field }}<label>
         {label}{#if options}<select {...field}>
             {#each options as option}<option>{option}</option>{/each}

@@ -12,7 +12,9 @@
 {#snippet row(it)}<td><a href={link("notification", it.id)}><Time at={it.created_at} /></a></td>
   <td>
     {it.template?.name ?? it.class}<small>
-      {[it.template && it.class, it.reference, it.group].filter(Boolean).join(" · ")}
+      {[it.template && it.class, it.class === "code" && it.metadata?.purpose, it.reference, it.group]
+        .filter(Boolean)
+        .join(" · ")}
     </small>
   </td>
   <td class="wide">

@@ -1,5 +1,7 @@
 <script>
   let { heads, rows, empty, row } = $props();
+  // For narrow screens, where the cells stand below each other.
+  const label = (tr) => [...tr.cells].forEach((cell, at) => (cell.dataset.head = heads[at] ?? ""));
 </script>
 
 {#if rows.length}
@@ -11,7 +13,7 @@
           {#each heads as head}<th>{head}</th>{/each}
         </tr>
       </thead><tbody>
-        {#each rows as it, at (it.id ?? at)}<tr>{@render row(it)}</tr>{/each}
+        {#each rows as it, at (it.id ?? at)}<tr {@attach label}>{@render row(it)}</tr>{/each}
       </tbody>
     </table>
   </div>

@@ -16,7 +16,7 @@
       [{ recipient: who }, { address: who }].map((filter) => search({ ...filter, class: "code" })),
     );
     const rows = pages.find((page) => page.data.length)?.data ?? [];
-    const body = { recipient: rows[0]?.recipient ?? who, purpose };
+    const body = { recipient: rows[0]?.recipient ?? who, purpose: purpose || (rows[0]?.metadata?.purpose ?? "login") };
     const [status, sms, suppressions] = await Promise.all([
       rows.length && call("POST", "/v1/codes/status", { body }),
       latestText(rows),
@@ -61,7 +61,10 @@
   /** What has been tried comes last. */
   function otherwise({ deliveries }) {
     const tried = (name) => deliveries.some((it) => it.channel === name && it.attempts);
-    return ["email", "sms", "push"].sort((one, other) => tried(one) - tried(other));
+    const served = Object.values(app.live.providers).map((it) =>
+      ["apns", "fcm", "web_push"].includes(it) ? "push" : it,
+    );
+    return ["email", "sms", "push"].filter((it) => served.includes(it)).sort((one, other) => tried(one) - tried(other));
   }
 </script>
 
@@ -80,7 +83,7 @@
       defaultValue={app.searched}
       {@attach (it) => it.focus()}
     />
-  </label><label>Purpose<input name="purpose" required defaultValue="login" /></label><button class="primary">
+  </label><label>Purpose<input name="purpose" placeholder="of the latest code" /></label><button class="primary">
     Look
   </button>
 </form>
@@ -120,7 +123,7 @@
                     body={() => body}
                     says="They can ask for a code once more. Their tries stay as they are."
                   />{/if}
-                {#if status.valid_until}<Act
+                {#if status.valid_until && otherwise(rows[0]).length}<Act
                     label="Send by another channel"
                     right="help"
                     to="POST /admin/api/codes/send"

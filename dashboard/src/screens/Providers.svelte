@@ -66,7 +66,7 @@
         <Act
           label="Try one"
           {...order(it, "try_one")}
-          says="Each worker makes one call now. If it is taken the circuit closes. A wait that {it.name} itself asked for is kept."
+          says="Each worker gives it one message: one that waits, else the next that comes. If it is taken the circuit closes. A wait that {it.name} itself asked for is kept."
         />
         <Act
           label="Acknowledge"
@@ -96,7 +96,9 @@
           {...order(it, "divert")}
           says="What waits for it and what follows goes through {app.live.stand_ins[it.name].join(
             ' or ',
-          )}. What may have arrived stays here, so that nobody gets it twice."
+          )}. What may have arrived stays here, so that nobody gets it twice.{paused
+            ? ' While it is paused nothing moves: divert, then resume it.'
+            : ''}"
         />{/if}
       {#if !paused}<Act
           label="Pause"

@@ -1,5 +1,5 @@
 <script>
-  import { app, get, may } from "../app.svelte.js";
+  import { app, get, may, wouldHold } from "../app.svelte.js";
   import Act from "../parts/Act.svelte";
   import Load from "../parts/Load.svelte";
   import Pages from "../parts/Pages.svelte";
@@ -25,6 +25,7 @@
 {#snippet buttons(what, name)}<Act
     label="Pause"
     to="POST /v1/pauses"
+    counts={wouldHold({ what, name, tenant: app.owner.split("/")[0] })}
     body={({ why }) => ({ what, name, why, tenant: app.owner.split("/")[0] })}
     says="{what} {name ??
       ''} of this tenant waits until it is resumed, or expires. Login codes and security alerts go on."

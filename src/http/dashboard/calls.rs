@@ -45,6 +45,7 @@ const READ: Calls = &[
             "POST /admin/api/recipient",
         ],
     ),
+    (Right::Operate, &["POST /admin/api/would-hold"]),
     (Right::Administer, &["GET /admin/api/users", "GET /admin/api/audit", "GET /v1/keys"]),
 ];
 

@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_domain::ChannelKind;
 use belfry_domain::timeline::Hop;
 use serde_json::json;
 
@@ -12,9 +13,11 @@ use crate::http::codes::not_now;
 use crate::http::headers::idempotency_key;
 use crate::http::notifications::told;
 use crate::http::problem::Problem;
+use crate::intake::channels::PUSH;
 use crate::intake::codes::Holder;
 use crate::intake::fields::{FieldProblem, Object, Problems, line};
 use crate::intake::plan::Arrival;
+use crate::ports::policy::Policy;
 
 pub(super) async fn lift_cap(
     State(api): State<Shared>,
@@ -23,6 +26,12 @@ pub(super) async fn lift_cap(
 ) -> Result<(), Problem> {
     let holder = api.fields(request, &["recipient", "purpose"], Holder::read).await?;
     api.stored("code", api.deps.intake.lift_code_cap(&allowed.caller, &holder)).await
+}
+
+/// A real code must not go to the outbox, where whoever may read sees it.
+fn has_provider(policy: &Policy, channel: &str) -> bool {
+    let is_meant = |kind: &ChannelKind| kind.name() == channel || channel == PUSH && ChannelKind::PUSH.contains(kind);
+    policy.routes.keys().any(is_meant)
 }
 
 /// To what is stored of the recipient and never to an address that is given here: else whoever talks support into it
@@ -38,6 +47,10 @@ pub(super) async fn send_otherwise(State(api): State<Shared>, allowed: Allowed<T
         let wrong = "has no valid code: they have to ask for one themselves first";
         return Err(Problem::invalid(vec![FieldProblem::new("/recipient", wrong)]));
     }
+    if !has_provider(&(api.deps.policy)(), &channel) {
+        return Err(Problem::invalid(vec![FieldProblem::new("/channel", "must be one that has a provider")]));
+    }
+    api.stored("code", intake.lift_code_cap(caller, &holder)).await?;
     let text = json!({"recipient": holder.recipient, "purpose": holder.purpose, "channels": [channel]}).to_string();
     let (arrival, node) =
         (Arrival { key, via: Hop::Http, traceparent: None }, crate::http::body::json(text.as_bytes())?);

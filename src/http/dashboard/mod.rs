@@ -58,6 +58,7 @@ pub(super) fn around(routes: Router<Shared>, api: &Shared, admin: Arc<Admin>) ->
         .route("/admin/api/reload", post(installation::reload))
         .route("/admin/api/notes", post(installation::note))
         .route("/admin/api/providers/{id}", get(providers::backlog).post(providers::order))
+        .route("/admin/api/would-hold", post(providers::would_hold))
         .route("/admin/api/digests", get(providers::digests))
         .route("/admin/api/notifications/{id}", get(rules::story))
         .route("/admin/api/caps", post(rules::caps))

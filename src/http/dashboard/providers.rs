@@ -9,11 +9,12 @@ use crate::admin::logs::Log;
 use crate::admin::users::Session;
 use crate::http::api::Shared;
 use crate::http::auth::{Allowed, ToRead};
+use crate::http::body::{SMALL, json};
 use crate::http::notifications::Id;
 use crate::http::problem::Problem;
 use crate::intake::fields::{FieldProblem, Object, Problems, line};
 use crate::ports::policy::{FAILS_OVER, Policy};
-use crate::ports::steering::Order;
+use crate::ports::steering::{Order, Orders};
 
 #[derive(Clone, Copy)]
 enum Wish {
@@ -59,6 +60,13 @@ pub(super) async fn backlog(State(api): State<Shared>, admin: Desk, Id(provider)
     Ok(Json(json!(api.stored("backlog", admin.backlog(&provider)).await?)))
 }
 
+pub(super) async fn would_hold(State(api): State<Shared>, request: Request) -> Answer {
+    let body = api.json_body(request, SMALL).await?;
+    let pause = api.deps.pausing.read(&json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
+    let counted = api.deps.pausing.would_hold(pause).await;
+    Ok(Json(json!({"held": counted.held, "at_least": counted.at_least})))
+}
+
 pub(super) async fn digests(State(api): State<Shared>, admin: Desk, allowed: Allowed<ToRead>) -> Answer {
     Ok(Json(json!({"data": api.stored("digests", admin.gathering(&allowed.caller.owner())).await?})))
 }
@@ -75,15 +83,22 @@ pub(super) async fn order(
     if !policy.providers.contains_key(&provider) {
         return Err(Problem::not_found());
     }
-    if matches!(wish, Wish::Divert(true)) && stand_ins(&policy, &provider).is_empty() {
+    // By the orders as they are stored: this node's policy may be seconds behind them.
+    let change = |orders: &mut Orders| {
+        if matches!(wish, Wish::Divert(true)) && stand_ins(&orders.over((*policy).clone()), &provider).is_empty() {
+            return false;
+        }
+        let order = orders.0.entry(provider.clone()).or_default();
+        match wish {
+            Wish::TryOne => order.tried_at = Some(now),
+            Wish::Drain(rate) => order.rate = rate,
+            Wish::Divert(diverted) => order.diverted = diverted,
+        }
+        true
+    };
+    if !api.stored("order", admin.order(change)).await? {
         let wrong = "needs another provider of the same channel, email or sms, that is not diverted itself";
         return Err(Problem::invalid(vec![FieldProblem::new("/what", wrong)]));
     }
-    let change = |order: &mut Order| match wish {
-        Wish::TryOne => order.tried_at = Some(now),
-        Wish::Drain(rate) => order.rate = rate,
-        Wish::Divert(diverted) => order.diverted = diverted,
-    };
-    api.stored("order", admin.order(&provider, change)).await?;
     api.stored("audit", admin.write(Log::Marks, &admin.line(&by.name, "order", &wish.words(&provider)))).await
 }

@@ -39,6 +39,7 @@ impl BroadcastDesk {
         let text = |name| said.as_ref()?.member(NOTIFICATION)?.member(name).and_then(Node::text);
         let holds = |asked: &Option<String>, own: Option<&str>| asked.is_none() || asked.as_deref() == own;
         Ok(holds(&query.class, Some(&it.class))
+            && !query.except_classes.contains(&it.class)
             && holds(&query.asked_by, Some(&it.by))
             && holds(&query.template, text("template"))
             && holds(&query.group, text("group").or(Some(&it.id.to_string()))))

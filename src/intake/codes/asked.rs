@@ -55,9 +55,10 @@ impl Asked {
         let template = request.get("template").map_or("\"login_code\"", |node| node.raw);
         let reference = written(request.members().filter(|(name, _)| *name == "reference"));
         let [to, data] = [to, data].map(|object| written(object.iter().flat_map(Object::members)));
-        let recipient = Json::from(holder.recipient.as_str());
+        // Support has to know it to see the tries and the lock.
+        let [recipient, purpose] = [&holder.recipient, &holder.purpose].map(|it| Json::from(it.as_str()));
         let before = format!(
-            r#"{{"class":"{CLASS}","template":{template}{reference},"to":{{"recipient":{recipient}{to}}},"data":{{"#
+            r#"{{"class":"{CLASS}","template":{template}{reference},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
         );
         Some(Self { holder, channels, around: (before, data + "}}") })
     }

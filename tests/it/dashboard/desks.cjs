@@ -4,9 +4,10 @@ const fs = require("node:fs");
 const { once } = require("node:events");
 
 // Two gateways for texts in one server.
-const gateway = { texts: [] };
+const gateway = { texts: [], refuses: null };
 const server = require("node:http").createServer(async (request, response) => {
   const [name, text] = [request.url.slice(1), JSON.parse(Buffer.concat(await request.toArray()))];
+  if (gateway.refuses === name) return response.writeHead(401).end();
   response.end(JSON.stringify({ id: `SM${gateway.texts.push({ name, ...text })}` }));
 });
 const templates = fs.mkdtempSync(`${require("node:os").tmpdir()}/templates`);
@@ -115,12 +116,24 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   await picture("code-desk-capped");
   await act("Allow one more");
   await sees("may ask");
-  await act("Send by another channel");
-  const [code] = gateway.texts.find((it) => it.to.endsWith("88")).text.match(/\d{6}/);
-  const { messages } = await api("GET", "/v1/outbox?to=hal@example.com&wait=30");
-  assert(JSON.stringify(messages).includes(code), "the same code");
-  await sees("asked too often");
-  assert(!(await page.content()).includes(code));
+
+  // Hers went by push, which is out of order; and not for the usual purpose.
+  await api("PUT", "/v1/recipients/jo", { email: "jo@example.com", phone: "+12025550199" });
+  await api("PUT", "/v1/recipients/jo/devices/phone", { kind: "apns", token: "9".repeat(64) });
+  const holder = { recipient: "jo", purpose: "payment" };
+  for (const _ of [1, 2]) await api("POST", "/v1/codes", { ...holder, channels: ["push"] });
+  const { valid_until } = await api("POST", "/v1/codes/status", holder);
+  await enter("Recipient, number", "jo");
+  await sees("jo, for “payment”");
+  await page.getByRole("button", { name: "Send by another channel" }).click();
+  assert.deepEqual(await page.locator("dialog option").allInnerTexts(), ["sms", "push"], "mail would go to the outbox");
+  await enter("Why?", "push is down");
+  const [code] = (await until("it is texted", () => gateway.texts.find((it) => it.to.endsWith("99")))).text.match(
+    /\d{6}/,
+  );
+  assert.equal((await api("POST", "/v1/codes/status", holder)).valid_until, valid_until, "the same code");
+  assert(!(await page.locator("body").innerText()).includes(code));
+  assert((await api("POST", "/v1/codes/check", { ...holder, code })).valid);
 
   await api("POST", "/v1/codes", { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } });
   await enter("Recipient, number", "ida");
@@ -146,7 +159,6 @@ async function orders({ url, api, send, page, until, open, sees, enter, picture 
   await open("providers");
   await page.getByRole("row", { name: /^receipt 6 / }).waitFor();
   await sees("InvalidProviderToken");
-  await order("ios", "Try one");
 
   await order("first", "Divert");
   const { timeline } = await goesThrough("second");
@@ -169,18 +181,40 @@ async function orders({ url, api, send, page, until, open, sees, enter, picture 
   await until("it has no pace", async () => !(await paced()));
   await order("first", "Take back");
   await goesThrough("first");
+
+  // One that gets nothing is tried with a message of its peer's.
+  gateway.refuses = "first";
+  await goesThrough("second");
+  await order("first", "Divert");
+  await until("the order is in force", async () =>
+    (await goesThrough("second")).timeline.some((it) => /diverted/.test(it.text)),
+  );
+  gateway.refuses = null;
+  await order("first", "Try one");
+  assert((await goesThrough("first")).timeline.some((it) => /wanted the other tried/.test(it.text)));
+  await order("first", "Take back");
+  await goesThrough("first");
 }
 
-async function stopping({ url, api, send, open, sees, act }) {
+async function stopping({ url, api, send, page, open, sees, enter }) {
   const { key, id } = await api("POST", "/v1/keys", { tenant: "default", environment: "live", can: ["send"] });
   const later = mail({ send_at: new Date(Date.now() + 36e5) });
-  const body = JSON.stringify({ items: Array.from({ length: 60 }, (_, at) => ({ key: `amok${at}`, ...later })) });
+  const body = JSON.stringify({
+    items: Array.from({ length: 61 }, (_, at) => ({ key: `amok${at}`, ...later, ...(!at && { class: "security" }) })),
+  });
   const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
   assert((await fetch(`${url}/v1/notifications/batch`, { method: "POST", headers, body })).ok);
   const others = await send(later);
   await open("stop");
-  await act(`Stop key ${id}`);
+  await page.getByRole("button", { name: `Stop key ${id}` }).click();
+  await page.getByText("it would hold 60.").waitFor();
+  await enter("Why?", "it runs amok");
   await sees("60 cancelled, 0 in flight");
+  const left = await api("POST", "/v1/notifications/search", { asked_by: id, state: "scheduled" });
+  assert.deepEqual(
+    left.data.map((it) => it.class),
+    ["security"],
+  );
   assert.equal((await api("GET", `/v1/notifications/${others}`)).state, "scheduled");
   const next = await fetch(`${url}/v1/notifications`, {
     method: "POST",
