@@ -40,6 +40,7 @@ pub mod preferences;
 pub mod recipients;
 pub mod regions;
 pub mod reminders;
+pub mod retention;
 pub mod routes;
 pub mod schedules;
 pub mod search;

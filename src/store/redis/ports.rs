@@ -88,7 +88,7 @@ impl Deliveries for RedisStore {
 
     async fn purge(&self, ask: PurgeAsk) -> Result<Purged> {
         self.in_time()?;
-        self.purge_all(ask).await
+        Ok(self.purge_all(ask, None).await?.purged)
     }
 
     async fn depths(&self) -> Result<Depths> {

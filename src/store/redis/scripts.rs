@@ -6,6 +6,7 @@ const COMMON: &str = include_str!("lua/common.lua");
 const INDEX: &str = include_str!("lua/index.lua");
 const ATTACH: &str = include_str!("lua/attach.lua");
 const RECORD: &str = include_str!("lua/record.lua");
+const GRAVE: &str = include_str!("lua/grave.lua");
 const PUT: &str = include_str!("lua/put.lua");
 
 macro_rules! scripts {
@@ -50,7 +51,8 @@ scripts! {
     repeats new: COMMON;
     receipts new: COMMON ;
     find new: COMMON RECORD;
-    purge finishing: COMMON INDEX RECORD ATTACH;
+    purge finishing: COMMON INDEX RECORD ATTACH GRAVE;
+    bury finishing: COMMON INDEX RECORD ATTACH GRAVE;
     depths new: COMMON ;
     probe new: COMMON ;
     mend finishing: COMMON INDEX RECORD PUT;

@@ -1,14 +1,21 @@
 //! The three ages: content, record, tombstone. Each by its own index in due order, bounded, so that
 //! a call costs what it removes and nothing for what stays.
 
-use belfry_domain::NotificationId;
+use std::time::Duration;
+
+use async_trait::async_trait;
 use belfry_domain::delivery::StateName;
+use belfry_domain::notification::Record;
+use belfry_domain::{NotificationId, State, UnixMs};
 use rusqlite::params;
 
 use super::core::{Core, Result};
 use super::rows::{self, IdBytes, Named, Print, notification_key};
 use super::sql;
+use super::store::{Shell, Store};
+use super::writer::Answered::{Committed, OnDisk};
 use crate::ports::deliveries::{PurgeAsk, Purged};
+use crate::ports::retention::{AsRead, Retention, Spared};
 
 /// A record that has come of age.
 struct Over {
@@ -19,13 +26,42 @@ struct Over {
     body: String,
 }
 
+impl Over {
+    fn of(row: &rusqlite::Row<'_>) -> rusqlite::Result<Self> {
+        Ok(Self {
+            seq: row.get(0)?,
+            id: NotificationId(row.get::<_, IdBytes>(1)?.0),
+            state: row.get::<_, Named>(2)?.0,
+            remembered_until: row.get(3)?,
+            body: row.get(4)?,
+        })
+    }
+}
+
+#[async_trait]
+impl<S: Shell> Retention for Store<S> {
+    async fn purge_sparing(&self, ask: PurgeAsk, turn: Duration) -> Result<Spared> {
+        self.shell.write(Committed, move |core, _| core.purge_or_spare(ask, Some(turn))).await
+    }
+
+    async fn bury_records(&self, batch: Vec<AsRead>) -> Result<Vec<bool>> {
+        self.shell.write(OnDisk, move |core, now| batch.iter().map(|one| core.bury_as_read(*one, now)).collect()).await
+    }
+}
+
 impl Core {
     /// # Errors
     /// [`crate::ports::StoreError`]; nothing is purged then.
     pub fn purge(&mut self, ask: PurgeAsk) -> Result<Purged> {
+        Ok(self.purge_or_spare(ask, None)?.purged)
+    }
+
+    /// With a `turn` records are spared for so long.
+    fn purge_or_spare(&mut self, ask: PurgeAsk, turn: Option<Duration>) -> Result<Spared> {
+        let mut records = Vec::new();
         let purged = Purged {
             contents: self.purge_contents(ask)?,
-            records: self.purge_records(ask)?,
+            records: self.purge_records(ask, turn, &mut records)?,
             tombstones: self.drop_aged(sql::TOMBSTONE_OVER, sql::DROP_TOMBSTONE, ask)?,
         };
         self.drop_aged(sql::COLLAPSE_OVER, sql::DROP_COLLAPSE, ask)?;
@@ -34,7 +70,7 @@ impl Core {
         self.drop_gone_places(ask.now, ask.limit)?;
         self.drop_gone_documents(ask.now, ask.limit)?;
         self.freed |= purged != Purged::default();
-        Ok(purged)
+        Ok(Spared { purged, records })
     }
 
     fn purge_contents(&self, ask: PurgeAsk) -> Result<u32> {
@@ -55,7 +91,7 @@ impl Core {
         Ok(were_there)
     }
 
-    fn purge_records(&mut self, ask: PurgeAsk) -> Result<u32> {
+    fn purge_records(&mut self, ask: PurgeAsk, turn: Option<Duration>, spared: &mut Vec<Record>) -> Result<u32> {
         // Failed and parked ones whose window has closed are records like any other from now on.
         for seq in self.aged(sql::HOLD_OVER, ask)? {
             self.conn.prepare_cached(sql::RELEASE_HOLD)?.execute([seq])?;
@@ -64,26 +100,42 @@ impl Core {
         let over: Vec<Over> = self
             .conn
             .prepare_cached(sql::RECORD_OVER)?
-            .query_map(params![ended_by, ask.limit], |row| {
-                Ok(Over {
-                    seq: row.get(0)?,
-                    id: NotificationId(row.get::<_, IdBytes>(1)?.0),
-                    state: row.get::<_, Named>(2)?.0,
-                    remembered_until: row.get(3)?,
-                    body: row.get(4)?,
-                })
-            })?
+            .query_map(params![ended_by, ask.limit], Over::of)?
             .collect::<rusqlite::Result<_>>()?;
         let mut records = 0;
         for record in &over {
-            self.bury(record, ask)?;
+            match turn {
+                Some(turn) => spared.extend(self.spare(record.seq, ask.now.plus(turn))?),
+                None => self.bury(record, ask.now)?,
+            }
             records += 1;
         }
         Ok(records)
     }
 
-    fn bury(&mut self, over: &Over, ask: PurgeAsk) -> Result<()> {
-        if over.remembered_until > ask.now.0 {
+    /// Held as what has failed is: it comes again by itself, and blocks nothing behind it.
+    fn spare(&self, seq: i64, until: UnixMs) -> Result<Option<Record>> {
+        self.drop_inputs(seq)?;
+        self.conn.prepare_cached(sql::HOLD_RECORD)?.execute([seq, until.0])?;
+        // One that cannot be read stays, and holds up no other.
+        Ok(self.reads().record(seq).unwrap_or_default())
+    }
+
+    fn bury_as_read(&mut self, read: AsRead, now: UnixMs) -> Result<bool> {
+        let Some(seq) = self.reads().seq_of(read.id)? else { return Ok(true) };
+        let all = self.reads().deliveries_of(seq)?;
+        let is_open = all.iter().any(|one| one.state.waiting() || matches!(one.state, State::Sending { .. }));
+        if is_open || all.iter().map(|one| one.rev).sum::<u64>() != read.revs {
+            return Ok(false);
+        }
+        let over = self.conn.prepare_cached(sql::RECORD_TO_BURY)?.query_row([seq], Over::of)?;
+        self.bury(&over, now)?;
+        self.freed = true;
+        Ok(true)
+    }
+
+    fn bury(&mut self, over: &Over, now: UnixMs) -> Result<()> {
+        if over.remembered_until > now.0 {
             let fingerprint = Print(rows::notification(&over.body)?.fingerprint.short().to_owned());
             self.conn.prepare_cached(sql::ADD_TOMBSTONE)?.execute(params![
                 notification_key(&over.id),
@@ -98,7 +150,7 @@ impl Core {
             .query_map([over.seq], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         for state in states {
-            // All have ended, so no lane counts any of them.
+            // None waits or is being sent, so no lane counts any of them.
             self.count_state(0, state.0, -1);
         }
         self.drop_inputs(over.seq)?;

@@ -139,6 +139,8 @@ statements! {
     RELEASE_HOLD = "UPDATE notifications SET hold_until = NULL WHERE seq = ?1";
     RECORD_OVER = "SELECT seq, id, state, remembered_until, body FROM notifications
         WHERE ended_at <= ?1 AND hold_until IS NULL ORDER BY ended_at LIMIT ?2";
+    RECORD_TO_BURY = "SELECT seq, id, state, remembered_until, body FROM notifications WHERE seq = ?1";
+    HOLD_RECORD = "UPDATE notifications SET hold_until = ?2 WHERE seq = ?1";
     DROP_DELIVERIES = "DELETE FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
     DROP_NOTIFICATION = "DELETE FROM notifications WHERE seq = ?1";
     ADD_TOMBSTONE = "INSERT OR REPLACE INTO tombstones (id, fingerprint, state, remembered_until)

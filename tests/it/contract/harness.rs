@@ -21,6 +21,7 @@ use belfry::ports::paces::Paces;
 use belfry::ports::pauses::Pauses;
 use belfry::ports::preferences::PreferenceBook;
 use belfry::ports::recipients::Recipients;
+use belfry::ports::retention::Retention;
 use belfry::ports::schedules::Schedules;
 use belfry::ports::store_news::Unwatched;
 use belfry::ports::support::Support;
@@ -66,6 +67,7 @@ impl Clock for ManualClock {
 /// All ports of one store.
 pub trait Ports:
     Deliveries
+    + Retention
     + Caps
     + Holds
     + DueOrder
@@ -88,6 +90,7 @@ pub trait Ports:
 
 impl<S> Ports for S where
     S: Deliveries
+        + Retention
         + Caps
         + Holds
         + DueOrder

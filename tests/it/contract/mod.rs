@@ -19,6 +19,7 @@ mod paces;
 pub(crate) mod pauses;
 mod preferences;
 pub(crate) mod recipients;
+mod retention;
 pub(crate) mod schedules;
 mod support;
 pub(crate) mod suppressions;
