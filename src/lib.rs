@@ -18,6 +18,7 @@ pub mod machine;
 pub mod ops;
 pub mod ports;
 pub mod queues;
+pub mod reconcile;
 pub mod schedules;
 pub mod smtp_in;
 pub mod store;

@@ -21,6 +21,7 @@ use belfry::intake::broadcasts::BroadcastDesk;
 use belfry::intake::pages::PageDesk;
 use belfry::intake::pauses::Pausing;
 use belfry::intake::preferences::PreferenceDesk;
+use belfry::intake::privacy::Privacy;
 use belfry::intake::registrar::Registrar;
 use belfry::intake::restored::Restored;
 use belfry::intake::schedules::ScheduleDesk;
@@ -162,6 +163,7 @@ async fn api(
     Ok(Deps {
         policy,
         intake: intake.clone(),
+        privacy: Privacy::new(intake.clone(), store.retention.clone(), store.outbox.clone(), store.schedules.clone()),
         broadcasts: Arc::new(BroadcastDesk::new(intake, store.broadcasts.clone(), store.caps.clone())),
         deliveries: store.deliveries.clone(),
         api_keys: store.api_keys.clone(),

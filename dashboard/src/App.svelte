@@ -19,6 +19,7 @@
   import Planned from "./screens/Planned.svelte";
   import Providers from "./screens/Providers.svelte";
   import Recipients from "./screens/Recipients.svelte";
+  import Reconcile from "./screens/Reconcile.svelte";
   import Repeats from "./screens/Repeats.svelte";
   import Stop from "./screens/Stop.svelte";
   import Templates from "./screens/Templates.svelte";
@@ -45,6 +46,7 @@
     ],
     System: [
       ["nodes", "Nodes and store", Nodes],
+      ["reconcile", "Reconcile", Reconcile],
       ["access", "Users and keys", Access, "administer"],
       ["audit", "Audit", Audit, "administer"],
     ],

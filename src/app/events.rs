@@ -40,7 +40,7 @@ pub(super) struct Queues {
 }
 
 /// Dials with the secrets of the latest reload.
-struct Latest<F>(F);
+pub(super) struct Latest<F>(F);
 
 #[async_trait]
 impl<T: ?Sized + 'static, D: Dial<T>, F: Fn() -> D + Send + Sync + 'static> Dial<T> for Latest<F> {
@@ -54,7 +54,7 @@ impl Queues {
         Self { stopping: watch::Sender::new(false), transports: watch::Sender::new(config.transports.clone()) }
     }
 
-    fn latest<D, F: Fn(TransportConfig) -> D>(&self, name: String, make: F) -> Latest<impl Fn() -> D + use<D, F>> {
+    pub fn latest<D, F: Fn(TransportConfig) -> D>(&self, name: String, make: F) -> Latest<impl Fn() -> D + use<D, F>> {
         let all = self.transports.subscribe();
         Latest(move || make(all.borrow()[&name].clone()))
     }

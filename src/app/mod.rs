@@ -14,6 +14,7 @@ pub mod restored;
 mod roles;
 mod steering;
 mod stores;
+mod upkeep;
 pub mod watching;
 
 use std::net::SocketAddr;

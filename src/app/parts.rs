@@ -102,11 +102,11 @@ impl Parts {
         let pausing = Pausing::new(self.pauses.clone(), clock.clone(), facts.clone(), ports.policy.clone());
         let current = self.steering.in_force.subscribe();
         let intake = Arc::new(Intake::new(ports, &secret));
-        let schedules = ScheduleDesk::new(self.stores.schedules.clone(), intake.clone(), clock, facts);
         Ok(Deps {
+            privacy: self.privacy(&intake),
             broadcasts: self.broadcasts(intake.clone()),
+            schedules: Arc::new(ScheduleDesk::new(self.stores.schedules.clone(), intake.clone(), clock, facts)),
             intake,
-            schedules: Arc::new(schedules),
             deliveries: self.stores.deliveries.clone(),
             api_keys: self.stores.api_keys.clone(),
             restored: Arc::new(self.stores.restored(self.clock.clone(), self.recorder.clone())),
@@ -148,6 +148,9 @@ impl Parts {
         let engine = self.engine(config, inbox, intake).await?;
         self.read_mailboxes(intake);
         self.tasks.start("steering", Box::pin(self.steering.clone().follow(engine.clone(), self.clock.clone())));
+        if self.roles.has(Role::Scheduler) {
+            self.keep_up(config);
+        }
         if !self.roles.has(Role::Worker) {
             return Ok((engine, None));
         }
@@ -254,7 +257,11 @@ impl Parts {
             poll: config.engine.poll.0,
             purge_every: config.engine.purge.0,
         };
-        let duties = Duties { work: self.roles.has(Role::Worker), sweep: self.roles.has(Role::Scheduler) };
+        let duties = Duties {
+            work: self.roles.has(Role::Worker),
+            sweep: self.roles.has(Role::Scheduler),
+            purge: !config.archive.is_on(),
+        };
         Ok(Engine::start_with(duties, deps, settings, inbox))
     }
 }

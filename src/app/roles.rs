@@ -13,7 +13,8 @@ pub enum Role {
     Api,
     /// Claims what is due and calls the providers.
     Worker,
-    /// Takes over what dead workers left, closes receipt windows, reads mailboxes of bounces, purges, measures.
+    /// Takes over what dead workers left, closes receipt windows, reads mailboxes of bounces, purges and archives,
+    /// measures, reconciles.
     Scheduler,
 }
 

@@ -25,6 +25,7 @@ use crate::ports::paces::Paces;
 use crate::ports::pauses::Pauses;
 use crate::ports::preferences::PreferenceBook;
 use crate::ports::recipients::Recipients;
+use crate::ports::retention::Retention;
 use crate::ports::schedules::Schedules;
 use crate::ports::store_news::{StoreNews, StoreWatch};
 use crate::ports::support::Support;
@@ -38,6 +39,7 @@ use crate::store::sqlite::{InlineStore, SqliteStore};
 #[derive(Clone)]
 pub struct Stores {
     pub deliveries: Arc<dyn Deliveries>,
+    pub retention: Arc<dyn Retention>,
     pub holds: Arc<dyn Holds>,
     pub due: Arc<dyn DueOrder>,
     pub paces: Arc<dyn Paces>,
@@ -114,6 +116,7 @@ impl Stores {
     fn of<S>(store: Arc<S>, durability: String, place: Place) -> Self
     where
         S: Deliveries
+            + Retention
             + Holds
             + DueOrder
             + Paces
@@ -134,6 +137,7 @@ impl Stores {
     {
         Self {
             deliveries: store.clone(),
+            retention: store.clone(),
             holds: store.clone(),
             due: store.clone(),
             paces: store.clone(),

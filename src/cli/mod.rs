@@ -31,7 +31,9 @@ mod keys;
 mod local;
 mod pauses;
 mod preferences;
+mod privacy;
 mod progress;
+mod reconcile;
 mod redrives;
 mod restored;
 mod routes;
@@ -107,6 +109,12 @@ enum Command {
     Keys(keys::KeysCommand),
     /// Show what is held since the store was restored from a backup; release or cancel it
     Restored(restored::RestoredArgs),
+    /// Compare intents with their effects, by attempts, receipts and providers' logs; exit code 3 on findings
+    Reconcile(reconcile::ReconcileArgs),
+    /// Erase one person: cancel what waits, remove contents and addresses; repeats still send nothing
+    Erase(privacy::EraseArgs),
+    /// Print all that is kept of one person, as JSON
+    Export(privacy::ExportArgs),
     /// What waits until it is resumed: all, a channel, a provider, a class, a template or a group, of one tenant or of all
     #[command(subcommand)]
     Pauses(pauses::PausesCommand),
@@ -213,6 +221,9 @@ fn run(shell: &Shell, command: Command) -> anyhow::Result<Exit> {
         Command::Alerts(command) => runtime()?.block_on(alerts::run(shell, &command)),
         Command::Keys(command) => runtime()?.block_on(keys::run(shell, command)),
         Command::Restored(args) => runtime()?.block_on(restored::run(shell, &args)),
+        Command::Reconcile(args) => runtime()?.block_on(reconcile::run(shell, &args)),
+        Command::Erase(args) => runtime()?.block_on(privacy::erase(shell, &args)),
+        Command::Export(args) => runtime()?.block_on(privacy::export(shell, &args)),
         Command::Schedules(command) => runtime()?.block_on(schedules::run(shell, &command)),
         Command::Preferences(command) => runtime()?.block_on(preferences::run(shell, &command)),
         Command::Pauses(command) => runtime()?.block_on(pauses::run(shell, &command)),

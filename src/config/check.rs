@@ -31,6 +31,7 @@ const LEAST_END_OF_DATA: Duration = Duration::from_secs(600);
 pub(super) fn check(config: &Config, origin: &dyn Fn(&str) -> Origin, before: &[Problem]) -> Vec<Problem> {
     let mut checks = Checks { origin, before, found: Vec::new() };
     checks.listener(config);
+    config.wrong_upkeep().into_iter().for_each(|(key, what)| checks.refuse(&key, what));
     checks.http(&config.http);
     checks.numbers(config);
     checks.log(&config.log.level);

@@ -188,7 +188,7 @@ impl Config {
         rules
     }
 
-    fn of_sink(&self, it: &SinkConfig) -> Vec<Rule> {
+    pub(super) fn of_sink(&self, it: &SinkConfig) -> Vec<Rule> {
         let (kind, mut rules) = self.of_either(&it.transport, &it.tenant, &it.environment);
         let is_named = kind.is_none_or(|kind| is_name(&it.to) != (kind == Kind::Webhook));
         rules.extend([

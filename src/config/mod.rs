@@ -38,6 +38,7 @@ mod secrets;
 mod sections;
 mod show;
 mod traces;
+mod upkeep;
 mod variables;
 
 pub use crate::ports::near::near_match;
@@ -58,6 +59,7 @@ pub use sections::{
 };
 pub use show::Shown;
 pub use traces::TracesConfig;
+pub use upkeep::{ArchiveConfig, ReconcileConfig};
 
 use reading::Reading;
 
@@ -73,6 +75,8 @@ const SECTIONS: &[&str] = &[
     "store",
     "engine",
     "remember",
+    "archive",
+    "reconcile",
     "templates",
     "links",
     "encryption",
@@ -102,6 +106,8 @@ pub struct Config {
     pub store: StoreConfig,
     pub engine: EngineConfig,
     pub remember: RememberConfig,
+    pub archive: ArchiveConfig,
+    pub reconcile: ReconcileConfig,
     pub templates: TemplatesConfig,
     pub links: LinksConfig,
     pub encryption: EncryptionConfig,
@@ -183,6 +189,7 @@ impl Config {
         let store = reading.section("store");
         let engine = reading.section("engine");
         let remember = reading.section("remember");
+        let (archive, reconcile) = (reading.section("archive"), reading.section("reconcile"));
         let templates = reading.section("templates");
         let links = reading.section("links");
         let encryption = reading.section("encryption");
@@ -208,6 +215,8 @@ impl Config {
             store: store?,
             engine: engine?,
             remember: remember?,
+            archive: archive?,
+            reconcile: reconcile?,
             templates: templates?,
             links: links?,
             encryption: encryption?,
@@ -336,6 +345,7 @@ impl Config {
             ("encryption", self.encryption.keys() != next.encryption.keys()),
             ("transports, sinks, and what sources read", !self.same_queues(next)),
             ("oidc", self.oidc != next.oidc),
+            ("archive, reconcile", self.archive != next.archive || self.reconcile != next.reconcile),
             ("engine", self.engine != next.engine),
             ("log", self.log != next.log),
             ("traces", !self.traces.is_same(&next.traces)),

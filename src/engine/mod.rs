@@ -151,12 +151,14 @@ pub struct Settings {
 pub struct Duties {
     /// Claims, calls, renews, settles, and hears the providers' later words.
     pub work: bool,
-    /// Takes over what others left, closes receipt windows, purges, measures.
+    /// Takes over what others left, closes receipt windows, measures.
     pub sweep: bool,
+    /// Purges as it sweeps. Where there is an archive that does it.
+    pub purge: bool,
 }
 
 impl Duties {
-    pub const ALL: Self = Self { work: true, sweep: true };
+    pub const ALL: Self = Self { work: true, sweep: true, purge: true };
 }
 
 /// Everything that the engine's tasks share.
@@ -238,7 +240,8 @@ impl Engine {
             places.start(&shared);
         }
         match duties {
-            Duties { sweep: true, .. } => shared.keep_running("sweeper", sweeper::run),
+            Duties { sweep: true, purge: true, .. } => shared.keep_running("sweeper", sweeper::run::<true>),
+            Duties { sweep: true, .. } => shared.keep_running("sweeper", sweeper::run::<false>),
             // Somebody else sweeps; which lanes are left over has to be known here all the same.
             Duties { work: true, .. } => shared.keep_running("orphans", sweeper::look_for_orphans),
             Duties { .. } => {}

@@ -24,7 +24,7 @@ const PURGE_BATCH: u16 = 512;
 
 type Watch = HashMap<(DeliveryId, Token), (UnixMs, Boot)>;
 
-pub(super) async fn run(shared: SharedRef) {
+pub(super) async fn run<const PURGES: bool>(shared: SharedRef) {
     let mut watch = Watch::new();
     let mut next_purge = shared.deps.clock.boot() + shared.settings.purge_every;
     loop {
@@ -38,7 +38,7 @@ pub(super) async fn run(shared: SharedRef) {
             watch.clear();
             shared.deps.facts.record(&Fact::StoreUnavailable { verb: "sweep", why });
         }
-        if shared.deps.clock.boot() >= next_purge {
+        if PURGES && shared.deps.clock.boot() >= next_purge {
             purge(&shared).await;
             next_purge = shared.deps.clock.boot() + shared.settings.purge_every;
         }

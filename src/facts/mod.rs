@@ -5,12 +5,14 @@
 mod news;
 mod smtp_in;
 mod tracer;
+mod upkeep;
 
 use std::time::Duration;
 
 pub use self::news::*;
 pub use self::smtp_in::SmtpNews;
 pub use self::tracer::{Arrived, Tracer, WatchNews};
+pub use self::upkeep::UpkeepNews;
 use crate::ports::StoreError;
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Depths;
@@ -200,6 +202,7 @@ pub enum Fact {
         records: u32,
         tombstones: u32,
     },
+    Upkeep(UpkeepNews),
     /// The server answers requests.
     Started(Box<Start>),
     /// Somebody asked the server to end.

@@ -21,6 +21,7 @@ use crate::ports::flows::FlowsNow;
 
 use crate::intake::pauses::Pausing;
 use crate::intake::preferences::PreferenceDesk;
+use crate::intake::privacy::Privacy;
 use crate::intake::registrar::Registrar;
 use crate::intake::restored::Restored;
 use crate::intake::schedules::ScheduleDesk;
@@ -45,6 +46,7 @@ pub struct Deps {
     pub restored: Arc<Restored>,
     /// Recipients that are kept here.
     pub registrar: Arc<Registrar>,
+    pub privacy: Arc<Privacy>,
     pub blocklist: Arc<Blocklist>,
     /// What recipients want.
     pub preferences: Arc<PreferenceDesk>,

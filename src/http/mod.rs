@@ -33,6 +33,7 @@ pub mod outbox;
 pub mod pages;
 pub mod pauses;
 pub mod preferences;
+pub mod privacy;
 pub mod problem;
 pub mod push_schema;
 pub mod query;
@@ -65,6 +66,7 @@ use utoipa_axum::routes;
 use self::api::{Api, Shared};
 pub use self::api::{ApiLimits, Deps, Workers};
 pub use self::drain::Drain;
+pub use self::privacy::archived;
 use self::problem::{Code, Problem};
 
 /// The whole API.
@@ -142,6 +144,7 @@ fn collected() -> OpenApiRouter<Shared> {
         .routes(routes!(codes::status))
         .routes(routes!(codes::unlock))
         .merge(endpoints::routes())
+        .merge(privacy::routes())
         .merge(inbox::routes())
         .merge(doors::routes())
         .merge(dead_letters::routes())

@@ -39,6 +39,8 @@ pub const ROUTES: &[&str] = &[
     "/v1/recipients/{id}",
     "/v1/recipients/{id}/devices/{device}",
     "/v1/devices/dead",
+    "/v1/erasures",
+    "/v1/exports",
     "/v1/dead-letters",
     "/v1/dead-letters/{id}",
     "/v1/redrives",

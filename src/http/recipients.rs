@@ -118,7 +118,7 @@ pub enum DeviceStanding {
 }
 
 impl RecipientView {
-    fn new(id: String, it: &Recipient) -> Self {
+    pub(super) fn new(id: String, it: &Recipient) -> Self {
         let profile = &it.profile;
         Self {
             id,

@@ -112,7 +112,7 @@ pub struct SuppressionsOf {
 }
 
 impl SuppressionView {
-    fn new(owner: &Owner, it: Suppressed) -> Self {
+    pub(super) fn new(owner: &Owner, it: Suppressed) -> Self {
         Self {
             id: it.id(owner).to_string(),
             channel: it.channel,

@@ -32,6 +32,7 @@ pub mod pages;
 pub mod pauses;
 pub mod plan;
 pub mod preferences;
+pub mod privacy;
 mod receipts;
 pub mod recipient;
 pub mod regions;

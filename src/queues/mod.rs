@@ -1,6 +1,7 @@
-//! The loops over queues: events in, events out, redrives of dead letters, and mail that comes back. Each may be dropped
-//! at any point.
+//! The loops over queues: events in, events out, the archive, redrives of dead letters, and mail that comes back. Each may
+//! be dropped at any point.
 
+pub mod archiver;
 mod cloud_event;
 pub mod consumer;
 pub mod mailboxes;

@@ -76,7 +76,7 @@ pub(super) fn write(fact: &Fact) {
         }
         Fact::SmtpIn(news) => super::smtp_in::write(*news),
         // Told where it changes.
-        Fact::Flow(..) => {}
+        Fact::Flow(..) | Fact::Upkeep(_) => {}
         Fact::Redrive { id, state, by } => super::flows::redrive(id, state, by.as_deref()),
         Fact::StoreRecovered => info!(target: STORE, fact = "store_recovered", "the store is back"),
         Fact::Store(news) => store_news(news),

@@ -16,6 +16,7 @@ use super::labels::{Label, Names, method, status};
 use super::pace::PaceGauges;
 use super::schedules::ScheduleCounts;
 use super::troubles::WatchCounts;
+use super::upkeep::UpkeepCounts;
 use crate::facts::{Fact, ProviderNews};
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Depths;
@@ -28,6 +29,7 @@ pub(super) struct Metrics {
     paces: PaceGauges,
     smtp_in: super::smtp_in::SmtpCounts,
     schedules: ScheduleCounts,
+    upkeep: UpkeepCounts,
     pub flows: FlowWatch,
     pub watch: WatchCounts,
     names: RwLock<Names>,
@@ -45,11 +47,12 @@ impl Metrics {
         paces.register(&mut registry);
         let schedules = ScheduleCounts::default();
         schedules.register(&mut registry);
+        let upkeep = UpkeepCounts::new(&mut registry);
         let flows = FlowWatch::new(&mut registry);
         let watch = WatchCounts::new(&mut registry);
         let build = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "This build", build);
-        Self { registry, families, depth, paces, smtp_in, schedules, flows, watch, names: RwLock::new(names) }
+        Self { registry, families, depth, paces, smtp_in, schedules, upkeep, flows, watch, names: RwLock::new(names) }
     }
 
     pub fn set_names(&self, names: Names) {
@@ -142,6 +145,7 @@ impl Metrics {
             Fact::SchedulesUnreadable { count } => self.schedules.could_not_read(*count),
             Fact::PausesStand { count } => self.pauses_stand(*count),
             Fact::Measured { depths, at } => self.set_depths(depths, *at),
+            Fact::Upkeep(news) => self.upkeep.hear(news),
             Fact::Purged { contents, records, tombstones } => self.purged(*contents, *records, *tombstones),
             // A page that answers says as much, and `doctor` what is noted.
             Fact::CodesUnlocked { .. }

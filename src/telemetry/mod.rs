@@ -33,6 +33,7 @@ mod tally;
 mod tests;
 mod traces;
 mod troubles;
+mod upkeep;
 
 use circuits::Circuits;
 pub use labels::Names;

@@ -3,6 +3,7 @@
 mod amqp;
 mod amqp_relay;
 mod config;
+pub mod files;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod nats;

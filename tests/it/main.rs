@@ -36,4 +36,5 @@ mod sms;
 mod smtp;
 mod templates;
 mod tidy;
+mod upkeep;
 mod webhooks;

@@ -1,11 +1,18 @@
 <script>
-  import { app } from "../app.svelte.js";
+  import { app, link } from "../app.svelte.js";
   import { isSilent } from "../health.js";
   import Badge from "../parts/Badge.svelte";
   import Table from "../parts/Table.svelte";
   import Time from "../parts/Time.svelte";
   import { number, span } from "../words.js";
   const live = $derived(app.live);
+  // One stretch over what all shards say that they have lost; their times are cut to the second.
+  const lost = $derived(
+    live.findings
+      .flatMap((it) => it.match(/possibly lost from (.*?) UTC to (.*?) UTC/)?.slice(1) ?? [])
+      .map((it) => Date.parse(`${it.replace(" ", "T")}Z`)),
+  );
+  const stretch = $derived(lost.length ? [Math.min(...lost), Math.max(...lost) + 1000] : []);
 </script>
 
 <section class={["card", live.away && "bad"]}>
@@ -28,6 +35,7 @@
     {#if live.findings.some((it) => it.includes("lost"))}<p>
         Have callers repeat their requests of that time under the same keys. What is still known is recognised; what was
         sent and then lost goes out again. The nodes' logs name the lost ones.
+        <a href={link("reconcile", ...stretch)}>Reconcile that time</a>
       </p>{/if}
   </section>{/if}
 {#if live.restored_at}<p class="card warn">

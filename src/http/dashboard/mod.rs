@@ -10,6 +10,7 @@ mod masks;
 mod messages;
 mod outbox;
 mod providers;
+mod reconcile;
 mod rules;
 mod sso;
 mod users;
@@ -54,6 +55,7 @@ pub(super) fn around(routes: Router<Shared>, api: &Shared, admin: Arc<Admin>) ->
         .route("/admin/api/live", get(installation::live))
         .route("/admin/api/history/{id}", get(installation::history))
         .route("/admin/api/guarantees", get(async || Json(include_str!("../../../docs/guarantees.md"))))
+        .merge(reconcile::routes())
         .route("/admin/api/refused", get(installation::refused))
         .route("/admin/api/reload", post(installation::reload))
         .route("/admin/api/notes", post(installation::note))

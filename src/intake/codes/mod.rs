@@ -36,7 +36,7 @@ impl Document for Codes {
 }
 
 impl Holder {
-    fn key(&self, caller: &Caller) -> Key {
+    pub(super) fn key(&self, caller: &Caller) -> Key {
         caller.owner().key("codes", &[&self.recipient, &self.purpose])
     }
 }

@@ -120,7 +120,7 @@ impl Node {
 
     /// Starts claiming; `all`: and sweeping.
     pub fn work(&self, all: bool) {
-        let duties = Duties { work: true, sweep: all };
+        let duties = Duties { work: true, sweep: all, purge: all };
         let settings = Settings { worker: format!("drill-{}", self.name), poll: LEASE / 4, purge_every: DAY };
         // Receipts come in by the door.
         let (_, inbox) = mpsc::channel(1);

@@ -91,7 +91,7 @@ async fn what_has_failed_is_spared_once_its_window_has_closed(h: Harness) {
 async fn burying_takes_any_end_at_any_age_and_leaves_a_tombstone(h: Harness) {
     let ends = [("a", State::Unknown), ("b", PARKED), ("c", State::Failed), ("d", State::Accepted)];
     let mut all = Vec::new();
-    for (nonce, (key, state)) in (1..).zip(ends.clone()) {
+    for (nonce, (key, state)) in (1..).zip(ends) {
         h.create(to_recipient(intent(&h, key), "anna")).await;
         let claim = h.claim(nonce).await;
         let awaits_receipt =

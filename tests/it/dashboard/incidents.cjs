@@ -81,6 +81,11 @@ require("./stage.cjs")(
     await click("possibly lost");
     await sees(/possibly lost from .* 1 that this node had accepted/);
     await picture("failover");
+    await click("Reconcile that time");
+    await click("Compare this stretch");
+    await page.keyboard.press("Enter");
+    await sees(/sends? compared/);
+    await picture("reconciled");
     assert.equal((await api("GET", "/v1/notifications?group=spring-sale&state=scheduled")).data.length, 0);
   },
 );

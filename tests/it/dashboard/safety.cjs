@@ -54,6 +54,7 @@ async function roles({ url, link, api, send, twice, until, KEY, PASSWORD }) {
     ["POST /admin/api/users", "admin", {}],
     ["POST /v1/keys", "admin", {}],
     ["GET /admin/api/audit", "admin"],
+    ["POST /admin/api/reconcile", "admin operator", {}],
     ["GET /v1/outbox", ""],
     ["GET /v1/inbox/ann", ""],
     ["POST /v1/notifications", "", {}],

@@ -14,6 +14,7 @@ use belfry::intake::broadcasts::BroadcastDesk;
 use belfry::intake::pages::PageDesk;
 use belfry::intake::pauses::Pausing;
 use belfry::intake::preferences::PreferenceDesk;
+use belfry::intake::privacy::Privacy;
 use belfry::intake::registrar::Registrar;
 use belfry::intake::restored::Restored;
 use belfry::intake::schedules::ScheduleDesk;
@@ -148,6 +149,7 @@ impl Bed {
             broadcasts: Arc::new(BroadcastDesk::new(intake.clone(), store.clone(), store.clone())),
             deliveries: ports.deliveries,
             api_keys: store.clone(),
+            privacy: Privacy::new(intake.clone(), store.clone(), store.clone(), store.clone()),
             restored: Arc::new(Restored::new(store.clone(), store.clone(), clock.clone(), facts.clone())),
             registrar: Arc::new(Registrar::new(store.clone(), clock.clone(), &[7; 32])),
             blocklist: Arc::new(Blocklist::new(store.clone(), clock.clone(), ports.policy.clone(), &[7; 32])),

@@ -96,6 +96,11 @@ impl MailServer {
         });
     }
 
+    /// Postfix's own.
+    pub fn log_file(&self) -> std::path::PathBuf {
+        self.folder.path().join("log")
+    }
+
     /// What both said, for a failing test.
     pub fn logs(&self) -> String {
         let root = self.folder.path();

@@ -24,10 +24,11 @@ const ARROWS: &[(&str, &[&str])] = &[
     // It has what it sends accepted through the one door.
     ("schedules", &["ports", "facts", "intake"]),
     ("walker", &["ports", "facts", "intake"]),
+    ("reconcile", &["ports", "facts", "intake"]),
     ("admin", &["ports", "content"]),
-    ("http", &["admin", "ports", "facts", "intake", "content"]),
     // `http` for keys, limits and the way of a letter, which are the same at every door.
     ("smtp_in", &["ports", "facts", "intake", "http"]),
+    ("http", &["admin", "ports", "facts", "intake", "content", "reconcile"]),
     // The lanes' depths, the clock their age is told by, and how lines should look.
     ("telemetry", &["facts", "ports", "config"]),
     // Each channel owns the type of its `[providers.<name>]`, the Redis store that of its section.
@@ -50,6 +51,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ports",
             "schedules",
             "queues",
+            "reconcile",
             "transport",
             "smtp_in",
             "store",
@@ -60,7 +62,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     // Reached from a command alone: what it can switch off must be nothing to those who serve.
     ("ops", &["ports", "facts", "intake", "engine", "machine", "queues"]),
     // `http` for the form of API keys alone.
-    ("cli", &["app", "config", "content", "http", "machine", "ops", "ports", "telemetry", "text_file"]),
+    ("cli", &["app", "config", "content", "http", "machine", "ops", "ports", "reconcile", "telemetry", "text_file"]),
     // `main.rs` and `lib.rs` themselves.
     ("", &["cli"]),
 ];

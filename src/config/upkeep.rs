@@ -1,0 +1,75 @@
+//! `[archive]` and `[reconcile]`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Config, SinkConfig};
+use crate::ports::span::Span;
+
+const DAY: u64 = 24 * 3_600;
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ArchiveConfig {
+    pub path: Option<PathBuf>,
+    pub rotate_after: Span,
+    pub rotate_mib: u32,
+    pub keep: Option<Span>,
+    pub transport: Option<String>,
+    pub to: Option<String>,
+}
+
+impl ArchiveConfig {
+    #[must_use]
+    pub const fn is_on(&self) -> bool {
+        self.path.is_some() || self.transport.is_some()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReconcileConfig {
+    pub every: Option<Span>,
+    pub delay: Span,
+    pub look_back: Span,
+    pub time_zone: Option<String>,
+    /// By provider.
+    #[serde(default)]
+    pub logs: BTreeMap<String, Vec<PathBuf>>,
+}
+
+impl Config {
+    /// Each key that is wrong, and what would be right.
+    pub(super) fn wrong_upkeep(&self) -> Vec<(String, String)> {
+        let (archive, reconcile) = (&self.archive, &self.reconcile);
+        let within = |span: Span, least, most| (Span::secs(least)..=Span::secs(most)).contains(&span);
+        let is_zone = |name: &String| jiff::tz::TimeZone::get(name).is_ok();
+        let rules = [
+            (archive.path.as_ref().is_none_or(|it| !it.as_os_str().is_empty()), "archive.path", "must name a folder"),
+            (archive.path.is_none() || archive.transport.is_none(), "archive.transport", "cannot stand beside path"),
+            (archive.to.is_none() || archive.transport.is_some(), "archive.to", "needs a transport beside it"),
+            (archive.keep.is_none() || archive.path.is_some(), "archive.keep", "is for files: it needs a path"),
+            (archive.keep.is_none_or(|it| it >= Span::secs(DAY)), "archive.keep", "must be 1d at the least"),
+            (within(archive.rotate_after, 1, 31 * DAY), "archive.rotate_after", "must be from 1s to 31d"),
+            ((1..=1_024).contains(&archive.rotate_mib), "archive.rotate_mib", "must be from 1 to 1024"),
+            (reconcile.every.is_none_or(|it| within(it, 1, 7 * DAY)), "reconcile.every", "must be from 1s to 7d"),
+            (within(reconcile.delay, 0, 7 * DAY), "reconcile.delay", "must be 7d at the most"),
+            (within(reconcile.look_back, 0, 90 * DAY), "reconcile.look_back", "must be 90d at the most"),
+            (reconcile.time_zone.iter().all(is_zone), "reconcile.time_zone", "must be a name such as Europe/Stockholm"),
+        ];
+        let broken = rules.into_iter().filter(|(holds, ..)| !holds);
+        let mut found: Vec<(String, String)> = broken.map(|(_, key, must)| (key.into(), must.into())).collect();
+        if let Some(transport) = archive.transport.clone() {
+            let sink = SinkConfig { transport, to: archive.to.clone().unwrap_or_default(), ..SinkConfig::default() };
+            let broken = self.of_sink(&sink).into_iter().filter(|(holds, ..)| !holds);
+            found.extend(broken.map(|(_, key, must)| (format!("archive.{key}"), must.into())));
+        }
+        for (name, _) in reconcile.logs.iter().filter(|(name, it)| it.is_empty() || !self.providers.contains_key(*name))
+        {
+            found.push((format!("reconcile.logs.{name}"), "must be one of [providers], with at least one file".into()));
+        }
+        found
+    }
+}
