@@ -71,7 +71,8 @@ pub struct Effects {
 }
 
 impl Effects {
-    pub(super) fn count(&self) -> usize {
+    #[must_use]
+    pub fn count(&self) -> usize {
         self.all.len()
     }
 

@@ -9,6 +9,7 @@
 mod answers;
 mod callbacks;
 mod doors;
+mod logs;
 mod mutate;
 mod requests;
 mod texts;

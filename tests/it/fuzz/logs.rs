@@ -1,0 +1,18 @@
+//! Relays' and providers' logs, as reconciliation reads them.
+
+use belfry::reconcile::logs::Logs;
+use belfry_domain::UnixMs;
+
+use super::{NOW, fuzz};
+
+#[test]
+fn no_line_keeps_a_log_from_being_read() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let logs = Logs { files: [("main".into(), vec![file.path().into()])].into(), time_zone: Some("UTC".into()) };
+    fuzz("relay_log", 800, move |log| {
+        std::fs::write(&file, log).unwrap();
+        let count = logs.read(UnixMs(0), NOW, &mut |_, _| true).unwrap().count();
+        assert!(count <= log.len() / 16, "{count} effects");
+        count > 0
+    });
+}
