@@ -71,8 +71,7 @@ pub struct Effects {
 }
 
 impl Effects {
-    #[must_use]
-    pub fn count(&self) -> usize {
+    pub(super) fn count(&self) -> usize {
         self.all.len()
     }
 
