@@ -4,10 +4,10 @@ const fs = require("node:fs");
 const { once } = require("node:events");
 
 // Two gateways for texts in one server.
-const gateway = { texts: [], refuses: null };
+const gateway = { texts: [], refuses: [] };
 const server = require("node:http").createServer(async (request, response) => {
   const [name, text] = [request.url.slice(1), JSON.parse(Buffer.concat(await request.toArray()))];
-  if (gateway.refuses === name) return response.writeHead(401).end();
+  if (gateway.refuses.includes(name)) return response.writeHead(401).end();
   response.end(JSON.stringify({ id: `SM${gateway.texts.push({ name, ...text })}` }));
 });
 const templates = fs.mkdtempSync(`${require("node:os").tmpdir()}/templates`);
@@ -182,18 +182,27 @@ async function orders({ url, api, send, page, until, open, sees, enter, picture 
   await order("first", "Take back");
   await goesThrough("first");
 
-  // One that gets nothing is tried with a message of its peer's.
-  gateway.refuses = "first";
+  // One that is diverted gets nothing by which to show that it is mended, unless it is tried.
+  gateway.refuses = ["first"];
   await goesThrough("second");
   await order("first", "Divert");
-  await until("the order is in force", async () =>
-    (await goesThrough("second")).timeline.some((it) => /diverted/.test(it.text)),
-  );
-  gateway.refuses = null;
+  const says = (sent, words) => sent.timeline.some((it) => it.text?.includes(words));
+  await until("the order is in force", async () => says(await goesThrough("second"), "diverted"));
+  gateway.refuses = [];
   await order("first", "Try one");
-  assert((await goesThrough("first")).timeline.some((it) => /wanted the other tried/.test(it.text)));
+  await goesThrough("first");
   await order("first", "Take back");
   await goesThrough("first");
+
+  // Nor does a standby.
+  gateway.refuses = ["first", "second"];
+  const id = await send(text("+12025550122"));
+  await page.locator("section.bad", { hasText: "second sms" }).waitFor();
+  gateway.refuses = ["second"];
+  await until("it is out", async () => (await api("GET", `/v1/notifications/${id}`)).state === "accepted");
+  gateway.refuses = [];
+  await order("second", "Try one");
+  assert(says(await goesThrough("second"), "wanted the other tried"));
 }
 
 async function stopping({ url, api, send, page, open, sees, enter }) {
