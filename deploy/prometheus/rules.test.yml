@@ -282,6 +282,30 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryMailboxAway", alertstate="firing", job="belfry", severity="warning", provider="main"}' }
 
+  - name: the archive cannot be written on one of two nodes
+    interval: 1m
+    input_series:
+      - { series: 'belfry_archive_failing{job="belfry", instance="a"}', values: '0 1x30' }
+      - { series: 'belfry_archive_failing{job="belfry", instance="b"}', values: '0x31' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryArchiveFailing", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 17m
+        expr: 'ALERTS{alertname="BelfryArchiveFailing", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryArchiveFailing", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: the first reconciliation with findings
+    interval: 1m
+    input_series:
+      - { series: 'belfry_reconcile_runs_total{job="belfry", instance="a", end="clean"}', values: '0+1x20' }
+      - { series: 'belfry_reconcile_runs_total{job="belfry", instance="a", end="findings"}', values: '_x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryReconcileNotClean", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryReconcileNotClean", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryReconcileNotClean", alertstate="firing", job="belfry", severity="warning", end="findings"}' }
+
   - name: two nodes refuse a reload
     interval: 1m
     input_series:

@@ -277,6 +277,29 @@ groups:
           description: "Bounces and complaints wait there and suppress nobody meanwhile. The log says why."
           runbook: docs/runbooks.md#mailbox_away
 
+      - alert: BelfryArchiveFailing
+        expr: max without (instance, pod) (belfry_archive_failing) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The archive cannot be written."
+          description: "Records stay in the store meanwhile, which grows. The log says why."
+          runbook: docs/runbooks.md#archive_failing
+
+      - alert: BelfryReconcileNotClean
+        expr: |
+          sum without (instance, pod) (
+            increase(belfry_reconcile_runs_total{end!="clean"}[1h]) > 0
+            or (belfry_reconcile_runs_total{end!="clean"} > 0 unless belfry_reconcile_runs_total offset 1h)
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "A reconciliation has ended: {{ $labels.end }}."
+          description: "Intents and effects disagree, or could not be compared. The dashboard has the report."
+          runbook: docs/runbooks.md#reconcile_not_clean
+
       - alert: BelfryReloadRefused
         expr: |
           sum without (instance, pod) (

@@ -51,6 +51,7 @@ fn facts() -> Vec<Fact> {
         Fact::ReloadRefused { problem: main() },
         Fact::HttpAnswered { route: "/v1/notifications", method: "POST", status: 503, took },
         Fact::Watch(WatchNews::SpanDropped),
+        Fact::Upkeep(belfry::facts::UpkeepNews::NotReconciled { report: main(), why: main() }),
         Fact::Watch(WatchNews::Alert { to: main(), kind: main(), about: main(), over: false, failed: Some(main()) }),
     ];
     let steps = [
