@@ -20,6 +20,7 @@ use belfry::ports::paces::Paces;
 use belfry::ports::pauses::Board;
 use belfry::ports::preferences::PreferenceBook;
 use belfry::ports::recipients::Recipients;
+use belfry::ports::retention::Retention;
 use belfry::ports::schedules::Schedules;
 use belfry::ports::store_news::Unwatched;
 use belfry::ports::suppressions::Suppressions;
@@ -82,6 +83,7 @@ pub(crate) struct Opened {
     pub suppressions: Arc<dyn Suppressions>,
     pub preferences: Arc<dyn PreferenceBook>,
     pub gatherings: Arc<dyn Gatherings>,
+    pub retention: Arc<dyn Retention>,
     pub documents: Arc<dyn Documents>,
     pub pauses: Arc<Board>,
     pub schedules: Arc<dyn Schedules>,
@@ -107,6 +109,7 @@ impl Opened {
                     suppressions: store.clone(),
                     preferences: store.clone(),
                     gatherings: store.clone(),
+                    retention: store.clone(),
                     documents: store.clone(),
                     pauses: Arc::new(Board::new(store.clone())),
                     schedules: store.clone(),
@@ -142,6 +145,7 @@ fn open_redis(at: &str) -> Result<Opened> {
         suppressions: store.clone(),
         pauses: Arc::new(Board::new(store.clone())),
         gatherings: store.clone(),
+        retention: store.clone(),
         documents: store.clone(),
         schedules: store.clone(),
         broadcasts: store.clone(),

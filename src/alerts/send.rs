@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_domain::{ChannelKind, DeliveryId, KeyKind, NotificationId, Outcome, UnixMs, child_key};
+use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, Outcome, UnixMs, child_key};
 use serde_json::json;
 
 use super::Plan;
 use super::book::{Notice, TURN};
 use crate::ports::channel::{Call, Channel, LeaseGate};
 use crate::ports::clock::Clock;
-use crate::ports::message::{Address, EmailMessage, Mailbox, Outgoing, Rendered};
+use crate::ports::message::{ALERT_MARK, Address, EmailMessage, Mailbox, Outgoing, Rendered};
 use crate::ports::span::Span;
 
 const PATIENCE: Duration = Duration::from_secs(TURN.as_secs() / 4);
@@ -107,7 +107,7 @@ impl Plan {
             delivery: DeliveryId(key),
             send: 1,
             send_key: key,
-            message_key: key,
+            message_key: Key::from_bytes(std::array::from_fn(|at| *ALERT_MARK.get(at).unwrap_or(&key.as_bytes()[at]))),
             created_at: at,
             expires_at: at.plus(Duration::from_secs(24 * 3_600)),
             address: target.address.clone(),

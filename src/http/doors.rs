@@ -198,7 +198,10 @@ async fn apprise(
     let key = match given {
         Some(key) => key,
         None if within.is_zero() => intake.key_for_once(),
-        None => api.stored("occasion", intake.occasion(caller, &letter.essence, within)).await?,
+        None => {
+            let likeness = letter.likeness();
+            api.stored("occasion", intake.occasion(caller, (&likeness, &likeness), within)).await?
+        }
     };
     api.relay(caller, Letter { key: format!("apprise {key}"), traceparent: trace, ..letter }).await.map(Json)
 }
@@ -227,10 +230,18 @@ async fn alertmanager(
     let target = api.target(caller, &name)?;
     let body = api.json_body(request, MOST_BATCH).await?;
     let bytes = body.bytes.clone();
-    let read = move || Group::read(&bytes).map(|group| (group.state(), group.letter(&target))).map_err(invalid);
-    let (state, letter) = off_thread(read).await?;
+    let read =
+        move || Group::read(&bytes).map(|group| (group.name(), group.state(), group.letter(&target))).map_err(invalid);
+    let (group, state, letter) = off_thread(read).await?;
+    // A 200 would be counted as delivered.
+    if letter.to.is_empty() {
+        let detail =
+            "must have a severity that is a tag of one of the target's destinations, or the target one without tags";
+        return Err(invalid(FieldProblem::new("/alerts", detail)));
+    }
+    let [group, state] = [group, state].map(|it| format!("{name} {it}"));
     count(&api, &allowed, &letter)?;
-    let key = api.stored("occasion", api.deps.intake.occasion(caller, &format!("{name} {state}"), within)).await?;
+    let key = api.stored("occasion", api.deps.intake.occasion(caller, (&group, &state), within)).await?;
     api.relay(caller, Letter { key: format!("alerts {key}"), ..letter }).await.map(Json)
 }
 

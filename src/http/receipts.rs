@@ -74,7 +74,7 @@ fn unverified(_: Unverified) -> Problem {
     Problem::new(
         Code::Unverified,
         "No provider of this name has signed it. Is its secret the one that is configured here, and http.public_url \
-         the address that was called?",
+         the address that was called? A mail that is posted has to hold the sealed mark of one of ours.",
     )
 }
 

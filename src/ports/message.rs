@@ -5,6 +5,9 @@ use std::fmt;
 use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, UnixMs, child_key};
 use serde::{Deserialize, Serialize};
 
+/// What the Message-ID of an alert to operators begins with. It is of no notification, so reconciling passes it over.
+pub const ALERT_MARK: &[u8] = b"alert";
+
 /// An address, number, token or endpoint. Printing it prints nothing: it must never reach a log,
 /// a label, an error or a URL of ours.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

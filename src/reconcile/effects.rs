@@ -8,6 +8,7 @@ use belfry_domain::{ChannelKind, DeliveryId, Key, UnixMs};
 use super::LogRead;
 use super::intents::{Expected, Sent};
 use crate::intake::address;
+use crate::ports::message::ALERT_MARK;
 use crate::ports::message::Address;
 
 /// One message that a provider took.
@@ -53,7 +54,13 @@ pub fn key_in(text: &str) -> Option<Key> {
         let (delivery, send) = rest.split_once('_').unwrap_or((rest, "1"));
         return Some(DeliveryId(delivery.parse().ok()?).send_key(send.parse().ok()?));
     }
-    text.trim().trim_start_matches('<').split(['@', '>']).next()?.parse().ok()
+    text.trim()
+        .trim_start_matches('<')
+        .split(['@', '>'])
+        .next()?
+        .parse()
+        .ok()
+        .filter(|key: &Key| !key.as_bytes().starts_with(ALERT_MARK))
 }
 
 /// Whether a provider's id may stand in a report: nothing that could be an address, or steer a terminal.
@@ -71,7 +78,8 @@ pub struct Effects {
 }
 
 impl Effects {
-    pub(super) fn count(&self) -> usize {
+    #[must_use]
+    pub fn count(&self) -> usize {
         self.all.len()
     }
 

@@ -170,10 +170,12 @@ impl Session {
     }
 
     fn add(&mut self, recipient: String) -> &'static str {
+        // More than a key may call at once would be refused for good after DATA; told here, the client splits the mail.
+        let most = (self.api.deps.limit)().map_or(usize::MAX, |it| it.burst() as usize).min(MOST_DESTINATIONS);
         match &mut self.envelope {
             None => "503 5.5.1 Say MAIL first",
             Some(_) if address::email(&recipient).is_err() => "553 5.1.3 That is no address that can be sent to",
-            Some(all) if all.len() >= MOST_DESTINATIONS => "452 4.5.3 Too many recipients; send the rest apart",
+            Some(all) if all.len() >= most => "452 4.5.3 Too many recipients; send the rest apart",
             Some(all) => {
                 if !all.contains(&recipient) {
                     all.push(recipient);

@@ -94,7 +94,9 @@ async fn of_row<'a>(client: &Client, sent: &'a Sent) -> Result<(&'a Sent, Vec<No
         Name::Key(key) => ("keys".to_owned(), json!([key])),
         Name::Reference(reference) => ("reference".to_owned(), json!(reference)),
     }]);
-    filter.extend(sent.what.to.iter().map(|to| ("address".to_owned(), json!(to))));
+    // nodemailer's `to` may have a name before it.
+    let bare = |to: &str| to.strip_suffix('>').and_then(|it| it.rsplit_once('<')).map_or(to, |(_, it)| it).to_owned();
+    filter.extend(sent.what.to.iter().map(|to| ("address".to_owned(), json!(bare(to)))));
     let mut all = Vec::new();
     let at_line = |it: Failure| Failure { text: format!("line {}: {}", sent.line, it.text), ..it };
     search(client, filter, |it| all.push(it)).await.map_err(at_line)?;

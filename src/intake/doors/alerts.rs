@@ -81,6 +81,12 @@ impl Group {
         json!([self.receiver, self.org_id, self.group_key, self.truncated_alerts, each.collect::<Vec<_>>()]).to_string()
     }
 
+    /// Which group it is, in whatever state.
+    #[must_use]
+    pub fn name(&self) -> String {
+        json!([self.receiver, self.org_id, self.group_key]).to_string()
+    }
+
     /// Without its key. To the destinations without tags, and to those whose tag is the severity of one of its alerts.
     #[must_use]
     pub fn letter(&self, target: &Target) -> Letter {
@@ -89,7 +95,10 @@ impl Group {
         let title = own(&self.title).unwrap_or_else(|| self.heading(firing));
         let text = cut(&own(&self.message).unwrap_or_else(|| self.list()), LONGEST_TEXT);
         let severities: BTreeSet<_> = self.alerts.iter().filter_map(|it| it.labels.get("severity")).collect();
-        let fits = |entry: &&Entry| entry.tags.is_empty() || entry.tags.iter().any(|tag| severities.contains(tag));
+        let fits = |entry: &&Entry| {
+            entry.tags.is_empty()
+                || entry.tags.iter().any(|tag| severities.iter().any(|it| it.eq_ignore_ascii_case(tag)))
+        };
         let name =
             self.common_labels.as_ref().and_then(|it| it.get("alertname")).map(|it| cut(&one_line(it), MOST_NAME));
         let mut about = Map::from_iter([("class".to_owned(), json!(target.class))]);

@@ -1,10 +1,14 @@
 //! A mail as SMTP brings it. It is taken apart and made anew, not relayed: a copy for each recipient of the envelope.
 
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
 use belfry_domain::timeline::Hop;
-use mail_parser::{Addr, Address, Message, MessagePart, MimeHeaders as _, PartType};
+use mail_parser::{Addr, Address, Message, MessagePart, MimeHeaders as _};
 use serde_json::{Map, Value, json};
 
-use super::{Addressee, Letter, essence, mime, one_line};
+use super::{Addressee, Letter, essence, mime, one_line, printable};
+use crate::intake::address;
 use crate::intake::plan::{well_formed_trace, wrong_key};
 use crate::intake::submission::MOST_NAME;
 use crate::ports::doors::{Destination, SmtpRules};
@@ -67,7 +71,7 @@ fn people<'a, 'x>(header: Option<&'a Address<'x>>) -> impl Iterator<Item = &'a A
     header.into_iter().flat_map(Address::iter)
 }
 
-fn content(raw: &[u8], message: &Message<'_>) -> Result<Map<String, Value>, &'static str> {
+fn content<'x>(raw: &[u8], message: &'x Message<'x>) -> Result<Map<String, Value>, &'static str> {
     let is_sealed = |part: &MessagePart<'_>| {
         let sealed = ["signed", "encrypted", "pkcs7-mime", "x-pkcs7-mime"];
         part.content_type().and_then(|it| it.subtype()).is_some_and(|it| sealed.contains(&it))
@@ -78,27 +82,39 @@ fn content(raw: &[u8], message: &Message<'_>) -> Result<Map<String, Value>, &'st
     if message.parts.iter().any(|part| part.is_encoding_problem) {
         return Err("one of its parts does not decode, or lacks its closing boundary");
     }
-    let is_text = |part: &&MessagePart<'_>| matches!(part.body, PartType::Text(_));
-    let text = joined(message.text_body.iter().filter_map(|id| message.part(*id)).filter(is_text))?;
-    let html = joined(message.html_body.iter().filter_map(|id| message.part(*id)).filter(|it| it.is_text_html()))?;
+    // The parser takes every text that is shown inline for a body, a file with a name too.
+    let is_file = |id: &u32| {
+        let is_first = [&message.text_body, &message.html_body].iter().any(|all| all.first() == Some(id));
+        !is_first && message.part(*id).is_some_and(|it| it.attachment_name().is_some())
+    };
+    let bodies = |all: &[u32]| -> Vec<(usize, &MessagePart<'_>)> {
+        let shown = all.iter().enumerate().filter(|(_, id)| !is_file(id));
+        shown.filter_map(|(at, id)| Some((at, message.part(*id).filter(|it| it.is_text())?))).collect()
+    };
+    let text = joined(&bodies(&message.text_body), |it| !it.is_text_html(), |at| message.body_text(at))?;
+    let html = joined(&bodies(&message.html_body), |it| it.is_text_html(), |at| message.body_html(at))?;
     let subject = one_line(message.subject().unwrap_or_default());
     if subject.contains(char::REPLACEMENT_CHARACTER) {
         return Err(CHARSET);
     }
     let is_body = |id: &u32| {
         let shown = message.text_body.contains(id) || message.html_body.contains(id);
-        shown && message.part(*id).is_some_and(MessagePart::is_text)
+        shown && !is_file(id) && message.part(*id).is_some_and(MessagePart::is_text)
     };
-    let attached = message.attachments.iter().filter(|id| !is_body(id)).filter_map(|id| message.part(*id));
+    let all: BTreeSet<_> =
+        [&message.attachments, &message.text_body, &message.html_body].into_iter().flatten().collect();
+    let attached = all.into_iter().filter(|id| !is_body(id)).filter_map(|id| message.part(*id));
     let attached: Option<Vec<Value>> = attached.zip(1..).map(|(it, at)| mime::attachment(raw, it, at, &html)).collect();
     let attached = attached.ok_or("one of its attachments does not decode")?;
     let boxes = |header| people(header).filter_map(|it| Some(mime::mailbox(it.name(), it.address()?)));
+    // Cron writes as plain `root`: then it is from the provider's own sender.
+    let from = boxes(message.from()).find(|it| address::mailbox(it).is_ok());
     let parts = [
         ("subject", json!(if subject.is_empty() { "(no subject)" } else { &subject })),
         // A mail may be nothing but its subject, or its file.
         ("text", json!(if text.is_empty() && html.is_empty() { "\n" } else { &text })),
         ("html", json!(html)),
-        ("from", json!(boxes(message.from()).next().unwrap_or_default())),
+        ("from", json!(from.unwrap_or_default())),
         ("reply_to", boxes(message.reply_to()).collect()),
         ("headers", headers(message)),
         ("attachments", Value::Array(attached)),
@@ -108,16 +124,25 @@ fn content(raw: &[u8], message: &Message<'_>) -> Result<Map<String, Value>, &'st
 
 const CHARSET: &str = "its text is not in UTF-8, nor in a declared character set of single bytes";
 
+/// All that a reader of one form is shown, each part `in_form`; nothing where none `is_of_form`. Parts that follow each
+/// other are no alternatives: without the conversion a reader of HTML would see a footer, and not the text above it.
 /// Refused rather than sent garbled.
-fn joined<'a, 'x: 'a>(parts: impl Iterator<Item = &'a MessagePart<'x>>) -> Result<String, &'static str> {
+fn joined<'a>(
+    parts: &[(usize, &MessagePart<'_>)],
+    is_of_form: impl Fn(&MessagePart<'_>) -> bool,
+    in_form: impl Fn(usize) -> Option<Cow<'a, str>>,
+) -> Result<String, &'static str> {
     let mut all = Vec::new();
-    for part in parts {
-        let text = part.text_contents().unwrap_or_default();
+    if !parts.iter().any(|(_, part)| is_of_form(part)) {
+        return Ok(String::new());
+    }
+    for (at, part) in parts {
+        let text = in_form(*at).unwrap_or_default();
         let charset = part.content_type().and_then(|it| it.attribute("charset")).unwrap_or_default();
         if text.contains(char::REPLACEMENT_CHARACTER) && !charset.eq_ignore_ascii_case("utf-8") {
             return Err(CHARSET);
         }
-        all.push(text.replace("\r\n", "\n"));
+        all.push(printable(&text.replace("\r\n", "\n")));
     }
     Ok(all.join("\n"))
 }

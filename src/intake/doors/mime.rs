@@ -20,7 +20,8 @@ pub(super) const ANY_TYPE: &str = "application/octet-stream";
 pub(super) fn parse(raw: &[u8]) -> Option<Message<'_>> {
     let name = b"content-type";
     let types = raw.windows(name.len()).filter(|it| it[0] | 0x20 == b'c' && it.eq_ignore_ascii_case(name));
-    (types.count() <= MOST_TYPES).then(|| MessageParser::default().parse(raw))?
+    // With debug assertions the parser breaks on a part that is cut off within its headers.
+    (types.count() <= MOST_TYPES).then(|| std::panic::catch_unwind(|| MessageParser::default().parse(raw)).ok()?)?
 }
 
 /// As its sender had it: the parser turns text into UTF-8, which a file must be spared.

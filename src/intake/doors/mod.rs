@@ -5,15 +5,17 @@ pub mod alerts;
 pub mod apprise;
 pub mod mail;
 mod mime;
+mod occasions;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_domain::timeline::Hop;
-use belfry_domain::{ChannelKind, UnixMs, hex};
-use serde::{Deserialize, Serialize};
+use belfry_domain::{ChannelKind, hex};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
+use self::occasions::Occasions;
 use super::accept::{Candidate, Intake};
 use super::caller::Caller;
 use super::canonical::fingerprint;
@@ -22,7 +24,6 @@ use super::stored::Asker;
 use super::{address, json};
 use crate::ports::StoreError;
 use crate::ports::doors::Destination;
-use crate::ports::vault::Document;
 
 /// In characters. Two segments of an SMS; what Discord takes; what fits a push in any script; a subject.
 const SMS: usize = 300;
@@ -61,7 +62,27 @@ impl From<Destination> for Addressee {
     }
 }
 
+impl Addressee {
+    /// The same however it is spelled.
+    fn place(&self) -> (&'static str, String) {
+        match &self.at {
+            Destination::Email(email) => ("email", address::normal(ChannelKind::Email, email)),
+            Destination::Phone(place) => ("sms", place.clone()),
+            Destination::Recipient(place) => ("recipient", place.clone()),
+            Destination::Chat(place) => ("chat", place.clone()),
+            Destination::Webhook(place) => ("webhook", place.clone()),
+        }
+    }
+}
+
 impl Letter {
+    /// All that tells it from another, for where it has no key.
+    #[must_use]
+    pub fn likeness(&self) -> String {
+        let places: BTreeSet<_> = self.to.iter().map(Addressee::place).collect();
+        json!([self.essence, self.content.get("webhook").map(|it| &it["type"]), places]).to_string()
+    }
+
     /// About the bytes of one copy.
     #[must_use]
     pub fn weight(&self) -> usize {
@@ -94,32 +115,13 @@ impl Letter {
     }
 }
 
-/// Since when the same is taken for a repeat, where its sender gives no key.
-#[derive(Deserialize, Serialize)]
-struct Occasion {
-    began: UnixMs,
-    until: UnixMs,
-}
-
-impl Document for Occasion {
-    fn kept_until(&self) -> Option<UnixMs> {
-        Some(self.until)
-    }
-}
-
 impl Intake {
     /// Reads and plans the copy for one destination. Does no I/O.
     ///
     /// # Errors
     /// Never, but for a fault of Belfry's own.
     pub fn prepare_copy(&self, asker: Asker<'_>, letter: &Letter, one: &Addressee) -> Result<Candidate, StoreError> {
-        let (kind, place) = match &one.at {
-            Destination::Email(email) => ("email", address::normal(ChannelKind::Email, email)),
-            Destination::Phone(place) => ("sms", place.clone()),
-            Destination::Recipient(place) => ("recipient", place.clone()),
-            Destination::Chat(place) => ("chat", place.clone()),
-            Destination::Webhook(place) => ("webhook", place.clone()),
-        };
+        let (kind, place) = one.place();
         // Keyed: an id must not let anybody try out whose it is.
         let whose = hex(&self.secret().hash(&[b"destination", kind.as_bytes(), place.as_bytes()]));
         // With a space, which no Idempotency-Key has.
@@ -135,18 +137,20 @@ impl Intake {
         Ok(Candidate::derived(identity(asker.caller, &arrival.key, None), letter.via, print, made))
     }
 
-    /// A key that is the same for `what` until `within` has passed since it was first asked for, on any node. Slots
+    /// A key that is the same for `what` is said `about` one thing while its [occasion](Occasions) lasts, on any node. Slots
     /// of the clock would part a retry from its first copy at each of their edges.
     ///
     /// # Errors
     /// [`StoreError`]: it may be asked again.
-    pub async fn occasion(&self, caller: &Caller, what: &str, within: Duration) -> Result<String, StoreError> {
-        let what = hex(&self.secret().hash(&[b"occasion", what.as_bytes()]));
-        let (name, now) = (caller.owner().key("occasion", &[&caller.namespace, &what]), self.ports.clock.now());
-        let began = |kept: &mut Option<Occasion>| {
-            kept.take_if(|it| it.until <= now);
-            kept.get_or_insert(Occasion { began: now, until: now.plus(within) }).began
-        };
+    pub async fn occasion(
+        &self,
+        caller: &Caller,
+        (about, what): (&str, &str),
+        within: Duration,
+    ) -> Result<String, StoreError> {
+        let [about, what] = [about, what].map(|it| hex(&self.secret().hash(&[b"occasion", it.as_bytes()])));
+        let (name, now) = (caller.owner().key("occasions", &[&caller.namespace, &about]), self.ports.clock.now());
+        let began = |kept: &mut Option<Occasions>| kept.get_or_insert_default().began(&what, now, within);
         Ok(format!("{what}/{}", self.ports.vault.change(name.into(), began).await?.0))
     }
 

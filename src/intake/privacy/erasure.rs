@@ -126,6 +126,9 @@ impl Privacy {
             Stage::DeadLetters(after) => erasing.dead_letters(after).await?,
             Stage::Rest | Stage::Done => erasing.rest(purposes).await?,
         };
+        if let Some(home) = (ports.policy)().regions.of_intent(&caller.tenant, subject.recipient.as_deref()) {
+            erasing.erased.leave(format!("region {}", home.region));
+        }
         let erased = Erased { done: stage == Stage::Done, ..erasing.erased };
         let next = Erasure { leads: erasing.leads, stage, erased: erased.clone(), at: ports.clock.now() };
         // Of two who erase one person at once, the one who is first with a step moves it on.
@@ -207,9 +210,10 @@ impl Erasing<'_> {
         let theirs: Vec<&Delivery> = records.iter().flat_map(|it| self.leads.theirs(self.subject, it)).collect();
         let hashes: BTreeSet<String> = theirs.iter().map(|one| one.address_hash.clone()).collect();
         self.unmask(hashes.into_iter().filter(|hash| !self.leads.has(hash)).collect()).await?;
-        if theirs.iter().any(|one| one.may_have_arrived()) {
+        // Others' copies too: each shows all who are in To and Cc.
+        if records.iter().flat_map(|it| &it.deliveries).any(Delivery::may_have_arrived) {
             let outbox = self.privacy.outbox.list(&self.owner, None, None, super::places::MOST_IN_OUTBOX).await?;
-            let kept = outbox.into_iter().filter(|it| theirs.iter().any(|one| one.id == it.delivery));
+            let kept = outbox.into_iter().filter(|it| records.iter().any(|one| one.notification.id == it.notification));
             self.clear_outbox(kept.map(|it| it.to).collect()).await?;
         }
         let gone = self.privacy.retention.bury_records(records.iter().map(|it| AsRead::of(it)).collect()).await?;

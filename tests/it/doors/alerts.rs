@@ -118,3 +118,14 @@ fn the_same_state_later_is_a_reminder_and_is_sent() {
         live.asked("POST", "/v1/alerts/grafana/ops", None, Some(&json!({"groupKey": "g", "alerts": []})));
     assert_eq!(status, 422, "{told}");
 }
+
+#[test]
+fn an_alert_that_would_reach_nobody_is_refused() {
+    let live = node("[doors.targets.ops]\nto = ['critical=mailto:ops@example.com']", &[]);
+    let mut body = grafana("2021-10-12T07:51:03Z", 44);
+    for (severity, status) in [("warning", 422), ("Critical", 200)] {
+        body["alerts"][0]["labels"]["severity"] = severity.into();
+        assert_eq!(live.asked("POST", "/v1/alerts/grafana/ops", None, Some(&body)).0, status);
+    }
+    assert_eq!(notifications(&live).len(), 1);
+}

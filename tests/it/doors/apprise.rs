@@ -74,6 +74,8 @@ fn without_a_key_each_call_is_new_unless_the_same_is_configured_to_be_a_repeat()
         assert_eq!(twice(), [false, false]);
         live.reload("[doors.apprise]\nsame_within = '1h'");
         assert_eq!(twice(), [false, true]);
+        let mended = json!({"urls": body["urls"], "body": body["body"], "type": "success"});
+        assert_eq!(notify(live, None, &mended).1["replayed"], false);
     });
 }
 

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod apprise;
+mod mime;
 mod shadow;
 mod smtp;
 mod smtp_clients;

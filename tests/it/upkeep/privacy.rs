@@ -252,3 +252,15 @@ fn digests_and_their_items_go_and_no_digest_is_made_of_what_gathered() {
     assert_eq!(live.post("/v1/notifications", "c", &item)["state"], "cancelled");
     assert_eq!((live.get("/v1/notifications")["data"].clone(), outbox(&live)), (json!([]), vec![]));
 }
+
+#[test]
+fn others_copies_of_her_mail_leave_the_outbox_too() {
+    on_both_stores(CONFIG, |live| {
+        let mut hers = mail(&json!({"email": ANN}), "her secret");
+        hers["content"]["cc"] = json!(["carl@example.com"]);
+        sent(live, "hers", &hers);
+        until("both copies are out", PATIENCE, || (outbox(live).len() == 2).then_some(()));
+        assert_eq!(told(live, &["erase", "--address", ANN, "--yes"]).0, 0);
+        assert_eq!(outbox(live), [""; 0]);
+    });
+}
