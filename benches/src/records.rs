@@ -53,9 +53,8 @@ impl Shape {
     /// The numbered notification, planned at `now`, with about 500 bytes of content.
     pub(crate) fn planned(&self, number: usize, now: UnixMs) -> NewNotification {
         let id = NotificationId::http("default", "live", "bench", &format!("order-{number}"));
-        let due = now.plus(self.wait);
-        let send_at = (!self.wait.is_zero()).then_some(due);
-        let expires_at = due.plus(DAY * 3);
+        let send_at = (!self.wait.is_zero()).then_some(now.plus(self.wait));
+        let expires_at = now.plus(self.wait + DAY * 3);
         let delivery = Delivery::new(NewDelivery {
             notification: id,
             channel: self.channel,

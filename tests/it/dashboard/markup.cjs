@@ -91,7 +91,7 @@ function watcher() {
   };
 }
 
-async function markup({ url, page, api, send, until, sees, open, find, act }) {
+async function markup({ url, page, api, send, redis, until, sees, open, find, act }) {
   const ran = [];
   page.on("dialog", (dialog) => ran.push(dialog.dismiss()));
   await page.route(/evil\.test/, (route) => ran.push(route.abort()));
@@ -122,6 +122,18 @@ async function markup({ url, page, api, send, until, sees, open, find, act }) {
   );
   await find(of("reference", 0));
   await sees(of("group", 0));
+
+  // Events.
+  const data = { email: "y@example.com", order: 1 };
+  const made = await each(async (at) => {
+    const event = { specversion: "1.0", source: "/shop", id: of("event", at), type: "shipped", data };
+    redis("XADD", "events", "*", "data", JSON.stringify(event));
+    const found = async () => (await api("POST", "/v1/notifications/search", { event_id: event.id })).data[0];
+    return [(await until("it is accepted", found)).id, [event.id]];
+  });
+  await page.evaluate(async (all) => {
+    for (const [id, texts] of all) await comes(((location.hash = `default/live/notification/${id}`), texts));
+  }, made);
 
   // Messages, in the outbox.
   const bearer = {
