@@ -66,6 +66,11 @@
     if (error.status !== 401) unheard = error.message;
   });
 
+  // It stands in the page, which else is blank until the script has run and the session is known.
+  $effect(() => {
+    if (app.user !== undefined) document.getElementById("early")?.remove();
+  });
+
   const isIn = $derived(!!app.user);
   $effect(() => {
     if (!isIn) return;
