@@ -227,7 +227,7 @@ fn what_the_comments_call_a_default_is_one() {
     // Their keys are files; compared below.
     everything["providers"].as_table_mut().unwrap().retain(|name, _| !WITH_FILES.contains(&name));
     everything["channels"].as_table_mut().unwrap().remove("apns");
-    everything.retain(|name, _| !["traces", "alerts"].contains(&name));
+    everything.retain(|name, _| !["traces", "alerts", "archive", "doors"].contains(&name));
     // No class of the example names its cap; the others need files.
     everything.retain(|name, _| !["caps", "encryption", "transports", "sources", "routes", "sinks"].contains(&name));
     let full = dir.file("full.toml", &toml::to_string(&everything).unwrap());
