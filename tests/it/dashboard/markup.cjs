@@ -91,7 +91,7 @@ function watcher() {
   };
 }
 
-async function markup({ url, page, api, send, redis, until, sees, open, find, act }) {
+async function markup({ url, page, api, send, redis, until, sees, open, find, enter, act }) {
   const ran = [];
   page.on("dialog", (dialog) => ran.push(dialog.dismiss()));
   await page.route(/evil\.test/, (route) => ran.push(route.abort()));
@@ -165,7 +165,21 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, ac
   await act("Show what was sent");
   await page.frameLocator("iframe").getByText("Hello").waitFor();
 
-  // What users and their keys write.
+  // Devices, forty to a recipient.
+  await open("recipients");
+  for (const from of [0, 40, 80, 120, 160]) {
+    const numbers = [...CORPUS.keys()].slice(from, from + 40);
+    const device = (at) => ({ kind: "fcm", token: `${at}:${"t".repeat(150)}`, app: of("app", at) });
+    await each((at) => api("PUT", `/v1/recipients/r${from}/devices/d${at}`, device(at)), numbers);
+    await enter("Recipient", `r${from}`);
+    await page.evaluate(
+      (it) => comes(it),
+      numbers.map((at) => of("app", at)),
+    );
+  }
+
+  // What users and their keys write. From another screen: a list is read when its own is opened.
+  await open("nodes");
   await each((at) =>
     api("POST", "/v1/suppressions", { channel: "email", address: `z${at}@example.com`, note: of("note", at) }),
   );
