@@ -304,6 +304,7 @@ impl Shared {
         self.keep_running("pacer", pacer::run);
         self.keep_running("claimer", claimer::run);
         self.keep_running("renewer", renewer::run);
+        self.keep_running("sparing", spare::run);
         let inbox = Arc::new(tokio::sync::Mutex::new(receipts));
         self.keep_running("receipts", move |shared| receipts::run(shared, inbox.clone()));
     }

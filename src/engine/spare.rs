@@ -6,8 +6,9 @@ use std::time::Duration;
 use belfry_domain::delivery::State;
 use belfry_domain::{Delivery, Event};
 
+use super::Shared;
 use super::attempt::Work;
-use super::settle::Unapplied;
+use super::settle::{SharedRef, Unapplied};
 use crate::facts::{Fact, ProviderNews};
 use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
@@ -18,6 +19,8 @@ use crate::ports::recipients::{DeadToken, MOST_DEAD};
 const PAGES: usize = 4;
 /// How long after a look at the stored words of an owner there is another.
 pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(60);
+/// How long after something could not be taken back it is tried again.
+const TRY_AGAIN: Duration = Duration::from_millis(250);
 
 impl Work<'_> {
     /// Takes back what was put aside before it was clear that it is not the tokens: by this process, and, as the
@@ -43,29 +46,11 @@ impl Work<'_> {
         }
         let mut tokens = 0;
         for (owner, word) in words {
-            tokens += usize::from(self.take_back(provider, owner, word).await);
+            tokens += usize::from(shared.take_back(provider, owner, word).await);
         }
         if tokens > 0 {
             self.news(delivery, ProviderNews::TokensSpared { tokens });
         }
-    }
-
-    /// First the message, then the device and the word of it: whoever dies in between leaves the word to the next.
-    /// Whether all of it was done; else it is later.
-    async fn take_back(&self, provider: &str, owner: Owner, word: DeadToken) -> bool {
-        let deps = &self.shared.deps;
-        let done = match self.put_back(&word).await {
-            Ok(true) => deps.recipients.exhume(&owner, &word).await.map(|()| true),
-            other => other,
-        };
-        let done = done.unwrap_or_else(|why| {
-            deps.facts.record(&Fact::StoreUnavailable { verb: "exhume", why });
-            false
-        });
-        if !done {
-            self.shared.tokens.take_back_later(provider, owner, word);
-        }
-        done
     }
 
     /// What providers of this kind said of the owner's tokens within a wave's time and may be ours, where this
@@ -91,28 +76,45 @@ impl Work<'_> {
         }
         Ok(words)
     }
+}
 
-    /// Queues the message again that the word came of. False where its refusal is not written down yet.
-    async fn put_back(&self, word: &DeadToken) -> Result<bool, StoreError> {
-        let loaded = self.shared.deps.deliveries.load(vec![word.delivery]).await?;
+impl Shared {
+    /// Whether all of it was done; else it is later.
+    async fn take_back(&self, provider: &str, owner: Owner, word: DeadToken) -> bool {
+        let done = self.put_back(&owner, &word).await.unwrap_or_else(|why| {
+            self.deps.facts.record(&Fact::StoreUnavailable { verb: "exhume", why });
+            false
+        });
+        if !done {
+            self.tokens.take_back_later(provider, owner, word);
+        }
+        done
+    }
+
+    /// First the device: a message that is queued while its device is in quarantine ends suppressed. Then the message
+    /// that the word came of, and last the word: whoever dies in between leaves it to the next. False where the refusal
+    /// is not written down yet.
+    async fn put_back(&self, owner: &Owner, word: &DeadToken) -> Result<bool, StoreError> {
+        let loaded = self.deps.deliveries.load(vec![word.delivery]).await?;
         if loaded.iter().any(|one| matches!(one.state, State::Sending { .. })) {
             return Ok(false);
         }
-        if loaded.is_empty() {
-            return Ok(true);
-        }
-        let class = |one: &Delivery| self.shared.class_of(one);
-        match self.shared.apply_until_done(word.delivery, Event::Spared, class, None).await {
-            Ok(()) => Ok(true),
+        self.deps.recipients.revive(owner, word).await?;
+        match self.apply_until_done(word.delivery, Event::Spared, |one| self.class_of(one), None).await {
+            Ok(()) => self.deps.recipients.exhume(owner, word).await.map(|()| true),
             Err(Unapplied::Early) => Ok(false),
             Err(Unapplied::StoreAway(why)) => Err(why),
         }
     }
+}
 
-    /// What could not be taken back at once.
-    pub(super) async fn take_back_the_rest(&self, provider: &str) {
-        for (owner, word) in self.shared.tokens.to_take_back(provider) {
-            self.take_back(provider, owner, word).await;
+/// Takes back what could not be at once. Not with the provider's next call: there may be none.
+pub(super) async fn run(shared: SharedRef) {
+    loop {
+        shared.tokens.something_to_take_back().await;
+        shared.pause(TRY_AGAIN).await;
+        for (provider, owner, word) in shared.tokens.to_take_back() {
+            shared.take_back(&provider, owner, word).await;
         }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_domain::wave::Wave;
+use tokio::sync::Notify;
 
 use super::spare::LOOK_AGAIN;
 use crate::ports::clock::Boot;
@@ -21,6 +22,7 @@ const QUIET: usize = 10_000;
 pub(super) struct Tokens {
     by_provider: Mutex<BTreeMap<String, Heard>>,
     quiet: Mutex<BTreeMap<(String, String), Boot>>,
+    left_over: Notify,
 }
 
 #[derive(Default)]
@@ -87,12 +89,20 @@ impl Tokens {
             list.pop_front();
         }
         list.push_back((owner, word));
+        self.left_over.notify_one();
     }
 
-    /// Here they are forgotten.
-    pub(super) fn to_take_back(&self, provider: &str) -> Vec<(Owner, DeadToken)> {
-        let mut heard = self.heard();
-        heard.get_mut(provider).map(|of| of.to_take_back.drain(..).collect()).unwrap_or_default()
+    pub(super) async fn something_to_take_back(&self) {
+        self.left_over.notified().await;
+    }
+
+    /// Each with its provider. Here they are forgotten.
+    pub(super) fn to_take_back(&self) -> Vec<(String, Owner, DeadToken)> {
+        let mut all = Vec::new();
+        for (provider, of) in self.heard().iter_mut() {
+            all.extend(of.to_take_back.drain(..).map(|(owner, word)| (provider.clone(), owner, word)));
+        }
+        all
     }
 
     /// The provider works again: what it said before makes no wave any more. What was put aside stays to be

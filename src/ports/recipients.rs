@@ -239,8 +239,11 @@ pub trait Recipients: Send + Sync + 'static {
     /// earlier one of the same word. The same call again changes nothing. Durable before it returns.
     async fn bury(&self, owner: &Owner, word: &DeadToken) -> Result<bool, StoreError>;
 
-    /// Takes back what [`Self::bury`] did for `word`: the device is live again where it still stands as that word left
-    /// it, and the token leaves the list, unless another word has taken this one's place there.
+    /// The device is live again where it still stands as `word` left it. The token stays in the list.
+    async fn revive(&self, owner: &Owner, word: &DeadToken) -> Result<(), StoreError>;
+
+    /// Takes back all that [`Self::bury`] did for `word`: as [`Self::revive`], and the token leaves the list, unless
+    /// another word has taken this one's place there.
     async fn exhume(&self, owner: &Owner, word: &DeadToken) -> Result<(), StoreError>;
 
     /// Up to `limit` (at most [`MOST_DEAD`]) tokens of this owner heard of at or after `since`, each once where

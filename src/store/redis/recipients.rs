@@ -204,6 +204,11 @@ impl Recipients for RedisStore {
         Ok(said)
     }
 
+    async fn revive(&self, owner: &Owner, word: &DeadToken) -> Result<()> {
+        self.change_named(owner, word, |device| (registry::exhumed(device, word), true)).await?;
+        self.lasting(self.named_key(owner, word).into_iter().collect()).await
+    }
+
     async fn exhume(&self, owner: &Owner, word: &DeadToken) -> Result<()> {
         let mut written = self.unlist_dead(owner, word).await?;
         self.change_named(owner, word, |device| (registry::exhumed(device, word), true)).await?;

@@ -91,9 +91,16 @@ impl Core {
     /// # Errors
     /// As [`Core::put_profile`].
     pub fn exhume_token(&mut self, owner: &Owner, word: &DeadToken) -> Result<()> {
-        let Some(owner) = self.reads().owner(owner)? else { return Ok(()) };
+        let Some(number) = self.reads().owner(owner)? else { return Ok(()) };
         let place = registry::dead_time(word.heard_at) + &registry::dead_id(word);
-        self.conn.prepare_cached(sql::DROP_DEAD)?.execute(params![owner, place])?;
+        self.conn.prepare_cached(sql::DROP_DEAD)?.execute(params![number, place])?;
+        self.revive_device(owner, word)
+    }
+
+    /// # Errors
+    /// As [`Core::put_profile`].
+    pub fn revive_device(&mut self, owner: &Owner, word: &DeadToken) -> Result<()> {
+        let Some(owner) = self.reads().owner(owner)? else { return Ok(()) };
         let Some((recipient, device)) = self.named_by(owner, word)? else { return Ok(()) };
         match registry::exhumed(device, word) {
             Some(device) => self.put_device(owner, &recipient, &device),

@@ -311,6 +311,11 @@ impl<S: Shell> Recipients for Store<S> {
         self.shell.write(OnDisk, move |core, now| core.bury_token(&owner, &word, now)).await
     }
 
+    async fn revive(&self, owner: &Owner, word: &DeadToken) -> Result<()> {
+        let (owner, word) = (owner.clone(), word.clone());
+        self.shell.write(OnDisk, move |core, _| core.revive_device(&owner, &word)).await
+    }
+
     async fn exhume(&self, owner: &Owner, word: &DeadToken) -> Result<()> {
         let (owner, word) = (owner.clone(), word.clone());
         self.shell.write(OnDisk, move |core, _| core.exhume_token(&owner, &word)).await

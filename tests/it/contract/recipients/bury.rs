@@ -168,6 +168,10 @@ async fn what_was_said_can_be_taken_back(h: Harness) {
     for fault in FAULTS {
         let word = said(fault, 5);
         assert!(h.bury(&word).await);
+        h.store.revive(&acme(), &word).await.unwrap();
+        assert_eq!(h.device("ann", "phone").await.as_ref(), Some(&before));
+        assert_eq!(all_dead(&h, &acme(), UnixMs(0), 10).await, std::slice::from_ref(&word));
+        assert!(h.bury(&word).await);
         for _ in 0..2 {
             h.store.exhume(&acme(), &word).await.unwrap();
             assert_eq!(h.device("ann", "phone").await.as_ref(), Some(&before));
