@@ -44,10 +44,7 @@ impl Work<'_> {
                 }
             }
         }
-        let mut tokens = 0;
-        for (owner, word) in words {
-            tokens += usize::from(shared.take_back(provider, owner, word).await);
-        }
+        let tokens = shared.take_back(provider, words).await;
         if tokens > 0 {
             self.news(delivery, ProviderNews::TokensSpared { tokens });
         }
@@ -79,26 +76,36 @@ impl Work<'_> {
 }
 
 impl Shared {
-    /// Whether all of it was done; else it is later.
-    async fn take_back(&self, provider: &str, owner: Owner, word: DeadToken) -> bool {
-        let done = self.put_back(&owner, &word).await.unwrap_or_else(|why| {
-            self.deps.facts.record(&Fact::StoreUnavailable { verb: "exhume", why });
-            false
-        });
-        if !done {
-            self.tokens.take_back_later(provider, owner, word);
+    /// First all devices: a message that is claimed while its device is in quarantine ends suppressed, and the device may
+    /// stand as another's word left it. Then each message, and last its word: whoever dies in between leaves that to the
+    /// next. Of how many all of it was done; of the others it is later.
+    async fn take_back(&self, provider: &str, words: Vec<(Owner, DeadToken)>) -> usize {
+        let mut revived = Ok(());
+        for (owner, word) in &words {
+            if revived.is_ok() {
+                revived = self.deps.recipients.revive(owner, word).await;
+            }
+        }
+        let mut done = 0;
+        for (owner, word) in words {
+            let put_back = if let Err(why) = &revived { Err(why.clone()) } else { self.put_back(&owner, &word).await };
+            let away = |why| self.deps.facts.record(&Fact::StoreUnavailable { verb: "exhume", why });
+            if put_back.map_err(away) == Ok(true) {
+                done += 1;
+            } else {
+                self.tokens.take_back_later(provider, owner, word);
+            }
         }
         done
     }
 
-    /// First the device: a message that is queued while its device is in quarantine ends suppressed. Then the message
-    /// that the word came of, and last the word: whoever dies in between leaves it to the next. False where the refusal
-    /// is not written down yet.
+    /// Queues the message again that the word came of. False where its refusal is not written down yet.
     async fn put_back(&self, owner: &Owner, word: &DeadToken) -> Result<bool, StoreError> {
         let loaded = self.deps.deliveries.load(vec![word.delivery]).await?;
         if loaded.iter().any(|one| matches!(one.state, State::Sending { .. })) {
             return Ok(false);
         }
+        // Again: its own call may have put the device aside only since.
         self.deps.recipients.revive(owner, word).await?;
         match self.apply_until_done(word.delivery, Event::Spared, |one| self.class_of(one), None).await {
             Ok(()) => self.deps.recipients.exhume(owner, word).await.map(|()| true),
@@ -113,8 +120,8 @@ pub(super) async fn run(shared: SharedRef) {
     loop {
         shared.tokens.something_to_take_back().await;
         shared.pause(TRY_AGAIN).await;
-        for (provider, owner, word) in shared.tokens.to_take_back() {
-            shared.take_back(&provider, owner, word).await;
+        for (provider, words) in shared.tokens.to_take_back() {
+            shared.take_back(&provider, words).await;
         }
     }
 }

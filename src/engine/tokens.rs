@@ -96,13 +96,9 @@ impl Tokens {
         self.left_over.notified().await;
     }
 
-    /// Each with its provider. Here they are forgotten.
-    pub(super) fn to_take_back(&self) -> Vec<(String, Owner, DeadToken)> {
-        let mut all = Vec::new();
-        for (provider, of) in self.heard().iter_mut() {
-            all.extend(of.to_take_back.drain(..).map(|(owner, word)| (provider.clone(), owner, word)));
-        }
-        all
+    /// By provider. Here they are forgotten.
+    pub(super) fn to_take_back(&self) -> Vec<(String, Vec<(Owner, DeadToken)>)> {
+        self.heard().iter_mut().map(|(provider, of)| (provider.clone(), of.to_take_back.drain(..).collect())).collect()
     }
 
     /// The provider works again: what it said before makes no wave any more. What was put aside stays to be

@@ -44,7 +44,7 @@ fn case_11_one_bad_token_is_quarantined_and_a_wave_of_them_opens_the_circuit_and
             std::iter::once(("ann".to_owned(), 1)).chain((2..=8).map(|number| (format!("u{number}"), number)));
         standings.map(|(who, _)| bed.device(&who, "phone")["standing"].clone()).all(|it| it == "live").then_some(())
     });
-    assert_eq!(bed.live.get("/v1/devices/dead")["data"], json!([]));
+    until("none is listed as dead", PATIENCE, || (bed.live.get("/v1/devices/dead")["data"] == json!([])).then_some(()));
     for number in 1..=8 {
         bed.apns.always(&hex(number), Act::Answer { status: 200, body: String::new(), retry_after: None });
     }
