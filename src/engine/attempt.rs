@@ -1,4 +1,7 @@
 //! One claim, from admission to settle: admit, look up, make the message, spend, call, settle.
+//!
+//! Hundreds of attempts wait at once, each with room for the largest step that it may come to. What is seldom done is
+//! boxed, or they push each other out of the processor's caches.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -40,7 +43,7 @@ const WISHES_AWAY: std::time::Duration = std::time::Duration::from_secs(1);
 /// the record of its outcome.
 pub(super) async fn run(
     shared: SharedRef,
-    (claim, look): (Claim, Look),
+    (claim, look): (Box<Claim>, Look),
     place: Place,
     (permit, paced): (Permit, Option<PacedCall>),
 ) {
@@ -52,7 +55,7 @@ pub(super) async fn run(
         Some(rules) => rules.class(class),
         None => class,
     };
-    let held = Held { delivery: claim.delivery.clone(), token: claim.token, class: &class, provider };
+    let held = Held { delivery: Box::new(claim.delivery.clone()), token: claim.token, class: &class, provider };
     let configured = policy.classes.contains_key(&claim.delivery.class);
     let to_settle = match (shared.out_of_turn(&claim).await, provider) {
         (Some(event), _) => Some((held, event)),
@@ -100,7 +103,7 @@ async fn write_down(shared: &Shared, claim: &Claim, held: Held<'_>, event: Event
         shared.deps.facts.record(&Fact::Templated { template: template.name.clone(), state: Some(next.state.name()) });
     }
     if let Some(entry) = bounced {
-        shared.suppress(&Owner::of(&claim.notification), entry).await;
+        Box::pin(shared.suppress(&Owner::of(&claim.notification), entry)).await;
     }
     Some(next)
 }
@@ -135,7 +138,7 @@ type ToSettle<'a> = Option<(Held<'a>, Event)>;
 impl<'a> Work<'a> {
     async fn run(&self, held: Held<'a>, paced: Option<PacedCall>) -> ToSettle<'a> {
         // Before its turn: a provider need not wait while a replica hears of the claim.
-        if self.claim.unconfirmed && !self.class.at_most_once() && !self.confirmed().await {
+        if self.claim.unconfirmed && !self.class.at_most_once() && !Box::pin(self.confirmed()).await {
             return Some((held, Event::Released));
         }
         // While it waits for its turn.
@@ -160,14 +163,14 @@ impl<'a> Work<'a> {
             return Some((held, event));
         }
         if self.looks_up(&held.delivery) {
-            held = self.look_up(held).await?;
+            held = Box::pin(self.look_up(held)).await?;
         }
         let aimed = match self.aim(&held.delivery).await {
             Ok(aimed) => aimed,
             Err(event) => return Some((held, event)),
         };
         if let Some(aimed) = &aimed {
-            held = self.readdress(held, aimed).await?;
+            held = Box::pin(self.readdress(held, aimed)).await?;
         }
         let (mut out, mut reached, place) = match self.ready(&mut held, seen, aimed.as_ref()).await {
             Ok(ready) => ready,
@@ -238,7 +241,7 @@ impl<'a> Work<'a> {
         let not_now = if delivery.folding().is_none() { self.not_now(delivery, seen) } else { None };
         match (not_now, delivery.gathers()) {
             (Some(event), _) => Some(event),
-            (None, Some(gathering)) => Some(self.gathers_still(delivery, gathering.slot).await),
+            (None, Some(gathering)) => Some(Box::pin(self.gathers_still(delivery, gathering.slot)).await),
             (None, None) => None,
         }
     }
@@ -299,8 +302,8 @@ impl<'a> Work<'a> {
             }
             Written::Moved(current) => {
                 // Somebody asked to stop it: nothing was spent, so nothing is called.
-                held.delivery = *current;
-                self.shared.settle(held, Event::Released).await;
+                held.delivery = current;
+                Box::pin(self.shared.settle(held, Event::Released)).await;
                 None
             }
             Written::Stale | Written::Gone | Written::Away => None,

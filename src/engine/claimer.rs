@@ -162,16 +162,17 @@ async fn claim(
             shared.alone_runs.store(true, Ordering::SeqCst);
             Alone(shared.clone())
         });
-        let attempt = attempt::run(shared.clone(), (claim, look.clone()), place, (permit, paced));
+        let attempt = attempt::run(shared.clone(), (Box::new(claim), look.clone()), place, (permit, paced));
         let facts = shared.deps.facts.clone();
-        let task = async move {
+        // No async block, which would keep room for the attempt twice.
+        let task = AssertUnwindSafe(attempt).catch_unwind().map(move |ended| {
             // Outside the call itself nothing was sent that the record does not know of: the claim
             // lapses, and a message that does this every time is parked as poison.
-            if AssertUnwindSafe(attempt).catch_unwind().await.is_err() {
+            if ended.is_err() {
                 facts.record(&Fact::TaskPanicked { task: "attempt" });
             }
             drop(only_one);
-        };
+        });
         shared.deps.tasks.start("attempt", Box::pin(task));
     }
     let now = shared.deps.clock.now();

@@ -94,7 +94,7 @@ impl<'a> Work<'a> {
         let event = Event::Readdressed { hash: aimed.token.hash.clone(), mask: aimed.token.mask.clone() };
         match self.shared.settle(held, event).await {
             Settled::Done(delivery) => {
-                let held = Held { delivery: *delivery, token, class, provider };
+                let held = Held { delivery, token, class, provider };
                 if held.delivery.stop.is_none() {
                     return Some(held);
                 }
@@ -138,7 +138,7 @@ impl<'a> Work<'a> {
             return Self::ours(&outcome);
         }
         let Some(fault) = fault else { return outcome };
-        if self.bury(&outcome, (fault, refused), delivery, (address, aimed)).await {
+        if Box::pin(self.bury(&outcome, (fault, refused), delivery, (address, aimed))).await {
             return Self::ours(&outcome);
         }
         outcome
@@ -166,7 +166,7 @@ impl<'a> Work<'a> {
         if !refused || !(wave || shared.health.refuses_tokens(provider)) {
             return false;
         }
-        self.spare(delivery).await;
+        Box::pin(self.spare(delivery)).await;
         true
     }
 

@@ -29,7 +29,7 @@ impl<'a> Work<'a> {
         let (token, class, provider) = (held.token, held.class, held.provider);
         match self.shared.settle(held, event).await {
             Settled::Done(delivery) if matches!(delivery.state, State::Sending { .. }) => {
-                Some(Held { delivery: *delivery, token, class, provider })
+                Some(Held { delivery, token, class, provider })
             }
             Settled::Done(_) | Settled::Not => None,
         }

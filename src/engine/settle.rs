@@ -16,13 +16,13 @@ use crate::ports::deliveries::{Settle, Spend, Token, Written};
 use crate::ports::policy::Provider;
 
 pub(super) struct Settler {
-    settles: Batcher<Settle, Written>,
+    settles: Batcher<Arc<Settle>, Written>,
     spends: Batcher<Spend, Written>,
 }
 
 /// What has to run for a [`Settler`] to be answered.
 pub(super) struct Loops {
-    pub settles: Arc<Batches<Settle, Written>>,
+    pub settles: Arc<Batches<Arc<Settle>, Written>>,
     pub spends: Arc<Batches<Spend, Written>>,
 }
 
@@ -32,8 +32,9 @@ impl Settler {
         let told = deps.facts.clone();
         let (settles, run_settles) = Batcher::new(
             deps.clock.clone(),
-            move |batch| {
+            move |batch: Vec<Arc<Settle>>| {
                 let store = settle.deliveries.clone();
+                let batch = batch.into_iter().map(Arc::unwrap_or_clone).collect();
                 async move { store.settle(batch).await }
             },
             move |why| told.record(&Fact::StoreUnavailable { verb: "settle", why }),
@@ -65,7 +66,8 @@ impl Answer for Written {
 
 /// A delivery under this worker's claim, with what decisions about it need.
 pub(super) struct Held<'a> {
-    pub delivery: Delivery,
+    /// Boxed: every step of an attempt that takes it would keep room for one.
+    pub delivery: Box<Delivery>,
     pub token: Token,
     pub class: &'a Class,
     pub provider: Option<&'a Provider>,
@@ -84,30 +86,32 @@ impl Shared {
     pub(super) async fn settle(&self, mut held: Held<'_>, event: Event) -> Settled {
         let urgent = held.delivery.lane.priority == Priority::High;
         loop {
-            let Ok(transition) = step(&held.delivery, held.class, event.clone(), self.env(held.provider)) else {
-                return Settled::Not;
-            };
-            let write = Settle { next: transition.next.clone(), token: held.token };
-            match self.settler.settles.write(write, urgent).await {
+            let Some((write, facts)) = self.decide(&held, event.clone()) else { return Settled::Not };
+            match self.settler.settles.write(write.clone(), urgent).await {
                 Some(Written::Done) => {
-                    self.tell(&transition.next, transition.facts);
-                    return Settled::Done(Box::new(transition.next));
+                    self.tell(&write.next, facts);
+                    return Settled::Done(Box::new(Arc::unwrap_or_clone(write).next));
                 }
                 Some(Written::Moved(current)) => {
                     // Somebody asked to stop it meanwhile; what this worker knows of the message stays.
-                    let content_hash = held.delivery.content_hash;
-                    held.delivery = Delivery { content_hash, ..*current };
+                    let content_hash = std::mem::take(&mut held.delivery.content_hash);
+                    *held.delivery = Delivery { content_hash, ..*current };
                 }
                 Some(Written::Stale) => {
                     let event = if let Event::FailedOver { first, .. } = event { *first } else { event };
                     if let Event::Called { claim, outcome, .. } = event {
-                        self.keep_evidence(&held, claim, outcome).await;
+                        Box::pin(self.keep_evidence(&held, claim, outcome)).await;
                     }
                     return Settled::Not;
                 }
                 Some(Written::Gone | Written::Away) | None => return Settled::Not,
             }
         }
+    }
+
+    fn decide(&self, held: &Held<'_>, event: Event) -> Option<(Arc<Settle>, Vec<StepFact>)> {
+        let transition = step(&held.delivery, held.class, event, self.env(held.provider)).ok()?;
+        Some((Arc::new(Settle { next: transition.next, token: held.token }), transition.facts))
     }
 
     pub(super) fn tell(&self, delivery: &Delivery, facts: Vec<StepFact>) {

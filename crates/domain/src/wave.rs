@@ -40,7 +40,12 @@ impl Wave {
     /// monotonic clock.
     pub fn hear(&mut self, token: &str, refused: bool, now: Duration) -> bool {
         let token = short(token);
-        self.heard.retain(|one| one.token != token && now.saturating_sub(one.at) < Self::WINDOW);
+        while self.heard.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= Self::WINDOW) {
+            self.heard.pop_front();
+        }
+        if let Some(before) = self.heard.iter().position(|one| one.token == token) {
+            self.heard.remove(before);
+        }
         if self.heard.len() == Self::KEPT {
             self.heard.pop_front();
         }
