@@ -129,8 +129,8 @@ impl RedisStore {
         answered.await.map_err(|_| gone())?
     }
 
-    async fn accept_parts(&self, shard: u16, parts: Vec<Part>) {
-        let result = self.accept_items(shard, &parts).await;
+    async fn accept_parts(&self, shard: u16, mut parts: Vec<Part>) {
+        let result = self.accept_items(shard, &mut parts).await;
         let mut answers = match result {
             Ok(answers) => answers.into_iter(),
             Err(error) => {
@@ -148,20 +148,19 @@ impl RedisStore {
         }
     }
 
-    async fn accept_items(&self, shard: u16, parts: &[Part]) -> Result<Vec<Result<Known>>> {
-        let items: Vec<&Item> = parts.iter().flat_map(|part| &part.items).collect();
-        let mut args = Vec::with_capacity(items.len() * 11 + 1);
+    async fn accept_items(&self, shard: u16, parts: &mut [Part]) -> Result<Vec<Result<Known>>> {
+        let mut args = Vec::with_capacity(parts.iter().map(|part| part.items.len() * 11).sum::<usize>() + 1);
         args.push(decimal(0_u32));
-        for item in &items {
-            let NewValues { notification, entries, deliveries, attached } = &item.values;
-            args.extend([decimal(item.position), item.id.0.as_bytes().to_vec(), notification.clone()]);
-            args.extend([entries.clone(), item.repeat.as_bytes().to_vec(), decimal(deliveries.len() as u64)]);
+        for item in parts.iter_mut().flat_map(|part| &mut part.items) {
+            let NewValues { notification, entries, deliveries, attached } = std::mem::take(&mut item.values);
+            args.extend([decimal(item.position), item.id.0.as_bytes().to_vec(), notification, entries]);
+            args.extend([std::mem::take(&mut item.repeat).into_bytes(), decimal(deliveries.len() as u64)]);
             for one in deliveries {
-                args.extend([one.id.0.as_bytes().to_vec(), one.value.clone(), one.lane.clone(), one.tenant.clone()]);
-                args.push(signed(one.due.0));
+                args.extend([one.id.0.as_bytes().to_vec(), one.value, one.lane, one.tenant, signed(one.due.0)]);
             }
             args.extend(attached.iter().map(|one| one.content.to_vec()));
         }
+        let items: Vec<&Item> = parts.iter().flat_map(|part| &part.items).collect();
         let keys = items.iter().map(|item| self.names.notification(item.id)).collect();
         let ask = Ask { shard, script: &self.scripts.accept, keys, args, need: Need::Durable };
         let answer = self.run(ask).await;

@@ -16,6 +16,16 @@ pub fn parts<const N: usize>(value: Value) -> Result<[Value; N]> {
     list(value)?.try_into().map_err(|_| corrupt("an answer"))
 }
 
+/// One list, taken apart into rows of so many.
+pub fn rows<const N: usize>(value: Value) -> Result<Vec<[Value; N]>> {
+    let all = list(value)?;
+    if all.len() % N != 0 {
+        return Err(corrupt("an answer"));
+    }
+    let (count, mut all) = (all.len() / N, all.into_iter());
+    Ok((0..count).map(|_| std::array::from_fn(|_| all.next().unwrap_or(Value::Nil))).collect())
+}
+
 pub fn bytes(value: Value) -> Result<Vec<u8>> {
     match value {
         Value::BulkString(bytes) => Ok(bytes),

@@ -33,7 +33,8 @@ struct Share {
     lanes: Vec<(usize, usize, usize)>,
 }
 
-type Claimed = (Claim, Option<CollapseGroup>);
+/// Boxed: it is moved from list to list.
+type Claimed = (Box<Claim>, Option<CollapseGroup>);
 
 /// What a call has got so far. A shard that cannot be asked must not cost what others have given: a
 /// claim that its worker never hears of waits for its lapse.
@@ -281,9 +282,9 @@ impl RedisStore {
         place.answered(&this);
         self.saw_time(UnixMs(answers::number(&now)?));
         place.hear(woken, self.clock.boot(), heard(&lanes, ask.alone, heads)?);
-        let mut given = Vec::new();
-        for one in answers::list(claims)? {
-            let [id, fence, delivery, record] = answers::parts(one)?;
+        let claims = answers::rows(claims)?;
+        let mut given = Vec::with_capacity(claims.len());
+        for [id, fence, delivery, record] in claims {
             let id = DeliveryId(codec::key_of(&answers::bytes(id)?)?);
             // Those that were claimed with one that cannot be read would wait for their lapse.
             given.extend(self.readable(id, claimed(id, [fence, delivery, record], ask.nonce)));
@@ -310,7 +311,7 @@ impl RedisStore {
                 Some(None) => claim.newest_away = true,
                 version => claim.newest_version = version.flatten().flatten(),
             }
-            claim
+            *claim
         };
         claims.into_iter().map(with).collect()
     }
@@ -360,5 +361,5 @@ fn claimed(id: DeliveryId, [fence, delivery, record]: [redis::Value; 3], nonce: 
         newest_away: false,
         unconfirmed: false,
     };
-    Ok((claim, value.collapse))
+    Ok((Box::new(claim), value.collapse))
 }

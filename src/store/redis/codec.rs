@@ -193,6 +193,7 @@ pub fn version_of(text: &[u8]) -> Result<i64> {
 }
 
 /// A new notification, as `accept.lua` takes it.
+#[derive(Default)]
 pub struct NewValues {
     /// Less position and ordinal in front.
     pub notification: Vec<u8>,

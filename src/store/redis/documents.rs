@@ -26,13 +26,13 @@ impl Documents for RedisStore {
             Part::Whole => b"-1",
             Part::Stamp => b"15",
         };
-        let of_one_shard = |keys: Vec<Key>| async move {
+        let of_some = |keys: Vec<Key>| async move {
             match self.document_verb(&keys, &[b"read", last], Need::Done).await.and_then(answers::list) {
                 Ok(told) if told.len() == keys.len() => told.into_iter().map(answers::bytes).collect(),
                 other => vec![other.and(Err(corrupt("an answer"))); keys.len()],
             }
         };
-        self.of_each(&keys, of_one_shard).await
+        self.of_each(&keys, of_some).await
     }
 
     async fn list_page(&self, list: Key, after: Option<Key>, limit: u16) -> Result<Vec<Key>> {

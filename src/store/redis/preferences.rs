@@ -40,7 +40,7 @@ impl PreferenceBook for RedisStore {
 }
 
 impl RedisStore {
-    /// Of recipients of one shard.
+    /// Of recipients that one script may name.
     async fn preferences_in_one(&self, people: Vec<Key>) -> Vec<Kept> {
         let count = people.len();
         let keys = people.iter().map(|person| self.names.preferences(person)).collect();

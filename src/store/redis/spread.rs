@@ -1,4 +1,5 @@
-//! One question about many keys of many shards: each shard is asked once, and who is away takes nobody's answer along.
+//! One question about many keys of many shards: one server is asked once, a Cluster once for each shard, and who is
+//! away takes nobody's answer along.
 
 use std::future::Future;
 
@@ -9,12 +10,12 @@ use super::store::RedisStore;
 use crate::ports::deliveries::MOST_ITEMS;
 
 impl RedisStore {
-    /// The answers in the order of `keys`. `ask` is given keys of one shard and answers as many.
+    /// The answers in the order of `keys`. `ask` is given keys that one script may name, and answers as many.
     pub(super) async fn of_each<T, Asked>(&self, keys: &[Key], ask: impl Fn(Vec<Key>) -> Asked) -> Vec<Result<T>>
     where
         Asked: Future<Output = Vec<Result<T>>>,
     {
-        let shard = |at: &usize| self.names.shard_of(&keys[*at]);
+        let shard = |at: &usize| if self.link.has_slots() { self.names.shard_of(&keys[*at]) } else { 0 };
         let mut order: Vec<usize> = (0..keys.len()).collect();
         order.sort_by_key(shard);
         let parts = order.chunk_by(|one, other| shard(one) == shard(other)).flat_map(|part| part.chunks(MOST_ITEMS));

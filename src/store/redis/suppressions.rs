@@ -1,5 +1,5 @@
 //! Suppressions: what is said of an address stands under the shard that its key says, with its place in that shard's
-//! part of the owner's list. A look before a call costs each shard that is asked one script.
+//! part of the owner's list. A look before a batch of calls costs one script, in a Cluster one for each shard.
 
 use async_trait::async_trait;
 use belfry_domain::{Key, UnixMs};
@@ -93,11 +93,12 @@ impl Suppressions for RedisStore {
 }
 
 impl RedisStore {
-    /// Of addresses of one shard.
+    /// Of addresses that one script may name.
     async fn find_in_one(&self, addresses: Vec<Key>) -> Vec<Found> {
         let count = addresses.len();
         let keys: Vec<_> = addresses.iter().map(|address| self.names.suppressed(address)).collect();
         let told = match self.suppression("find", keys, Vec::new(), Need::Done).await.and_then(answers::list) {
+            Ok(told) if told.is_empty() => return vec![Ok(Vec::new()); count],
             Ok(told) if told.len() == count => told,
             Ok(_) => return vec![Err(corrupt("an answer")); count],
             Err(away) => return vec![Err(away); count],

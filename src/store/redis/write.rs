@@ -75,9 +75,9 @@ impl RedisStore {
                 State::Sending { fence } if fence != one.token.fence => NO_REV,
                 _ => codec::six(one.next.rev.wrapping_sub(1)),
             };
-            let revs = [decided_on.to_vec(), codec::six(settled.rev).to_vec()];
-            let next = [settled.fixed.clone(), settled.lane.clone(), settled.body.clone()];
-            Item { id: settled.id, args: [&[codec::token_bytes(one.token)][..], &revs, &next].concat() }
+            let Settled { id, token, rev, fixed, lane, body } = settled;
+            let done = [codec::token_bytes(*token).as_slice(), &codec::six(*rev)].concat();
+            Item { id: *id, args: vec![done, decided_on.to_vec(), fixed.clone(), lane.clone(), body.clone()] }
         };
         let items = batch.iter().zip(&settled).map(item).collect();
         let answers = self.each(&self.scripts.settle, items, Need::Done).await;

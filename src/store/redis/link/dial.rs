@@ -19,6 +19,7 @@ use tokio_rustls::TlsConnector;
 
 use super::errors::Trouble;
 use super::settings::{Address, Login, Target};
+use super::together::Together;
 
 /// Calls that may wait to be written; the rest wait in their callers.
 const WAITING: usize = 512;
@@ -76,7 +77,7 @@ impl Dialer {
                 .set_connection_timeout(None)
                 .set_response_timeout(None)
                 .set_pipeline_buffer_size(WAITING);
-            let (calls, driver) = MultiplexedConnection::new_with_config(&info, stream, config).await?;
+            let (calls, driver) = MultiplexedConnection::new_with_config(&info, Together::new(stream), config).await?;
             let mut tasks = JoinSet::new();
             let driven = tasks.spawn(driver);
             Ok(Connection { calls, _driver: tasks, driven })

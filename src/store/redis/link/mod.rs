@@ -22,6 +22,7 @@ mod node;
 mod sentinel;
 mod settings;
 mod slot;
+mod together;
 pub mod wakes;
 
 pub use check::Finding;
@@ -73,8 +74,9 @@ impl Call<'_> {
     }
 
     fn command(&self, name: &str, script: &str) -> redis::Cmd {
-        let mut command = redis::cmd(name);
-        command.arg(script).arg(self.keys.len()).arg(&self.keys).arg(&self.args);
+        let bytes: usize = self.keys.iter().chain(&self.args).map(Vec::len).sum();
+        let mut command = redis::Cmd::with_capacity(self.keys.len() + self.args.len() + 3, bytes + script.len() + 16);
+        command.arg(name).arg(script).arg(self.keys.len()).arg(&self.keys).arg(&self.args);
         command
     }
 }

@@ -2,7 +2,7 @@
 -- 'n' (alone or not), how many, how many bytes, since when it has to be due by the node's clock (which is what
 -- due times are set by: a server whose clock is wrong neither holds up nor hurries anything), then per lane:
 -- name, most, its provider, most of that provider.
--- Answers claims (id, fence, delivery as it was, record), and per lane when its longest due is due.
+-- Answers claims (id, fence, delivery as it was, record; in one list, since each list costs Redis a call's time), and per lane when its longest due is due.
 local again, worker, nonce, side = ARGV[6], ARGV[7], ARGV[8], ARGV[9]
 local now = clock()
 local room, bytes, late = tonumber(ARGV[10]), tonumber(ARGV[11]), ARGV[12]
@@ -13,7 +13,8 @@ local claims, heads, of_provider = {}, {}, {}
 local function give(id, raw, fence)
   local n = call('GET', root .. 'n' .. notification_of(raw)) or ''
   bytes = bytes - #raw - #n
-  claims[#claims + 1] = { id, fence, raw, n }
+  local at = #claims
+  claims[at + 1], claims[at + 2], claims[at + 3], claims[at + 4] = id, fence, raw, n
 end
 
 -- The answer to the same call again, where anything of it still holds. The lease starts anew: the
@@ -49,7 +50,7 @@ local function take_one(member)
   if has(flags, HELD_ALONE) then flags = flags - HELD_ALONE end
   if side == 'a' then flags = flags + HELD_ALONE end
   local lapse = now + six(raw, 82)
-  call('SETRANGE', key, 23,
+  call('SETRANGE', key, '23',
     char(SENDING, flags) .. sub(raw, 26, 31) .. pack('>I6I6c8I6', rev, fence, nonce, lapse) .. worker)
   lease(id, lapse)
   give(id, raw, fence)
@@ -98,7 +99,7 @@ end
 
 local function head_of(lane)
   local ring = root .. 't:' .. side .. lane
-  if not hold then return call('ZRANGE', ring, 0, 0, 'WITHSCORES')[2] end
+  if not hold then return call('ZRANGE', ring, '0', '0', 'WITHSCORES')[2] end
   local head = call('ZRANGEBYSCORE', ring, beyond, '+inf', 'WITHSCORES', 'LIMIT', 0, 1)[2]
   local _, soonest, more = beside_held(ring, lane)
   -- Not all were looked at: there may be more, and the next call looks on.

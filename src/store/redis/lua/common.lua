@@ -46,11 +46,12 @@ local ALONE, SPENT, HELD_ALONE, RECEIPT, UNNEEDED, NAMED = 1, 2, 4, 8, 16, 32
 -- Rust reads. What a claim and a spend write overrules the body. Verbs read and write in place and leave
 -- alone what they don't need: taking all of it apart costs more than all else that they do.
 local D_SIZE = 113
-local FRONT = D_SIZE + 3 * 255
+-- Its last byte, counted from 0, where each text has 255. A text, like all offsets on a hot path: see `int`.
+local FRONT = '877'
 
 -- All but (most of) the body.
 local function front(key)
-  local raw = call('GETRANGE', key, 0, FRONT - 1)
+  local raw = call('GETRANGE', key, '0', FRONT)
   if raw == '' then return nil end
   return raw
 end

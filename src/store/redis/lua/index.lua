@@ -102,7 +102,7 @@ end
 
 -- A tenant stands in its lane's ring at the moment its longest due is due. What goes out may put that off.
 local function turn_again(key, ring, tenant)
-  local head = call('ZRANGE', root .. 'q:' .. key, 0, 0, 'WITHSCORES')
+  local head = call('ZRANGE', root .. 'q:' .. key, '0', '0', 'WITHSCORES')
   if head[1] then
     call('ZADD', ring, head[2], tenant)
   else

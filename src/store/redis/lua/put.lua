@@ -2,6 +2,7 @@
 -- next record says of state, flags, ended, rev, lease, due, until when a receipt is waited for, and now, then
 -- the index entry of its provider's name for it, if any; the claim stays where the next state is still sending. `done`: of the last settle, as it is to stand.
 local NO_CLAIM = string.rep('\0', 38)
+local N_LAST = int(N_SIZE - 1)
 
 local function put(key, id, raw, fixed, lane, body, done)
   local tenant, collapse = byte(raw, 21, 22)
@@ -25,7 +26,7 @@ local function put(key, id, raw, fixed, lane, body, done)
   if receipt > 0 then call('ZADD', root .. 'receipts', int(receipt), id) end
   if has(flags, NAMED) and not has(old_flags, NAMED) then
     local nid = notification_of(raw)
-    local first = call('GETRANGE', root .. 'n' .. nid, 0, 11)
+    local first = call('GETRANGE', root .. 'n' .. nid, '0', '11')
     if first ~= '' then index_entry(sub(first, 1, 7), take('>I5', first, 8), sub(fixed, 39, 45), nid) end
   end
   if old == UNKNOWN then call('ZREM', root .. 'unknown', id) end
@@ -40,7 +41,7 @@ end
 -- Brings the notification to what its deliveries come to after one was written as `fixed`.
 local function roll_up(nid, fixed)
   local key = root .. 'n' .. nid
-  local raw = call('GETRANGE', key, 0, N_SIZE - 1)
+  local raw = call('GETRANGE', key, '0', N_LAST)
   local old, was_held, was_ended, count_ = take('>BBI6B', raw, 13)
   local state, _, ended = take('>BBI6', fixed)
   local held = (state == FAILED or state == PARKED) and 1 or 0
@@ -60,6 +61,6 @@ local function roll_up(nid, fixed)
   if state == old and ended == was_ended and held == 0 and was_held == 0 then return end
   if state ~= old then index_state(raw, state, nid) end
   if was_held == 1 then call('ZREM', root .. 'holds', nid) end
-  call('SETRANGE', key, 12, pack('>BBI6', state, held, ended))
+  call('SETRANGE', key, '12', pack('>BBI6', state, held, ended))
   ages(raw, nid, ended, held)
 end

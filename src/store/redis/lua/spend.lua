@@ -14,7 +14,7 @@ for item = 2, #KEYS do
     local rev, flags = sub(raw, 32, 37), byte(raw, 25)
     local spent = has(flags, SPENT)
     if rev == ARGV[at + 1] then
-      call('SETRANGE', key, 24, char(spent and flags or flags + SPENT) .. sub(raw, 26, 31) .. ARGV[at + 2])
+      call('SETRANGE', key, '24', char(spent and flags or flags + SPENT) .. sub(raw, 26, 31) .. ARGV[at + 2])
     elseif not (spent and rev == ARGV[at + 2]) then
       -- Not the same spend again, whose reply was lost.
       answer = call('GET', key)

@@ -43,9 +43,10 @@ local function lift()
   return 1
 end
 
--- KEYS: addresses. Answers the values of each.
+-- KEYS: addresses. Answers the values of each, or nothing at all where none has any: nearly always.
 local function find()
   local found = {}
+  if call('EXISTS', unpack(KEYS)) == 0 then return found end
   for at, key in ipairs(KEYS) do found[at] = call('HVALS', key) end
   return found
 end
