@@ -2,6 +2,7 @@
 //! normalised, numbers as written. Two requests with the same fingerprint mean the same.
 
 use belfry_domain::hex;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -67,33 +68,37 @@ fn write_node(node: &Node<'_>, out: &mut String) {
             }
             out.push(']');
         }
-        Value::Object(members) => {
-            let mut sorted: Vec<_> = members.iter().collect();
-            sorted.sort_by(|(one, _), (other, _)| one.as_bytes().cmp(other.as_bytes()));
-            out.push('{');
-            for (at, (key, member)) in sorted.into_iter().enumerate() {
-                if at > 0 {
-                    out.push(',');
-                }
-                write_text(key, out);
-                out.push(':');
-                write_node(member, out);
-            }
-            out.push('}');
-        }
+        Value::Object(members) => write_object(members.iter().collect(), out),
     }
+}
+
+fn write_object(mut members: Vec<&(Cow<'_, str>, Node<'_>)>, out: &mut String) {
+    members.sort_by(|(one, _), (other, _)| one.as_bytes().cmp(other.as_bytes()));
+    out.push('{');
+    for (at, (key, member)) in members.into_iter().enumerate() {
+        if at > 0 {
+            out.push(',');
+        }
+        write_text(key, out);
+        out.push(':');
+        write_node(member, out);
+    }
+    out.push('}');
 }
 
 fn write_text(text: &str, out: &mut String) {
     out.push('"');
-    for letter in text.chars() {
-        match letter {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            control if control < ' ' => write!(out, "\\u{:04x}", control as u32).unwrap_or_default(),
-            other => out.push(other),
+    let mut rest = text;
+    while let Some(at) = rest.bytes().position(|byte| byte < b' ' || byte == b'"' || byte == b'\\') {
+        out.push_str(&rest[..at]);
+        match rest.as_bytes()[at] {
+            b'"' => out.push_str("\\\""),
+            b'\\' => out.push_str("\\\\"),
+            control => write!(out, "\\u{control:04x}").unwrap_or_default(),
         }
+        rest = &rest[at + 1..];
     }
+    out.push_str(rest);
     out.push('"');
 }
 
@@ -106,7 +111,7 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, but: Option<&str>) -> Finge
         let text = canonical(node);
         return Fingerprint { whole: hex(&secret.hash(&[text.as_bytes()])), parts: BTreeMap::new() };
     };
-    let members: Vec<_> = members.iter().filter(|(key, _)| Some(key.as_ref()) != but).cloned().collect();
+    let members: Vec<_> = members.iter().filter(|(key, _)| Some(key.as_ref()) != but).collect();
     let mut parts = BTreeMap::new();
     let mut room = MOST_PARTS.saturating_sub(members.len());
     for (key, member) in members.iter().take(MOST_PARTS) {
@@ -119,7 +124,8 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, but: Option<&str>) -> Finge
             _ => parts.extend([print(secret, pointer, member)]),
         }
     }
-    let whole = canonical(&Node { raw: node.raw, value: Value::Object(members) });
+    let mut whole = String::with_capacity(node.raw.len());
+    write_object(members, &mut whole);
     Fingerprint { whole: hex(&secret.hash(&[whole.as_bytes()])), parts }
 }
 
@@ -153,6 +159,13 @@ mod tests {
         assert_eq!(one.differing(&other), ["/data/deep", "/data/n", "/metadata"]);
         // As written: a caller that sends 1 once and 1.0 later sent something else.
         assert_eq!(of(r#"{"a":1}"#).differing(&of(r#"{"a":1.0}"#)), ["/a"]);
+    }
+
+    #[test]
+    fn the_canonical_text_never_changes() {
+        let text = r#"{"b": "é\"\\\n\u001f/ü", "a": [1.0, "\t"]}"#;
+        let written = canonical(&parse(text.as_bytes()).unwrap());
+        assert_eq!(written, r#"{"a":[1.0,"\u0009"],"b":"é\"\\\u000a\u001f/ü"}"#);
     }
 
     #[test]

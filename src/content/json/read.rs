@@ -11,6 +11,8 @@ use thiserror::Error;
 
 /// Most duplicate keys named in one answer.
 const MOST_NAMED: usize = 100;
+/// Up to so many names are compared with each other, which is cheaper than hashing them.
+const FEW_MEMBERS: usize = 16;
 
 /// One value and the exact text it was written as.
 #[derive(Clone, Debug)]
@@ -95,11 +97,13 @@ impl<'a> Reader<'a> {
     fn object(&mut self, raw: &'a str) -> Result<Value<'a>, JsonProblem> {
         self.enter()?;
         let Members(members) = serde_json::from_str(raw).map_err(|error| syntax(&error))?;
-        let mut seen = std::collections::HashSet::with_capacity(members.len());
-        let mut read = Vec::with_capacity(members.len());
+        let (is_small, mut seen) = (members.len() <= FEW_MEMBERS, std::collections::HashSet::new());
+        let mut read: Vec<(Cow<'a, str>, Node<'a>)> = Vec::with_capacity(members.len());
         for (key, member) in members {
             self.path.push(Step::Key(key.clone()));
-            if !seen.insert(key.clone()) && self.duplicates.len() < MOST_NAMED {
+            let is_twice =
+                if is_small { read.iter().any(|(other, _)| *other == key) } else { !seen.insert(key.clone()) };
+            if is_twice && self.duplicates.len() < MOST_NAMED {
                 let pointer = self.pointer();
                 self.duplicates.push(pointer);
             }
@@ -133,7 +137,10 @@ impl<'a> Reader<'a> {
 /// The JSON pointer of member `name` under `base`.
 #[must_use]
 pub fn child(base: &str, name: &str) -> String {
-    format!("{base}/{}", name.replace('~', "~0").replace('/', "~1"))
+    if name.bytes().any(|byte| matches!(byte, b'~' | b'/')) {
+        return [base, "/", &name.replace('~', "~0").replace('/', "~1")].concat();
+    }
+    [base, "/", name].concat()
 }
 
 impl<'a> Node<'a> {
@@ -252,6 +259,11 @@ mod tests {
     fn case_68_duplicate_keys_are_named() {
         let problem = parse(br#"{"a":{"x/y":1,"x/y":2},"b":1,"\u0062":2}"#).unwrap_err();
         assert_eq!(problem, JsonProblem::Duplicates { pointers: vec!["/a/x~1y".into(), "/b".into()] });
+        for others in FEW_MEMBERS - 2..=FEW_MEMBERS {
+            let others: String = (0..others).map(|at| format!("\"k{at}\":0,")).collect();
+            let problem = parse(format!("{{\"a\":1,{others}\"a\":2}}").as_bytes()).unwrap_err();
+            assert_eq!(problem, JsonProblem::Duplicates { pointers: vec!["/a".into()] });
+        }
     }
 
     #[test]
