@@ -53,7 +53,7 @@ pub mod view;
 pub mod waiting;
 
 use crate::admin::Admin;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::http::header;
 use axum::response::IntoResponse as _;
@@ -80,14 +80,12 @@ pub fn with_dashboard(deps: Deps, admin: Arc<Admin>) -> Router {
     answered(dashboard::around(api_routes(), &api, admin), api)
 }
 
+/// Made when it is first asked for: making it takes more memory than all else that an idle node keeps.
+static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_json().unwrap_or_default());
+
 fn api_routes() -> Router<Shared> {
-    let (routes, mut document) = collected().split_for_parts();
-    openapi::close(&mut document);
-    let document: Arc<str> = document.to_json().unwrap_or_default().into();
-    let openapi = move || {
-        let document = Arc::clone(&document);
-        async move { ([(header::CONTENT_TYPE, "application/json")], document.to_string()).into_response() }
-    };
+    let (routes, _) = collected().split_for_parts();
+    let openapi = || async { ([(header::CONTENT_TYPE, "application/json")], DOCUMENT.as_str()).into_response() };
     routes
         .route("/", get(admin_page::index))
         .route("/openapi.json", get(openapi))
