@@ -12,7 +12,7 @@ use rcgen::KeyPair;
 
 use crate::apns_sink::Sink;
 use crate::delivered::{Delivered, PROVIDER, bare_loop};
-use crate::least_guard::LeastGuard;
+use crate::least_guard::guarded;
 use crate::plan::Plan;
 use crate::records::Shape;
 use crate::rows::{Report, Row};
@@ -32,13 +32,11 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         row("delivered to APNs (HTTP/2), at least once, instant sink", 0.70, 0.85),
         row("delivered to APNs (HTTP/2), at most once, instant sink", 0.45, 0.55),
     ];
-    let mut least = Row::told("bare loop to APNs with a Redis key set before each call and after it", "messages/s");
+    let mut least = Row::told("pushes to APNs from the least fenced queue in Redis", "messages/s");
     for _ in 0..plan.rounds {
-        let other = bare(&sink, messages, None).await?;
+        let other = bare_loop(Arc::new(channel(&sink)?), SHAPE, CALLS, messages).await?;
         if plan.store == StoreKind::Redis {
-            let (server, guard) = LeastGuard::start().await?;
-            least.rounds.push((bare(&sink, messages, Some(guard)).await?, other));
-            server.stop().await?;
+            least.rounds.push((guarded(Arc::new(channel(&sink)?), SHAPE, CALLS, messages).await?, other));
         }
         for (row, order) in rows.iter_mut().zip([Order::SendThenRecord, Order::RecordThenSend]) {
             let channel = Arc::new(channel(&sink)?);
@@ -68,10 +66,4 @@ fn channel(sink: &Sink) -> Result<ApnsChannel> {
         "streams": 1_000,
     }))?;
     ApnsChannel::new(&config, &Mints::default(), Arc::new(MachineClock)).map_err(|error| anyhow::anyhow!("{error}"))
-}
-
-/// Makes each message from the same inputs and sends it: no claim, no record.
-async fn bare(sink: &Sink, messages: usize, guard: Option<LeastGuard>) -> Result<f64> {
-    let channel = Arc::new(channel(sink)?);
-    bare_loop(channel, SHAPE, CALLS, messages, guard).await
 }

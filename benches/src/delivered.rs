@@ -24,7 +24,6 @@ use belfry_domain::{ChannelKind, Class, Delivery, NotificationId, Order, Outcome
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::least_guard::LeastGuard;
 use crate::records::Shape;
 use crate::redis_server::Persistence;
 use crate::stores::{Place, StoreKind};
@@ -262,28 +261,18 @@ where
 }
 
 /// Each message made and sent by `channel`, and nothing else; how many a second.
-pub(crate) async fn bare_loop(
-    channel: Arc<dyn Channel>,
-    shape: Shape,
-    calls: u16,
-    messages: usize,
-    guard: Option<LeastGuard>,
-) -> Result<f64> {
+pub(crate) async fn bare_loop(channel: Arc<dyn Channel>, shape: Shape, calls: u16, messages: usize) -> Result<f64> {
     let content = Arc::new(Content::built_in().ok().context("the templates")?);
-    let all: Vec<_> = (0..messages).map(|at| (at, shape.planned(at, MachineClock.now()))).collect();
-    loop_over(all, usize::from(calls), move |(at, new)| {
-        let (channel, content, guard) = (channel.clone(), content.clone(), guard.clone());
-        let call = async move {
-            let outcome = channel.send(&outgoing(&content, &new)?, &Call::new(Arc::new(Always))).await;
-            ensure!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
-            Ok(())
-        };
-        async move {
-            match guard {
-                Some(guard) => guard.around(at, call).await,
-                None => call.await,
-            }
-        }
+    let all: Vec<_> = (0..messages).map(|at| shape.planned(at, MachineClock.now())).collect();
+    loop_over(all, usize::from(calls), move |new| {
+        let (channel, content) = (channel.clone(), content.clone());
+        async move { send_bare(&*channel, &content, &new).await }
     })
     .await
+}
+
+pub(crate) async fn send_bare(channel: &dyn Channel, content: &Content, new: &NewNotification) -> Result<()> {
+    let outcome = channel.send(&outgoing(content, new)?, &Call::new(Arc::new(Always))).await;
+    ensure!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
+    Ok(())
 }

@@ -1,27 +1,136 @@
-//! The least that could be called a guard, and that no crash would respect: a key in Redis before each call, and the
-//! same key after it. It shows how much of a bare loop is left to anything that asks Redis about each message.
+//! The least that could be called a fenced queue in Redis: messages are read from it and marked with a fence by one
+//! script, and another compares the fence and marks them done, each for as many as a batch may have. No lease, no
+//! record of what happened, no look at suppressions, no turns between tenants, and a done mark waits for its batch
+//! however long that takes. No queue that keeps messages in Redis leaves much more of a bare loop than this one.
 
-use anyhow::Result;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use belfry::content::Content;
+use belfry::machine::MachineClock;
+use belfry::ports::channel::Channel;
+use belfry::ports::clock::Clock;
+use belfry::ports::deliveries::{MOST_ITEMS, NewNotification};
 use redis::aio::MultiplexedConnection;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
 
+use crate::delivered::{rate, send_bare};
+use crate::records::Shape;
 use crate::redis_server::{Persistence, RedisServer};
 
-#[derive(Clone)]
-pub(crate) struct LeastGuard(MultiplexedConnection);
+const CLAIM: &str = "
+    local ids, marks = redis.call('LPOP', 'due', ARGV[1]), {}
+    for at, id in ipairs(ids) do marks[2 * at - 1], marks[2 * at] = 'f' .. id, ARGV[2] end
+    redis.call('MSET', unpack(marks))
+    return redis.call('MGET', unpack(ids))";
+const SETTLE: &str = "
+    local marks = {}
+    for at, fence in ipairs(redis.call('MGET', unpack(KEYS))) do
+      if fence == ARGV[1] then marks[#marks + 1], marks[#marks + 2] = KEYS[at], 'done' end
+    end
+    redis.call('MSET', unpack(marks))
+    return #marks / 2";
+const FENCE: &str = "1";
 
-impl LeastGuard {
-    pub(crate) async fn start() -> Result<(RedisServer, Self)> {
-        let server = RedisServer::start(Persistence::EverySecond).await?;
-        let connection = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
-        Ok((server, Self(connection)))
+type Numbered = (usize, Box<NewNotification>);
+
+/// What is claimed and not yet taken by a sender. No channel: its one receiver would be handed on for each message.
+struct InHand {
+    messages: Mutex<VecDeque<Numbered>>,
+    /// One for each message, and at the end one for each sender.
+    ready: Semaphore,
+    room: Semaphore,
+}
+
+impl InHand {
+    fn messages(&self) -> std::sync::MutexGuard<'_, VecDeque<Numbered>> {
+        self.messages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) async fn around(mut self, number: usize, call: impl Future<Output = Result<()>>) -> Result<()> {
-        let key = format!("call:{number}");
-        let first = redis::cmd("SET").arg(&key).arg("node").arg("NX").arg("PX").arg(30_000).to_owned();
-        let () = first.query_async(&mut self.0).await?;
-        call.await?;
-        let done = redis::cmd("SET").arg(&key).arg("done").arg("PX").arg(86_400_000).to_owned();
-        Ok(done.query_async(&mut self.0).await?)
+    async fn next(&self) -> Option<Numbered> {
+        self.ready.acquire().await.ok()?.forget();
+        self.room.add_permits(1);
+        self.messages().pop_front()
     }
+}
+
+/// The bare loop behind that queue; how many a second.
+pub(crate) async fn guarded(channel: Arc<dyn Channel>, shape: Shape, calls: u16, messages: usize) -> Result<f64> {
+    let server = RedisServer::start(Persistence::EverySecond).await?;
+    let mut connection = server.connect().await?;
+    let all = fill(&mut connection, shape, messages).await?;
+    let content = Arc::new(Content::built_in().ok().context("the templates")?);
+    let room = Semaphore::new(4 * MOST_ITEMS);
+    let to_send = Arc::new(InHand { messages: Mutex::default(), ready: Semaphore::new(0), room });
+    let (sent, to_settle) = mpsc::channel(4 * MOST_ITEMS);
+    let started = Instant::now();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(claim(connection.clone(), all, to_send.clone(), calls));
+    tasks.spawn(settle(connection, to_settle, messages));
+    for _ in 0..calls {
+        let (channel, content, to_send, sent) = (channel.clone(), content.clone(), to_send.clone(), sent.clone());
+        tasks.spawn(async move {
+            while let Some((number, new)) = to_send.next().await {
+                send_bare(&*channel, &content, &new).await?;
+                sent.send(number).await?;
+            }
+            Ok(())
+        });
+    }
+    drop(sent);
+    while let Some(done) = tasks.join_next().await {
+        done??;
+    }
+    let reached = rate(messages, started);
+    server.stop().await?;
+    Ok(reached)
+}
+
+/// Only the inputs go to Redis; the rest of each record stays here, which is in the queue's favour.
+async fn fill(connection: &mut MultiplexedConnection, shape: Shape, messages: usize) -> Result<Vec<Numbered>> {
+    let mut all: Vec<Numbered> =
+        (0..messages).map(|at| (at, Box::new(shape.planned(at, MachineClock.now())))).collect();
+    for batch in all.chunks_mut(MOST_ITEMS) {
+        let mut filling = redis::pipe();
+        for (number, new) in batch {
+            filling.set(*number, std::mem::take(&mut new.inputs)).rpush("due", *number);
+        }
+        filling.exec_async(connection).await?;
+    }
+    Ok(all)
+}
+
+async fn claim(mut connection: MultiplexedConnection, all: Vec<Numbered>, to: Arc<InHand>, senders: u16) -> Result<()> {
+    let (script, mut all) = (redis::Script::new(CLAIM), all.into_iter());
+    while all.len() > 0 {
+        to.room.acquire_many(MOST_ITEMS.try_into()?).await?.forget();
+        let batch: Vec<String> = script.arg(MOST_ITEMS).arg(FENCE).invoke_async(&mut connection).await?;
+        let count = batch.len();
+        for (inputs, (number, mut new)) in batch.into_iter().zip(&mut all) {
+            new.inputs = inputs;
+            to.messages().push_back((number, new));
+        }
+        to.ready.add_permits(count);
+    }
+    to.ready.add_permits(senders.into());
+    Ok(())
+}
+
+async fn settle(mut connection: MultiplexedConnection, mut sent: mpsc::Receiver<usize>, messages: usize) -> Result<()> {
+    let (script, mut batch, mut left) = (redis::Script::new(SETTLE), Vec::new(), messages);
+    while left > 0 {
+        let whole = left.min(MOST_ITEMS);
+        while batch.len() < whole {
+            let room = whole - batch.len();
+            ensure!(sent.recv_many(&mut batch, room).await > 0, "{left} were never sent");
+        }
+        let keys: Vec<String> = batch.drain(..).map(|number| format!("f{number}")).collect();
+        let done: usize = script.key(keys).arg(FENCE).invoke_async(&mut connection).await?;
+        ensure!(done == whole, "{done} of {whole} had the fence");
+        left -= whole;
+    }
+    Ok(())
 }

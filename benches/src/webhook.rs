@@ -8,7 +8,7 @@ use belfry_domain::Order;
 use belfry_domain::caps::{Cap, Per, Then};
 
 use crate::delivered::{Delivered, PROVIDER, bare_loop};
-use crate::least_guard::LeastGuard;
+use crate::least_guard::guarded;
 use crate::plan::Plan;
 use crate::records::Shape;
 use crate::rows::{Report, Row};
@@ -42,15 +42,15 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         Row::lower(&what, "us each", floor, goal).beside("without caps")
     };
     let mut capped = [cost("instant sink", 1.6, 1.4), cost("20 ms sink", 1.2, 1.1)];
-    let mut least = Row::told("bare loop with a Redis key set before each call and after it", "messages/s");
+    let mut least = Row::told("webhooks from the least fenced queue in Redis", "messages/s");
     let orders = [Order::SendThenRecord, Order::RecordThenSend];
     for _ in 0..plan.rounds {
         for (at, (path, calls, messages)) in
             [(NOW, FEW, plan.sized(40_000)), (SLOW, MANY, plan.sized(20_000))].into_iter().enumerate()
         {
-            let other = bare_loop(ToSink::new(sink.address(), path)?, SHAPE, calls, messages, None).await?;
+            let other = bare_loop(ToSink::new(sink.address(), path)?, SHAPE, calls, messages).await?;
             if path == NOW && plan.store == StoreKind::Redis {
-                least.rounds.push((guarded(&sink, calls, messages).await?, other));
+                least.rounds.push((guarded(ToSink::new(sink.address(), NOW)?, SHAPE, calls, messages).await?, other));
             }
             for (order, row) in orders.into_iter().zip(&mut rows[at * 2..]) {
                 let channel = ToSink::new(sink.address(), path)?;
@@ -87,12 +87,4 @@ fn three_caps() -> Vec<Cap> {
         templates: Vec::new(),
     };
     [("an hour", 3_600), ("a day", 86_400), ("a week", 604_800)].map(cap).into()
-}
-
-/// The bare loop under the [least guard](LeastGuard).
-async fn guarded(sink: &Sink, calls: u16, messages: usize) -> Result<f64> {
-    let (server, guard) = LeastGuard::start().await?;
-    let rate = bare_loop(ToSink::new(sink.address(), NOW)?, SHAPE, calls, messages, Some(guard)).await?;
-    server.stop().await?;
-    Ok(rate)
 }
