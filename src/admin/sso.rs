@@ -67,7 +67,8 @@ impl Sso {
             .filter(|name| is_name(name))
             .ok_or_else(|| format!("the claim {} is missing, or cannot be a user's name", self.name_claim))?;
         // Some providers do not say; they give out only the addresses of their own directory.
-        if self.name_claim == "email" && [Value::from(false), "false".into()].contains(&claims["email_verified"]) {
+        let goes_by_email = self.name_claim == "email" || self.role_claim == "email";
+        if goes_by_email && [Value::from(false), "false".into()].contains(&claims["email_verified"]) {
             return Err(format!("the provider has not verified {name}"));
         }
         let values = match claim(claims, &self.role_claim) {
@@ -96,5 +97,42 @@ impl Admin {
     pub fn visit_of(&self, sealed: &str, state: &str) -> Option<Visit> {
         let visit: Visit = self.ports.vault.open_token(key("visit", ""), sealed)?;
         (visit.state == state && self.ports.clock.now() < visit.until).then_some(visit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    struct Away;
+
+    #[async_trait]
+    impl Issuer for Away {
+        async fn address(&self, _: &Visit) -> Result<String, String> {
+            Err("is not asked".into())
+        }
+
+        async fn claims(&self, _: &Visit, _: &str, _: [&str; 2]) -> Result<Value, String> {
+            Err("is not asked".into())
+        }
+    }
+
+    #[test]
+    fn an_address_that_is_not_verified_gives_no_role() {
+        let sso = Sso {
+            issuer: Box::new(Away),
+            label: String::new(),
+            name_claim: "preferred_username".into(),
+            role_claim: "email".into(),
+            roles: [(Role::Admin, vec!["ada@shop.test".into()])].into(),
+        };
+        let role = |verified: bool| {
+            let claims = json!({"preferred_username": "eve", "email": "ada@shop.test", "email_verified": verified});
+            sso.identity(&claims).map(|it| it.role)
+        };
+        assert_eq!(role(true), Ok(Some(Role::Admin)));
+        assert_eq!(role(false), Err("the provider has not verified eve".into()));
     }
 }
