@@ -65,7 +65,9 @@ impl Builder {
     /// An address, a key or a root cannot be used.
     pub fn build(self) -> Result<Client, Error> {
         let homes = Homes { first: self.first?, listed: self.listed.into_iter().collect::<Result<_, _>>()? };
-        let http = reqwest::Client::builder()
+        let http = reqwest::Client::builder();
+        // The environment's proxy would carry over a network, in the clear, what is meant for this machine.
+        let http = if homes.first.is_loopback() { http.no_proxy() } else { http }
             .tls_backend_preconfigured(tls(&self.roots)?)
             .redirect(redirect::Policy::none())
             .user_agent(concat!("belfry-client/", env!("CARGO_PKG_VERSION")))

@@ -27,6 +27,14 @@ pub enum Error {
     /// Of a [`SendStore`](crate::SendStore).
     #[error("the store of pending sends failed")]
     Store(#[source] Arc<std::io::Error>),
+    /// The store failed and could not be made to forget it: [`resume`](crate::Sender::resume) may yet send it. Repeat
+    /// it only by [`send_as`](crate::Sender::send_as) under `key`, which sends it or refuses because it was kept.
+    #[error("the store of pending sends failed, and may have kept it; repeat it under no key but {key}")]
+    MaybeKept {
+        key: String,
+        #[source]
+        source: Arc<std::io::Error>,
+    },
     /// What a test waited for did not happen.
     #[error("not within {within:?}: {what}")]
     NotInTime { what: &'static str, within: Duration },

@@ -30,6 +30,10 @@ impl Home {
         Ok(Self { url, bearer })
     }
 
+    pub(crate) fn is_loopback(&self) -> bool {
+        is_loopback(&self.url)
+    }
+
     /// Without a slash at its end.
     pub(crate) fn address(&self) -> &str {
         self.url.as_str().trim_end_matches('/')

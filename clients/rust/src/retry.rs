@@ -52,6 +52,7 @@ fn passes(error: &Error, repeatable: bool) -> bool {
         | Error::Unreadable(_)
         | Error::NotFollowed { .. }
         | Error::Store(_)
+        | Error::MaybeKept { .. }
         | Error::NotInTime { .. } => false,
     }
 }

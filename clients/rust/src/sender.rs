@@ -54,7 +54,7 @@ impl<S: SendStore> Sender<S> {
     /// one or a `unique`, so that a resume after the server has forgotten the key is refused and not sent a second time.
     ///
     /// # Errors
-    /// It could not be kept, and was not sent.
+    /// It could not be kept, and was not sent; or [`Error::MaybeKept`].
     pub async fn send(&self, intent: &Intent) -> Result<Sent, Error> {
         let key = machine::hex(&machine::random::<16>()?);
         let mut dated = intent.clone();
@@ -64,7 +64,13 @@ impl<S: SendStore> Sender<S> {
         {
             dated.0.entry("intent_at").or_insert_with(|| format!("{now:.3}").into());
         }
-        self.send_as(&key, &dated).await
+        match self.send_as(&key, &dated).await {
+            // A store may fail after it has kept it, and the caller's next try has another key.
+            Err(Error::Store(source)) if self.store.forget(&key).await.is_err() => {
+                Err(Error::MaybeKept { key, source })
+            }
+            sent => sent,
+        }
     }
 
     /// Under a key of your own. Nothing is added to it, because a later repeat has to be the same.

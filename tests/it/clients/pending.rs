@@ -1,8 +1,8 @@
 //! Sends that outlive their caller.
 
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::{fs, io};
 
 use belfry_client::{Builder, Error, Fate, FileStore, SendStore, Sender, Sent};
 use serde_json::json;
@@ -71,6 +71,47 @@ fn what_cannot_be_kept_is_not_sent() {
     drop(folder);
     assert!(matches!(region.live.runtime.block_on(sender.send(&mail("ann@example.com"))), Err(Error::Store(_))));
     assert_eq!(region.notifications(), 0);
+}
+
+/// Keeps, and says that it has not.
+struct Unsure {
+    files: FileStore,
+    forgets: bool,
+}
+
+#[async_trait::async_trait]
+impl SendStore for Unsure {
+    async fn keep(&self, key: &str, body: &str) -> io::Result<String> {
+        self.files.keep(key, body).await?;
+        Err(io::Error::other("the answer was lost"))
+    }
+
+    async fn body(&self, key: &str) -> io::Result<Option<String>> {
+        self.files.body(key).await
+    }
+
+    async fn forget(&self, key: &str) -> io::Result<()> {
+        if self.forgets { self.files.forget(key).await } else { Err(io::Error::other("away")) }
+    }
+
+    async fn keys(&self) -> io::Result<Vec<io::Result<String>>> {
+        self.files.keys().await
+    }
+}
+
+#[test]
+fn what_a_failing_store_has_kept_is_forgotten_or_its_key_is_told() {
+    let (region, folder) = (Region::start(""), tempfile::tempdir().unwrap());
+    let send = |forgets| {
+        let store = Unsure { files: FileStore::open(folder.path()).unwrap(), forgets };
+        let sender = Sender::new(region.client().build().unwrap(), store);
+        region.live.runtime.block_on(sender.send(&mail("ann@example.com")))
+    };
+    assert!(matches!(send(true), Err(Error::Store(_))));
+    assert!(resumed(&region, folder.path()).is_empty());
+    let Err(Error::MaybeKept { key, .. }) = send(false) else { panic!("its key is not told") };
+    let [Ok(sent)] = &resumed(&region, folder.path())[..] else { panic!("not resumed") };
+    assert_eq!((&sent.key, region.notifications()), (&key, 1));
 }
 
 #[tokio::test]
