@@ -1,7 +1,5 @@
 //! The door for providers' callbacks.
 
-use std::collections::BTreeSet;
-
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -115,7 +113,7 @@ where
     F: Future<Output = Result<(), StoreError>>,
 {
     let keys = api.deps.api_keys.list().await?.into_iter().chain(api.deps.bootstrap.clone());
-    let names: BTreeSet<(String, String)> = keys.map(|key| (key.tenant, key.environment)).collect();
+    let names = (api.deps.policy)().owners(keys);
     let owners = stream::iter(names).map(|(tenant, environment)| Ok(Owner { tenant, environment }));
     owners.try_for_each_concurrent(AT_ONCE, each).await
 }

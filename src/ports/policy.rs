@@ -1,7 +1,7 @@
 //! What intake and engine need of the configuration, as one value that a reload swaps whole.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use belfry_domain::code::CodeRules;
 use belfry_domain::{ChannelKind, Class, NotificationId, PacePlan, failover};
 use http::Uri;
 
+use super::admin::ApiKey;
 use super::channel::Channel;
 use super::links::LinkPolicy;
 use super::recipients::endpoint;
@@ -166,6 +167,14 @@ impl Policy {
         channels.iter().copied().filter(|it| is_served(it) || !channels.iter().any(is_served)).collect()
     }
 
+    /// Tenant and environment of all who send: by one of `keys`, from a source, or by the key of a first start.
+    #[must_use]
+    pub fn owners(&self, keys: impl IntoIterator<Item = ApiKey>) -> BTreeSet<(String, String)> {
+        let sources = self.sources.values().map(|it| (it.owner.tenant.clone(), it.owner.environment.clone()));
+        let keys = keys.into_iter().map(|key| (key.tenant, key.environment));
+        keys.chain(sources).chain([("default".to_owned(), "live".to_owned())]).collect()
+    }
+
     /// Which of `first` and its peers takes a new notification.
     #[must_use]
     pub fn weighted<'a>(&'a self, channel: ChannelKind, first: &'a str, of: NotificationId) -> &'a str {
@@ -225,6 +234,41 @@ pub fn matches(pattern: &str, address: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ports::deliveries::Owner;
+    use crate::ports::routes::SourceRules;
+
+    fn empty() -> Policy {
+        Policy {
+            rules: BTreeMap::new(),
+            classes: BTreeMap::new(),
+            caps: BTreeMap::new(),
+            providers: BTreeMap::new(),
+            routes: BTreeMap::new(),
+            environments: BTreeMap::new(),
+            links: LinkPolicy::default(),
+            codes: Default::default(),
+            inbox_origins: Vec::new(),
+            doors: Default::default(),
+            regions: Default::default(),
+            sources: BTreeMap::new(),
+            keep_record: Duration::ZERO,
+        }
+    }
+
+    #[test]
+    fn a_tenant_that_sends_only_from_a_source_is_an_owner() {
+        let source = SourceRules {
+            owner: Owner { tenant: "acme".into(), environment: "live".into() },
+            start_at: None,
+            max_deliver: 1,
+            takes_expired: false,
+            id_from: None,
+            plain: None,
+            routes: Default::default(),
+        };
+        let owners = Policy { sources: [("orders".into(), source)].into(), ..empty() }.owners([]);
+        assert_eq!(owners, ["acme", "default"].map(|tenant| (tenant.into(), "live".into())).into());
+    }
 
     #[test]
     fn a_device_goes_to_the_provider_of_its_app_and_environment() {
@@ -241,21 +285,8 @@ mod tests {
             route("shop-dev", "com.shop", "sandbox"),
             route("driver", "com.driver", "production"),
         ];
-        let policy = Policy {
-            rules: BTreeMap::new(),
-            classes: BTreeMap::new(),
-            caps: BTreeMap::new(),
-            providers: BTreeMap::new(),
-            routes: [(ChannelKind::Apns, routes), (ChannelKind::Fcm, vec![Route::any("google")])].into(),
-            environments: BTreeMap::new(),
-            links: LinkPolicy::default(),
-            codes: Default::default(),
-            inbox_origins: Vec::new(),
-            doors: Default::default(),
-            regions: Default::default(),
-            sources: BTreeMap::new(),
-            keep_record: Duration::ZERO,
-        };
+        let routes = [(ChannelKind::Apns, routes), (ChannelKind::Fcm, vec![Route::any("google")])].into();
+        let policy = Policy { routes, ..empty() };
         let to = |channel, app, environment| policy.route(channel, "live", "t", DeviceOf { app, environment });
         assert_eq!(to(ChannelKind::Apns, None, None), Ok("shop"));
         assert_eq!(to(ChannelKind::Apns, Some("com.shop"), Some("sandbox")), Ok("shop-dev"));

@@ -1,7 +1,6 @@
 //! The store's side: the records to compare, and the reports that are kept. Every verb that can fail does so with a
 //! [`StoreError`], and may be asked again.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -59,12 +58,10 @@ impl Books {
     /// Whatever is sent is sent by a key, revoked or not, or from a source.
     pub async fn scope(&self) -> Result<Scope> {
         let (keys, policy, now) = (self.api_keys.list().await?, (self.policy)(), self.clock.now());
-        let mut owners = BTreeSet::from([("default".to_owned(), "live".to_owned())]);
-        owners.extend(keys.iter().map(|it| (it.tenant.clone(), it.environment.clone())));
-        owners.extend(policy.sources.values().map(|it| (it.owner.tenant.clone(), it.owner.environment.clone())));
         Ok(Scope {
-            owners: owners.into_iter().collect(),
             cut: keys.len() >= MOST_KEYS,
+            owners: policy.owners(keys).into_iter().collect(),
+            longest_expiry: policy.classes.values().map(|class| class.expiry).max().unwrap_or_default(),
             providers: policy.providers.keys().cloned().collect(),
             kept_since: now.minus(policy.keep_record),
             now,

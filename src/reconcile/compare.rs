@@ -8,7 +8,7 @@ use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use super::effects::{Effect, Effects};
-use super::intents::{Expected, Intent, Sent};
+use super::intents::{Expected, Intent, OVERDUE, Sent};
 use super::judge::judge;
 use super::{Finding, Kind, Report, instant};
 
@@ -24,6 +24,9 @@ pub struct Scope {
     /// There may be more of them.
     pub cut: bool,
     pub providers: Vec<String>,
+    /// Of all classes: so long after it was accepted a send may still be called, or get stuck.
+    #[serde(default)]
+    pub longest_expiry: Duration,
     /// What ended before may be purged.
     pub kept_since: UnixMs,
     pub now: UnixMs,
@@ -77,7 +80,7 @@ impl Comparison {
         look_back: Duration,
         progress: &mut (dyn FnMut(usize) + Send),
     ) -> Result<Report, I::Error> {
-        let since = self.report.stretch.begins().minus(look_back);
+        let since = self.report.stretch.begins().minus(look_back.max(scope.longest_expiry + OVERDUE));
         let whole = scope.now.since(since).as_secs_f64().max(1.0);
         // With no end: what the store lost and a caller asked for again is younger than its first effect.
         for (nth, owner) in scope.owners.iter().enumerate() {

@@ -22,14 +22,15 @@ pub struct Event {
     needs_key: bool,
 }
 
-/// The events of a line: an object, a list of them, a page of Twilio's, or a message of SNS. Nothing where it is none of these.
-pub fn read(line: &str) -> Option<Vec<Event>> {
+/// The events of a line: an object, a list of them, a page of Twilio's, or a message of SNS. Nothing where it is none of these,
+/// and nothing in the place of an event that cannot be read: it must not take those beside it along.
+pub fn read(line: &str) -> Option<Vec<Option<Event>>> {
     let mut value: Value = serde_json::from_str(line).ok()?;
     if let Some(inner) = value["Message"].as_str() {
         value = serde_json::from_str(inner).ok()?;
     }
     let all = value.as_array().or(value["messages"].as_array()).map_or(std::slice::from_ref(&value), Vec::as_slice);
-    all.iter().filter(|it| it["direction"] != "inbound").map(event).collect()
+    Some(all.iter().filter(|it| it["direction"] != "inbound").map(event).collect())
 }
 
 fn event(it: &Value) -> Option<Event> {
@@ -48,9 +49,18 @@ fn event(it: &Value) -> Option<Event> {
     } else {
         (it["id"].as_str()?, &it["time"], it["key"].as_str(), &it["to"], &it["status"], it["key"].is_string())
     };
-    let failed = status.as_str().is_some_and(|it| FAILED.contains(&it.to_lowercase().as_str()));
+    let failed = status.as_str().is_some_and(|it| FAILED.contains(&it.to_lowercase().as_str())) && !is_auto_reply(it);
     let (key, to) = (key.map(str::to_owned), to.as_str().map(Whom::of));
     Some(Event { id: id.to_owned(), at: moment(time)?, key, to, failed, needs_key }).filter(|it| is_id(&it.id))
+}
+
+/// SES tells of an out-of-office answer as of a transient bounce of which no server has said anything.
+fn is_auto_reply(event: &Value) -> bool {
+    let bounce = &event["bounce"];
+    let is_said = |one: &Value| one["status"].is_string() || one["diagnosticCode"].is_string();
+    bounce["bounceType"] == "Transient"
+        && bounce["bounceSubType"] == "General"
+        && !bounce["bouncedRecipients"].as_array().into_iter().flatten().any(is_said)
 }
 
 /// Seconds since 1970, RFC 3339 or RFC 2822.

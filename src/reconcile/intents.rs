@@ -12,7 +12,7 @@ use belfry_domain::{ChannelKind, Delivery, DeliveryId, Key, NotificationId, Unix
 use serde::{Deserialize, Serialize};
 
 /// What has not ended so long after it expired is stuck.
-const OVERDUE: Duration = Duration::from_secs(3_600);
+pub(super) const OVERDUE: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Intent {

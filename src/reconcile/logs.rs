@@ -162,19 +162,21 @@ impl Reading<'_> {
         }
     }
 
-    /// Nothing where it is in no known form.
+    /// Nothing where it, or a part of it, is in no known form.
     fn line(&mut self, line: &str) -> Option<()> {
         if line.starts_with(['{', '[']) {
-            for event in events::read(line)? {
+            let events = events::read(line)?;
+            let is_whole = events.iter().all(Option::is_some);
+            for event in events.into_iter().flatten() {
                 if self.counts(event.at) {
                     self.messages.hear(self.log, event);
                 }
             }
-        } else {
-            let (at, rest) = self.calendar.read(line)?;
-            if self.counts(at) {
-                self.queue.hear(self.log, at, rest);
-            }
+            return is_whole.then_some(());
+        }
+        let (at, rest) = self.calendar.read(line)?;
+        if self.counts(at) {
+            self.queue.hear(self.log, at, rest);
         }
         Some(())
     }

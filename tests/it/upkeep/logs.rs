@@ -77,7 +77,8 @@ fn compared(records: Vec<Record>, files: &[(&str, &[u8])]) -> Report {
     let (stretch, now) = (Stretch::new(AT.minus(HOUR / 4), AT.plus(HOUR / 4)), AT.plus(HOUR));
     let effects = logs.read(AT.minus(HOUR * 4), now, &mut |_, _| true).unwrap();
     let owners = vec![("acme".into(), "live".into())];
-    let scope = Scope { owners, cut: false, providers: Vec::new(), kept_since: UnixMs(0), now };
+    let longest_expiry = HOUR * 72;
+    let scope = Scope { owners, cut: false, providers: Vec::new(), longest_expiry, kept_since: UnixMs(0), now };
     let comparison = Comparison::new(Report::empty(stretch, instant(now), "test"), effects);
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(comparison.run(&Made(records), &scope, HOUR, &mut |_| {})).unwrap()
@@ -183,6 +184,34 @@ fn events_of_ses_sendgrid_and_twilio_are_read_in_any_order_and_however_often() {
     let report = compared(records.into(), &[("events", text.as_bytes())]);
     assert_eq!(found(&report, &keys), ["no_effect bounced s2", "duplicate twice g1+g2", "no_intent - SM2"]);
     assert_eq!((report.logs[0].unread, report.logs[0].foreign), (0, 1));
+}
+
+#[test]
+fn an_event_that_cannot_be_read_takes_no_other_along_and_an_out_of_office_answer_is_no_loss() {
+    let bounce = |key: &str, recipient: serde_json::Value| {
+        json!({"eventType": "Bounce",
+            "bounce": {"bounceType": "Transient", "bounceSubType": "General", "bouncedRecipients": [recipient]},
+            "mail": {"timestamp": instant(AT), "messageId": key, "headers": [{"name": "Message-ID", "value": message_id(key)}]}})
+    };
+    let delivered = json!({"sg_message_id": "g1", "timestamp": AT.0 / 1_000, "smtp-id": message_id("beside"), "event": "delivered"});
+    let lines = [
+        json!([{"event": "bounce", "timestamp": AT.0 / 1_000}, delivered]),
+        bounce("away", json!({"emailAddress": "a@example.com"})),
+        bounce("refused", json!({"emailAddress": "a@example.com", "status": "4.4.7"})),
+    ];
+    let keys = ["beside", "away", "refused"];
+    let text: String = lines.iter().map(|it| format!("{it}\n")).collect();
+    let report = compared(keys.map(taken).into(), &[("events", text.as_bytes())]);
+    assert_eq!(found(&report, &keys), ["no_effect refused refused"]);
+    assert_eq!(report.logs[0].unread, 1);
+}
+
+#[test]
+fn what_gets_stuck_is_found_however_long_its_class_lets_it_wait() {
+    let mut stuck = record("stuck", State::Queued, vec![]);
+    let (accepted, it) = (AT.minus(HOUR * 73), &mut stuck.deliveries[0]);
+    (stuck.notification.created_at, it.created_at, it.expires_at) = (accepted, accepted, AT.minus(HOUR));
+    assert_eq!(found(&compared(vec![stuck], &[]), &["stuck"]), ["no_effect stuck"]);
 }
 
 #[test]
