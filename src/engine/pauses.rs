@@ -144,7 +144,6 @@ impl Work<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use belfry_domain::admission::Rules;
     use belfry_domain::class::RetryPolicy;
@@ -152,7 +151,6 @@ mod tests {
     use belfry_domain::{Class, Order, Priority};
 
     use super::*;
-    use crate::ports::links::LinkPolicy;
     use crate::ports::policy::Route;
 
     const NOW: UnixMs = UnixMs(1_000_000);
@@ -189,19 +187,10 @@ mod tests {
             ]
             .into(),
             rules: [("code".to_owned(), exempt)].into(),
-            caps: BTreeMap::new(),
-            providers: BTreeMap::new(),
             routes: [(ChannelKind::Email, "main"), (ChannelKind::Sms, "both"), (ChannelKind::Chat, "both")]
                 .map(|(channel, provider)| (channel, vec![Route::any(provider)]))
                 .into(),
-            environments: BTreeMap::new(),
-            links: LinkPolicy::default(),
-            codes: Default::default(),
-            inbox_origins: Vec::new(),
-            doors: Default::default(),
-            regions: Default::default(),
-            sources: BTreeMap::new(),
-            keep_record: Duration::ZERO,
+            ..Policy::default()
         }
     }
 

@@ -4,10 +4,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_domain::{UnixMs, Why};
+use serde_json::Value;
 
 use super::callback::Callback;
 use super::mark::Mark;
 use super::message::Address;
+
+/// Whether what SES says of these of a `bounce`'s recipients is an out-of-office answer: that comes as a transient bounce of
+/// which no server has said anything.
+#[must_use]
+pub fn is_ses_auto_reply<'a>(bounce: &Value, recipients: impl IntoIterator<Item = &'a Value>) -> bool {
+    let is_said = recipients.into_iter().any(|one| one["status"].is_string() || one["diagnosticCode"].is_string());
+    bounce["bounceType"] == "Transient" && bounce["bounceSubType"] == "General" && !is_said
+}
 
 /// What became of a mail.
 #[derive(Clone, Debug, PartialEq, Eq)]

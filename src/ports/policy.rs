@@ -27,7 +27,8 @@ pub struct Provider {
     pub pace: Option<PacePlan>,
 }
 
-#[derive(Clone)]
+/// The default is empty, for tests and drills to fill.
+#[derive(Clone, Default)]
 pub struct Policy {
     pub classes: BTreeMap<String, Class>,
     /// Their rules of admission, by the same names; of a class without an entry there are none.
@@ -237,24 +238,6 @@ mod tests {
     use crate::ports::deliveries::Owner;
     use crate::ports::routes::SourceRules;
 
-    fn empty() -> Policy {
-        Policy {
-            rules: BTreeMap::new(),
-            classes: BTreeMap::new(),
-            caps: BTreeMap::new(),
-            providers: BTreeMap::new(),
-            routes: BTreeMap::new(),
-            environments: BTreeMap::new(),
-            links: LinkPolicy::default(),
-            codes: Default::default(),
-            inbox_origins: Vec::new(),
-            doors: Default::default(),
-            regions: Default::default(),
-            sources: BTreeMap::new(),
-            keep_record: Duration::ZERO,
-        }
-    }
-
     #[test]
     fn a_tenant_that_sends_only_from_a_source_is_an_owner() {
         let source = SourceRules {
@@ -266,7 +249,7 @@ mod tests {
             plain: None,
             routes: Default::default(),
         };
-        let owners = Policy { sources: [("orders".into(), source)].into(), ..empty() }.owners([]);
+        let owners = Policy { sources: [("orders".into(), source)].into(), ..Policy::default() }.owners([]);
         assert_eq!(owners, ["acme", "default"].map(|tenant| (tenant.into(), "live".into())).into());
     }
 
@@ -286,7 +269,7 @@ mod tests {
             route("driver", "com.driver", "production"),
         ];
         let routes = [(ChannelKind::Apns, routes), (ChannelKind::Fcm, vec![Route::any("google")])].into();
-        let policy = Policy { routes, ..empty() };
+        let policy = Policy { routes, ..Policy::default() };
         let to = |channel, app, environment| policy.route(channel, "live", "t", DeviceOf { app, environment });
         assert_eq!(to(ChannelKind::Apns, None, None), Ok("shop"));
         assert_eq!(to(ChannelKind::Apns, Some("com.shop"), Some("sandbox")), Ok("shop-dev"));

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::effects::{Effect, Whom, is_id, key_in};
+use crate::ports::mail_receipts::is_ses_auto_reply;
 
 const FAILED: [&str; 9] =
     ["failed", "bounced", "bounce", "undelivered", "dropped", "reject", "rejected", "canceled", "rendering failure"];
@@ -49,18 +50,11 @@ fn event(it: &Value) -> Option<Event> {
     } else {
         (it["id"].as_str()?, &it["time"], it["key"].as_str(), &it["to"], &it["status"], it["key"].is_string())
     };
-    let failed = status.as_str().is_some_and(|it| FAILED.contains(&it.to_lowercase().as_str())) && !is_auto_reply(it);
+    let is_auto_reply =
+        is_ses_auto_reply(&it["bounce"], it["bounce"]["bouncedRecipients"].as_array().into_iter().flatten());
+    let failed = status.as_str().is_some_and(|it| FAILED.contains(&it.to_lowercase().as_str())) && !is_auto_reply;
     let (key, to) = (key.map(str::to_owned), to.as_str().map(Whom::of));
     Some(Event { id: id.to_owned(), at: moment(time)?, key, to, failed, needs_key }).filter(|it| is_id(&it.id))
-}
-
-/// SES tells of an out-of-office answer as of a transient bounce of which no server has said anything.
-fn is_auto_reply(event: &Value) -> bool {
-    let bounce = &event["bounce"];
-    let is_said = |one: &Value| one["status"].is_string() || one["diagnosticCode"].is_string();
-    bounce["bounceType"] == "Transient"
-        && bounce["bounceSubType"] == "General"
-        && !bounce["bouncedRecipients"].as_array().into_iter().flatten().any(is_said)
 }
 
 /// Seconds since 1970, RFC 3339 or RFC 2822.

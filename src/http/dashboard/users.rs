@@ -141,13 +141,8 @@ pub(super) async fn log_out(State(api): State<Shared>, admin: Desk, headers: Hea
 
 pub(super) async fn session(State(api): State<Shared>, Extension(session): Extension<Session>) -> Json<Value> {
     let (keys, policy) = (api.stored("keys", api.deps.api_keys.list()).await.unwrap_or_default(), (api.deps.policy)());
-    let of_sources = policy.sources.values().map(|it| (&it.owner.tenant, &it.owner.environment));
-    let owners = keys
-        .iter()
-        .map(|it| (&it.tenant, &it.environment))
-        .chain(of_sources)
-        .map(|(tenant, environment)| format!("{tenant}/{environment}"));
-    Json(json!({"user": session, "owners": BTreeSet::from_iter(owners.chain(["default/live".into()]))}))
+    let owners = policy.owners(keys).into_iter().map(|(tenant, environment)| format!("{tenant}/{environment}"));
+    Json(json!({"user": session, "owners": BTreeSet::from_iter(owners)}))
 }
 
 pub(super) async fn change_password(

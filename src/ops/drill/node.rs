@@ -1,7 +1,6 @@
 //! One node of a drill: a door and an engine over its own line to the store, all of whose tasks can be
 //! dropped at once.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -30,7 +29,6 @@ use crate::machine::{MachineClock, MachineTasks};
 use crate::ports::StoreError;
 use crate::ports::callback::Reported;
 use crate::ports::clock::Dice;
-use crate::ports::links::LinkPolicy;
 use crate::ports::pauses::Board;
 use crate::ports::policy::{OUTBOX, Policy, Provider, Route};
 use crate::queues::consumer::Consumer;
@@ -189,19 +187,12 @@ const KEY: &str = "key_000000000000";
 
 fn policy(provider: Provider, off: Option<Guard>) -> Policy {
     Policy {
-        rules: BTreeMap::new(),
         classes: Class::ALL.iter().map(|class| (class.name().to_owned(), class.config())).collect(),
-        caps: BTreeMap::new(),
         providers: [(OUTBOX.to_owned(), provider.clone()), ("drill".to_owned(), provider)].into(),
         routes: [ChannelKind::Email, ChannelKind::Apns].map(|channel| (channel, vec![Route::any("drill")])).into(),
-        environments: BTreeMap::new(),
-        links: LinkPolicy::default(),
-        codes: Default::default(),
-        inbox_origins: Vec::new(),
-        doors: Default::default(),
-        regions: Default::default(),
         sources: [(queue::SOURCE.into(), queue::rules(off))].into(),
         keep_record: DAY * 15,
+        ..Policy::default()
     }
 }
 

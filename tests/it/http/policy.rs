@@ -1,6 +1,5 @@
 //! The configuration that the tests of the API go by.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry::ports::links::{ClassPage, LinkPolicy};
@@ -39,17 +38,9 @@ pub fn policy() -> Policy {
     Policy {
         rules: [("code".to_owned(), Rules { pause_exempt: true, ..Rules::default() })].into(),
         classes: classes.into_iter().map(|class| (class.name.clone(), class)).collect(),
-        caps: BTreeMap::new(),
-        providers: BTreeMap::new(),
-        routes: BTreeMap::new(),
-        environments: BTreeMap::new(),
         links: links(),
-        codes: Default::default(),
-        inbox_origins: Vec::new(),
-        doors: Default::default(),
-        regions: Default::default(),
-        sources: BTreeMap::new(),
         keep_record: 15 * DAY,
+        ..Policy::default()
     }
 }
 

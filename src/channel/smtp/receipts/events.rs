@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::status::{Verdict, bounced};
 use super::{HEADER, NAME};
-use crate::ports::mail_receipts::{Heard, Said, Untaken, Word};
+use crate::ports::mail_receipts::{Heard, Said, Untaken, Word, is_ses_auto_reply};
 use crate::ports::message::Address;
 
 const LONGEST_REF: usize = 128;
@@ -60,13 +60,7 @@ pub fn ses(message: &[u8]) -> Vec<Heard> {
                 ("Transient", _) => Verdict::Soft,
                 _ => Verdict::Unsaid,
             };
-            // An out-of-office answer comes as a transient bounce of which no server has said anything.
-            let failed = |one: &&Value| {
-                verdict != Verdict::Soft
-                    || bounce["bounceSubType"] != "General"
-                    || one["status"].is_string()
-                    || one["diagnosticCode"].is_string()
-            };
+            let failed = |one: &&Value| !is_ses_auto_reply(bounce, [*one]);
             let word = |one: &Value| bounced(verdict, &[text(&one["status"]), text(&one["diagnosticCode"])]);
             list(&bounce["bouncedRecipients"]).filter(failed).map(|one| said(&one["emailAddress"], word(one))).collect()
         }

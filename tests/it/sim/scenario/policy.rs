@@ -1,11 +1,9 @@
 //! The providers of a run.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use belfry::ports::channel::Receipt;
-use belfry::ports::links::LinkPolicy;
 use belfry::ports::policy::{OUTBOX, Policy, Provider, Route};
 use belfry_domain::ChannelKind;
 use belfry_domain::outcome::RepeatGuard;
@@ -44,14 +42,8 @@ impl Run {
             routes: [(ChannelKind::Email, "mail"), (ChannelKind::Sms, "texts")]
                 .map(|(kind, name)| (kind, vec![Route::any(name)]))
                 .into(),
-            environments: BTreeMap::new(),
-            links: LinkPolicy::default(),
-            codes: Default::default(),
-            inbox_origins: Vec::new(),
-            doors: Default::default(),
-            regions: Default::default(),
-            sources: BTreeMap::new(),
             keep_record: Duration::from_secs(15 * 24 * 3600),
+            ..Policy::default()
         };
         if let Some(slow) = self.standby {
             policy.providers.insert("standby".into(), taking(slow, RepeatGuard::None, None, None));
