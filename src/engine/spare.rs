@@ -44,10 +44,7 @@ impl Work<'_> {
                 }
             }
         }
-        let tokens = shared.take_back(provider, words).await;
-        if tokens > 0 {
-            self.news(delivery, ProviderNews::TokensSpared { tokens });
-        }
+        shared.take_back(provider, words).await;
     }
 
     /// What providers of this kind said of the owner's tokens within a wave's time and may be ours, where this
@@ -78,8 +75,8 @@ impl Work<'_> {
 impl Shared {
     /// First all devices: a message that is claimed while its device is in quarantine ends suppressed, and the device may
     /// stand as another's word left it. Then each message, and last its word: whoever dies in between leaves that to the
-    /// next. Of how many all of it was done; of the others it is later.
-    async fn take_back(&self, provider: &str, words: Vec<(Owner, DeadToken)>) -> usize {
+    /// next. What cannot be done now is done later.
+    async fn take_back(&self, provider: &str, words: Vec<(Owner, DeadToken)>) {
         let mut revived = Ok(());
         for (owner, word) in &words {
             if revived.is_ok() {
@@ -96,7 +93,10 @@ impl Shared {
                 self.tokens.take_back_later(provider, owner, word);
             }
         }
-        done
+        if done > 0 {
+            let news = ProviderNews::TokensSpared { tokens: done };
+            self.deps.facts.record(&Fact::Provider { provider: provider.to_owned(), news });
+        }
     }
 
     /// Queues the message again that the word came of. False where its refusal is not written down yet.
