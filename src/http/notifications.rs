@@ -232,10 +232,10 @@ pub async fn send_batch(
     Ok(Json(results).into_response())
 }
 
-/// As how many calls a batch counts. One that nothing can be read of is refused later, as a call.
+/// As how many calls a batch counts. One without a list of items is refused later, as a call.
 async fn items_of(read: &ReadBody) -> Result<u32, Problem> {
     let bytes = Arc::clone(&read.bytes);
-    let work = move || Ok(json(&bytes).map_or(0, |node| batch::count(&node)));
+    let work = move || Ok(batch::count(&bytes));
     let many = if read.bytes.len() > LARGE { off_thread(work).await? } else { work()? };
     Ok(u32::try_from(many).unwrap_or(u32::MAX).max(1))
 }

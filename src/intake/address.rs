@@ -103,6 +103,8 @@ pub fn webhook(text: &str) -> Result<Address, &'static str> {
 #[must_use]
 pub fn normal(channel: ChannelKind, address: &str) -> String {
     match address.rsplit_once('@') {
+        // Neither IDNA nor NFC does anything else to ASCII.
+        Some(_) if channel == ChannelKind::Email && address.is_ascii() => address.to_ascii_lowercase(),
         Some((local, domain)) if channel == ChannelKind::Email => {
             let domain = idna::domain_to_ascii(domain).unwrap_or_else(|_| domain.to_lowercase());
             // As domains are by IDNA: "é" as one character or as two is typed and shown alike.
@@ -176,6 +178,18 @@ fn endpoint(subscription: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Hashes of it are stored: the short way for ASCII has to come to what IDNA does.
+    #[test]
+    fn an_address_in_ascii_is_what_idna_makes_of_it() {
+        let odd = (0..=127_u8).map(|letter| format!("A{}b.Example", char::from(letter))).filter(|it| !it.contains('@'));
+        let plain =
+            ["Example.COM", "XN--Bcher-KVA.example", "xn--a.example", "xn--.example", "xn--abc-.de", "-A..b.", ""];
+        for domain in odd.chain(plain.map(String::from)) {
+            let by_idna = idna::domain_to_ascii(&domain).unwrap_or_else(|_| domain.to_lowercase());
+            assert_eq!(normal(ChannelKind::Email, &format!("Ann@{domain}")), format!("ann@{by_idna}"));
+        }
+    }
 
     /// A capital sigma has two small ones, by where it stands.
     #[test]

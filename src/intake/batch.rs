@@ -60,13 +60,16 @@ pub fn all_named(node: &Node<'_>) -> BTreeSet<String> {
     }
 }
 
-/// How many items there are. 0 where there are more than one batch may have: it is refused as a whole.
+/// How many items there are, without reading them. 0 where it is no batch, or has more than one may have: it is
+/// refused as a whole.
 #[must_use]
-pub fn count(node: &Node<'_>) -> usize {
-    match node.member("items").map(|items| &items.value) {
-        Some(Value::List(items)) if items.len() <= MOST_ITEMS => items.len(),
-        _ => 0,
+pub fn count(body: &[u8]) -> usize {
+    #[derive(serde::Deserialize)]
+    struct Counted {
+        items: Vec<serde::de::IgnoredAny>,
     }
+    let count = serde_json::from_slice(body).map_or(0, |batch: Counted| batch.items.len());
+    if count <= MOST_ITEMS { count } else { 0 }
 }
 
 fn item(intake: &Intake, asker: Asker<'_>, node: &Node<'_>, traceparent: Option<&str>) -> BatchItem {
@@ -77,4 +80,17 @@ fn item(intake: &Intake, asker: Asker<'_>, node: &Node<'_>, traceparent: Option<
         candidate.refuse(FieldProblem::new("/key", wrong));
     }
     BatchItem { key, candidate }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn items_are_counted_however_they_are_written() {
+        let of = |items: usize| count(format!("{{\"items\":[{}]}}", vec!["{}"; items].join(",")).as_bytes());
+        assert_eq!([of(0), of(MOST_ITEMS), of(MOST_ITEMS + 1)], [0, MOST_ITEMS, 0]);
+        assert_eq!(count(br#"{"\u0069tems": [{"n": 1e999, "items": [1, 2]}, "no item"]}"#), 2);
+        assert_eq!([count(b"{\"items\":[{}"), count(b"{\"items\":3}")], [0, 0]);
+    }
 }

@@ -32,10 +32,9 @@ pub struct Stored(BTreeMap<String, Recipient>);
 /// Whether a request may name a recipient at all: most do not, and need not be read twice.
 #[must_use]
 pub fn may_name(bytes: &[u8]) -> bool {
-    const NAME: &[u8] = b"\"recipient\"";
     // A name with escapes in it counts as well, by the only escape that can spell a letter: line ends are
     // escaped in nearly every text.
-    bytes.windows(NAME.len()).any(|window| window == NAME) || bytes.windows(2).any(|pair| pair == b"\\u")
+    std::str::from_utf8(bytes).is_ok_and(|text| text.contains("\"recipient\"") || text.contains("\\u"))
 }
 
 /// The recipient that a request names.
