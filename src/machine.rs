@@ -1,5 +1,6 @@
 //! The machine's own clock, dice and tasks: the only place that asks for them.
 
+use std::cell::Cell;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -44,6 +45,16 @@ impl Dice for MachineDice {
         // Without the system's randomness neither nonces nor keys can be trusted.
         getrandom::u64().expect("the system has no random numbers")
     }
+
+    /// SplitMix64 (Steele, Lea and Flood, 2014): asking the system costs a system call, and every delivery asks.
+    fn jitter(&self) -> u64 {
+        thread_local!(static STATE: Cell<u64> = Cell::new(MachineDice.roll()));
+        let state = STATE.get().wrapping_add(0x9e37_79b9_7f4a_7c15);
+        STATE.set(state);
+        let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
 }
 
 /// Tasks on the current tokio runtime; all end with this value.
@@ -66,5 +77,20 @@ impl Tasks for MachineTasks {
         // Ended tasks are let go as new ones start, so that the set stays as small as what runs.
         while running.try_join_next().is_some() {}
         running.spawn(task);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// The mix is one to one, so that none comes twice; threads begin apart, or all nodes would retry in step.
+    #[test]
+    fn jitter_repeats_neither_in_a_thread_nor_in_another() {
+        let some = || (0..1_000).map(|_| MachineDice.jitter()).collect::<BTreeSet<_>>();
+        let (here, there) = (some(), std::thread::spawn(some).join().unwrap());
+        assert_eq!(here.union(&there).count(), 2_000);
     }
 }

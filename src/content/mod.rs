@@ -278,7 +278,9 @@ fn why(unfinished: Unfinished) -> String {
 #[must_use]
 pub fn hash(message: &Rendered) -> String {
     // Strings, lists and numbers only: serializing them cannot fail.
-    digest(&serde_json::to_vec(message).unwrap_or_default())
+    let mut json = Vec::with_capacity(1024);
+    serde_json::to_writer(&mut json, message).unwrap_or_default();
+    digest(&json)
 }
 
 /// A message's hash with what its channel's own settings add to the message.

@@ -1,8 +1,9 @@
 //! One claim, from admission to settle: admit, look up, make the message, spend, call, settle.
 //!
-//! Hundreds of attempts wait at once, each with room for the largest step that it may come to. What is seldom done is
-//! boxed, or they push each other out of the processor's caches.
+//! Hundreds of attempts wait at once, each with room for the largest step that it may come to. The call and what is
+//! seldom done are boxed, or they push each other out of the processor's caches.
 
+use std::borrow::Cow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use super::ledger::{Live, Place};
 use super::look::{Look, Seen};
 use super::pacer::PacedCall;
 use super::permits::Permit;
-use super::settle::{Held, Settled, SharedRef};
+use super::settle::{Current, Held, Settled, SharedRef};
 use super::{Shared, services, suppressions};
 use crate::facts::Fact;
 use crate::ports::channel::{Call, Service};
@@ -49,17 +50,17 @@ pub(super) async fn run(
 ) {
     let traced = shared.deps.facts.tracer().map(|tracer| (tracer, shared.deps.clock.now()));
     let policy = shared.policy();
-    let class = shared.class_of(&claim.delivery);
     let provider = policy.providers.get(&claim.delivery.lane.provider);
+    let configured = policy.classes.get(&claim.delivery.class);
+    let class = configured.map_or_else(|| Cow::Owned(shared.class_of(&claim.delivery)), Cow::Borrowed);
     let class = match provider.and_then(|it| it.channel.endpoint_rules()) {
-        Some(rules) => rules.class(class),
+        Some(rules) => Cow::Owned(rules.class(class.into_owned())),
         None => class,
     };
-    let held = Held { delivery: Box::new(claim.delivery.clone()), token: claim.token, class: &class, provider };
-    let configured = policy.classes.contains_key(&claim.delivery.class);
+    let held = Held { delivery: Current::Claimed(&claim.delivery), token: claim.token, class: &class, provider };
     let to_settle = match (shared.out_of_turn(&claim).await, provider) {
         (Some(event), _) => Some((held, event)),
-        (None, Some(provider)) if configured => {
+        (None, Some(provider)) if configured.is_some() => {
             let peers = policy.peers(claim.delivery.channel, &claim.delivery.lane.provider);
             let caps = policy.caps.get(&claim.delivery.class).map(Vec::as_slice);
             let work =
@@ -96,7 +97,7 @@ pub(super) async fn run(
 }
 
 /// Settles, and does what follows from that. The delivery as it is left, where it was written.
-async fn write_down(shared: &Shared, claim: &Claim, held: Held<'_>, event: Event) -> Option<Box<Delivery>> {
+async fn write_down(shared: &Shared, claim: &Claim, held: Held<'_>, event: Event) -> Option<Arc<Delivery>> {
     let bounced = suppressions::bounced(shared, &held.delivery, &event);
     let Settled::Done(next) = shared.settle(held, event).await else { return None };
     if let Some(template) = claim.notification.template.as_ref().filter(|_| !next.state.waiting()) {
@@ -147,13 +148,14 @@ impl<'a> Work<'a> {
             Ok(trial) => trial,
             Err(event) => return Some((held, event)),
         };
-        let (held, event) = self.attempt(held, &seen, paced).await?;
+        let turn = self.turn().await;
+        let (held, event) = Box::pin(self.attempt(held, &seen, (turn, paced))).await?;
         let event = self.failing_over(event, &held.delivery, &seen);
         Some((held, event))
     }
 
-    async fn attempt(&self, mut held: Held<'a>, seen: &Seen, mut paced: Option<PacedCall>) -> ToSettle<'a> {
-        let mut turn = self.turn().await;
+    async fn attempt(&self, mut held: Held<'a>, seen: &Seen, rights: (Slot, Option<PacedCall>)) -> ToSettle<'a> {
+        let (mut turn, mut paced) = rights;
         if *self.shared.cut_off.borrow() {
             // Had no turn before the end.
             return Some((held, Event::Released));
@@ -285,7 +287,7 @@ impl<'a> Work<'a> {
         if delivery.is_new_to_provider() {
             health.first_attempt(&delivery.lane, boot);
         } else if !self.class.budget_exempt && !health.take_retry(&delivery.lane, boot) {
-            let wait = belfry_domain::retry::wait(&self.class.retry, 1, None, self.shared.deps.dice.roll());
+            let wait = belfry_domain::retry::wait(&self.class.retry, 1, None, self.shared.deps.dice.jitter());
             return Some(self.shared.hold_for(wait.max(std::time::Duration::from_millis(100)), DeferWhy::Budget));
         }
         None
@@ -296,13 +298,12 @@ impl<'a> Work<'a> {
         let spend = Spend { id: held.delivery.id, token: held.token, rev: held.delivery.rev };
         match self.shared.settler.spend(spend).await? {
             Written::Done => {
-                held.delivery.spent = true;
-                held.delivery.rev += 1;
+                held.delivery.change(|it| (it.spent, it.rev) = (true, it.rev + 1));
                 Some(held)
             }
             Written::Moved(current) => {
                 // Somebody asked to stop it: nothing was spent, so nothing is called.
-                held.delivery = current;
+                held.delivery = Current::Changed(current.into());
                 Box::pin(self.shared.settle(held, Event::Released)).await;
                 None
             }

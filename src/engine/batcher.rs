@@ -151,12 +151,8 @@ impl<T: Clone, R: Answer> Batches<T, R> {
         let (mut answers, mut away) = (answers.into_iter(), Vec::new());
         for one in batch {
             match answers.next().filter(|answer| !answer.is_away()) {
-                Some(answer) => {
-                    // First, so that what the writer shares is its own again.
-                    drop(one.item);
-                    // A writer that is gone was broken off; its write stands all the same.
-                    drop(one.answer.send(answer));
-                }
+                // A writer that is gone was broken off; its write stands all the same.
+                Some(answer) => drop(one.answer.send(answer)),
                 None => away.push(one),
             }
         }

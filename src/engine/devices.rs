@@ -10,7 +10,7 @@ use belfry_domain::{ChannelKind, Delivery, Event, Lane, Outcome, UnixMs, WhyCode
 
 use super::Shared;
 use super::attempt::Work;
-use super::settle::{Held, Settled};
+use super::settle::{Current, Held, Settled};
 use crate::facts::{Fact, ProviderNews};
 use crate::ports::channel::Service;
 use crate::ports::deliveries::Owner;
@@ -94,7 +94,7 @@ impl<'a> Work<'a> {
         let event = Event::Readdressed { hash: aimed.token.hash.clone(), mask: aimed.token.mask.clone() };
         match self.shared.settle(held, event).await {
             Settled::Done(delivery) => {
-                let held = Held { delivery, token, class, provider };
+                let held = Held { delivery: Current::Changed(delivery), token, class, provider };
                 if held.delivery.stop.is_none() {
                     return Some(held);
                 }

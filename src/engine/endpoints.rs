@@ -94,6 +94,6 @@ impl Work<'_> {
         {
             deps.facts.record(&Fact::StoreUnavailable { verb: "endpoint", why });
         }
-        rules.scheduled(outcome, delivery.attempts, deps.dice.roll())
+        rules.scheduled(outcome, delivery.attempts, deps.dice.jitter())
     }
 }

@@ -120,12 +120,10 @@ impl Health {
 
     /// `service`: the one that was called, where the provider has several.
     pub(super) fn record(&self, provider: &str, service: Option<&Service>, outcome: &Outcome, now: Boot) -> Heard {
-        let mut circuits = self.circuits();
-        let of = circuits.entry(provider.to_owned()).or_default();
-        match service {
+        super::with_entry(&mut self.circuits(), provider, |of| match service {
             Some(service) => of.record_of(service, outcome, now),
             None => Heard { change: of.own.record(outcome, now), forgotten: Vec::new() },
-        }
+        })
     }
 
     /// Of a provider that has peers. What it may have taken stays with it, so only an open circuit spares the next message.

@@ -4,7 +4,7 @@ use belfry_domain::outcome::{Looked, RepeatGuard};
 use belfry_domain::{Delivery, Event, Priority, State};
 
 use super::attempt::Work;
-use super::settle::{Held, Settled};
+use super::settle::{Current, Held, Settled};
 use crate::ports::StoreError;
 use crate::ports::channel::Among;
 use crate::ports::deliveries::Owner;
@@ -29,7 +29,7 @@ impl<'a> Work<'a> {
         let (token, class, provider) = (held.token, held.class, held.provider);
         match self.shared.settle(held, event).await {
             Settled::Done(delivery) if matches!(delivery.state, State::Sending { .. }) => {
-                Some(Held { delivery, token, class, provider })
+                Some(Held { delivery: Current::Changed(delivery), token, class, provider })
             }
             Settled::Done(_) | Settled::Not => None,
         }

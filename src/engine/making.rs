@@ -30,7 +30,7 @@ impl<'a> Work<'a> {
             if delivery.this_send_may_have_arrived() && !self.was_made_before(&made.hash, delivery) {
                 return Err(Event::Drifted);
             }
-            held.delivery.content_hash = hash;
+            held.delivery.change(|it| it.content_hash = hash);
         }
         let (delivery, notification) = (&held.delivery, &self.claim.notification);
         Ok(Outgoing {

@@ -36,6 +36,7 @@ mod unknowns;
 
 pub use self::pauses::nothing_goes;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -354,7 +355,7 @@ impl Shared {
     fn env(&self, provider: Option<&Provider>) -> Env {
         Env {
             now: self.deps.clock.now(),
-            jitter: self.deps.dice.roll(),
+            jitter: self.deps.dice.jitter(),
             receipts: provider.is_some_and(|it| it.channel.receipts()),
             guard: provider.map_or(RepeatGuard::None, |it| it.channel.repeat_guard()),
         }
@@ -378,6 +379,14 @@ impl Drop for Alone {
     fn drop(&mut self) {
         self.0.alone_runs.store(false, Ordering::SeqCst);
         self.0.look_for_alone();
+    }
+}
+
+/// As `entry(name).or_default()`, without a copy of the name where it is there already: every call asks several times.
+fn with_entry<V: Default, T>(map: &mut BTreeMap<String, V>, name: &str, then: impl FnOnce(&mut V) -> T) -> T {
+    match map.get_mut(name) {
+        Some(value) => then(value),
+        None => then(map.entry(name.to_owned()).or_default()),
     }
 }
 

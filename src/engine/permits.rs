@@ -2,8 +2,8 @@
 //! claims are only asked for where a permit is free. High lanes always keep some.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_domain::{Lane, Priority};
 use tokio::sync::Notify;
@@ -12,13 +12,19 @@ use tokio::sync::futures::OwnedNotified;
 /// Outcomes that may wait for their record before claiming stops.
 const MOST_SETTLING: usize = 512;
 
+/// Claims in hand of one provider, by priority.
+type Taken = Arc<[AtomicU16; Priority::ALL.len()]>;
+
 #[derive(Default)]
-pub(super) struct Permits {
-    taken: Arc<Mutex<BTreeMap<Lane, u16>>>,
+pub(super) struct Permits(Arc<Counts>);
+
+#[derive(Default)]
+struct Counts {
+    taken: Mutex<BTreeMap<String, Taken>>,
     /// Claims that are being asked for; what they bring is work that has not begun.
-    asking: Arc<AtomicUsize>,
+    asking: AtomicUsize,
     /// Outcomes on their way into the record.
-    settling: Arc<AtomicUsize>,
+    settling: AtomicUsize,
     changed: Arc<Notify>,
     /// Something ended: whoever waits for the end of everything looks again. Not `changed`, which
     /// the claimer itself waits on.
@@ -26,51 +32,44 @@ pub(super) struct Permits {
 }
 
 /// A claim being asked for, until dropped.
-pub(super) struct Asking {
-    asking: Arc<AtomicUsize>,
-    ended: Arc<Notify>,
-}
+pub(super) struct Asking(Arc<Counts>);
 
 impl Drop for Asking {
     fn drop(&mut self) {
-        self.asking.fetch_sub(1, Ordering::SeqCst);
-        self.ended.notify_waiters();
+        self.0.asking.fetch_sub(1, Ordering::SeqCst);
+        self.0.ended.notify_waiters();
     }
 }
 
 /// An outcome being recorded, until dropped.
-pub(super) struct Settling {
-    settling: Arc<AtomicUsize>,
-    changed: Arc<Notify>,
-    ended: Arc<Notify>,
-}
+pub(super) struct Settling(Arc<Counts>);
 
 impl Drop for Settling {
     fn drop(&mut self) {
-        if self.settling.fetch_sub(1, Ordering::SeqCst) == MOST_SETTLING {
-            self.changed.notify_waiters();
+        let before = self.0.settling.fetch_sub(1, Ordering::SeqCst);
+        if before == MOST_SETTLING {
+            self.0.changed.notify_waiters();
         }
-        self.ended.notify_waiters();
+        if before == 1 {
+            self.0.ended.notify_waiters();
+        }
     }
 }
 
 /// One claim's permit, until its call has ended; given back when dropped, however the task ends.
 pub(super) struct Permit {
-    lane: Lane,
-    taken: Arc<Mutex<BTreeMap<Lane, u16>>>,
-    changed: Arc<Notify>,
-    ended: Arc<Notify>,
+    taken: Taken,
+    priority: Priority,
+    counts: Arc<Counts>,
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(count) = taken.get_mut(&self.lane) {
-            *count = count.saturating_sub(1);
+        let before = self.taken[self.priority as usize].fetch_sub(1, Ordering::SeqCst);
+        self.counts.changed.notify_waiters();
+        if before == 1 {
+            self.counts.ended.notify_waiters();
         }
-        drop(taken);
-        self.changed.notify_waiters();
-        self.ended.notify_waiters();
     }
 }
 
@@ -102,64 +101,68 @@ pub(super) fn free(priority: Priority, concurrency: u16, taken: impl Fn(Priority
 }
 
 impl Permits {
+    fn by_provider(&self) -> MutexGuard<'_, BTreeMap<String, Taken>> {
+        self.0.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn of(&self, provider: &str, priority: Priority) -> u16 {
+        self.by_provider().get(provider).map_or(0, |taken| taken[priority as usize].load(Ordering::SeqCst))
+    }
+
     /// How many more claims a lane may have in hand.
     pub(super) fn free(&self, lane: &Lane, concurrency: u16) -> u16 {
-        let taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
-        let of = |priority: Priority| taken.get(&Lane::new(lane.provider.clone(), priority)).copied().unwrap_or(0);
-        free(lane.priority, concurrency, of)
+        free(lane.priority, concurrency, |priority| self.of(&lane.provider, priority))
     }
 
     /// To be held while something is settled, and taken before its permit is given back: whoever
     /// waits for the end of everything must not miss it in between.
     pub(super) fn settling(&self) -> Settling {
-        self.settling.fetch_add(1, Ordering::SeqCst);
-        Settling { settling: self.settling.clone(), changed: self.changed.clone(), ended: self.ended.clone() }
+        self.0.settling.fetch_add(1, Ordering::SeqCst);
+        Settling(self.0.clone())
     }
 
     /// So much waits to be settled that nothing more is to be claimed.
     pub(super) fn backed_up(&self) -> bool {
-        self.settling.load(Ordering::SeqCst) >= MOST_SETTLING
+        self.0.settling.load(Ordering::SeqCst) >= MOST_SETTLING
     }
 
     pub(super) fn take(&self, lane: &Lane) -> Permit {
-        *self.taken.lock().unwrap_or_else(PoisonError::into_inner).entry(lane.clone()).or_default() += 1;
-        Permit {
-            lane: lane.clone(),
-            taken: self.taken.clone(),
-            changed: self.changed.clone(),
-            ended: self.ended.clone(),
-        }
+        let taken = super::with_entry(&mut self.by_provider(), &lane.provider, |taken| taken.clone());
+        taken[lane.priority as usize].fetch_add(1, Ordering::SeqCst);
+        Permit { taken, priority: lane.priority, counts: self.0.clone() }
     }
 
     /// To be held while a claim is asked for, and taken before looking whether that is still wanted:
     /// a claim that comes back after everything seemed idle would be broken off in its call.
     pub(super) fn asking(&self) -> Asking {
-        self.asking.fetch_add(1, Ordering::SeqCst);
-        Asking { asking: self.asking.clone(), ended: self.ended.clone() }
+        self.0.asking.fetch_add(1, Ordering::SeqCst);
+        Asking(self.0.clone())
     }
 
     /// Nothing is under way, and nothing about to be.
     pub(super) fn idle(&self) -> bool {
-        self.asking.load(Ordering::SeqCst) == 0 && self.in_flight() == 0 && self.settling.load(Ordering::SeqCst) == 0
+        let Counts { asking, settling, .. } = &*self.0;
+        asking.load(Ordering::SeqCst) == 0 && self.in_flight() == 0 && settling.load(Ordering::SeqCst) == 0
     }
 
     /// Claims in hand in one lane.
     pub(super) fn taken(&self, lane: &Lane) -> u16 {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner).get(lane).copied().unwrap_or(0)
+        self.of(&lane.provider, lane.priority)
     }
 
     pub(super) fn in_flight(&self) -> usize {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner).values().map(|count| usize::from(*count)).sum()
+        let by_provider = self.by_provider();
+        by_provider.values().flat_map(|taken| taken.iter()).map(|it| usize::from(it.load(Ordering::SeqCst))).sum()
     }
 
-    /// Resolves at the next call or claim that ends after this one.
+    /// Resolves when, after this call, a claim has been answered, a lane has nothing in hand or nothing is being settled.
     pub(super) fn something_ended(&self) -> OwnedNotified {
-        self.ended.clone().notified_owned()
+        self.0.ended.clone().notified_owned()
     }
 
     /// Resolves at the next permit given back after this call.
     pub(super) fn changed(&self) -> OwnedNotified {
-        self.changed.clone().notified_owned()
+        self.0.changed.clone().notified_owned()
     }
 }
 

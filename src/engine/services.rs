@@ -188,7 +188,7 @@ impl Work<'_> {
         let wait = SHORTEST_WAIT.saturating_mul(1 << before).min(LONGEST_WAIT).max(left);
         let over = if why == DeferWhy::Pace { wait.min(LONGEST_WAIT) } else { wait };
         let millis = u64::try_from(over.as_millis()).unwrap_or(u64::MAX).max(1);
-        let spread = Duration::from_millis(self.shared.deps.dice.roll() % millis / 2);
+        let spread = Duration::from_millis(self.shared.deps.dice.jitter() % millis / 2);
         // One that works must not lie idle between two waves.
         let wait = if why == DeferWhy::Pace { left.max(SHORTEST_WAIT) + spread * 2 } else { wait + spread };
         self.shared.hold_for(wait, why)

@@ -1,6 +1,7 @@
 //! Writing what came of a claim: decide, write under the fence, tell the facts, and decide again
 //! where the record has moved on meanwhile.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use belfry_domain::outcome::OutcomeKind;
@@ -16,13 +17,13 @@ use crate::ports::deliveries::{Settle, Spend, Token, Written};
 use crate::ports::policy::Provider;
 
 pub(super) struct Settler {
-    settles: Batcher<Arc<Settle>, Written>,
+    settles: Batcher<Settle, Written>,
     spends: Batcher<Spend, Written>,
 }
 
 /// What has to run for a [`Settler`] to be answered.
 pub(super) struct Loops {
-    pub settles: Arc<Batches<Arc<Settle>, Written>>,
+    pub settles: Arc<Batches<Settle, Written>>,
     pub spends: Arc<Batches<Spend, Written>>,
 }
 
@@ -32,9 +33,8 @@ impl Settler {
         let told = deps.facts.clone();
         let (settles, run_settles) = Batcher::new(
             deps.clock.clone(),
-            move |batch: Vec<Arc<Settle>>| {
+            move |batch: Vec<Settle>| {
                 let store = settle.deliveries.clone();
-                let batch = batch.into_iter().map(Arc::unwrap_or_clone).collect();
                 async move { store.settle(batch).await }
             },
             move |why| told.record(&Fact::StoreUnavailable { verb: "settle", why }),
@@ -66,17 +66,41 @@ impl Answer for Written {
 
 /// A delivery under this worker's claim, with what decisions about it need.
 pub(super) struct Held<'a> {
-    /// Boxed: every step of an attempt that takes it would keep room for one.
-    pub delivery: Box<Delivery>,
+    pub delivery: Current<'a>,
     pub token: Token,
     pub class: &'a Class,
     pub provider: Option<&'a Provider>,
 }
 
+/// A delivery as this worker knows it. No `Cow`: every step of an attempt that takes it would keep room for one.
+pub(super) enum Current<'a> {
+    Claimed(&'a Delivery),
+    Changed(Arc<Delivery>),
+}
+
+impl Deref for Current<'_> {
+    type Target = Delivery;
+
+    fn deref(&self) -> &Delivery {
+        match self {
+            Self::Claimed(delivery) => delivery,
+            Self::Changed(delivery) => delivery,
+        }
+    }
+}
+
+impl Current<'_> {
+    pub(super) fn change(&mut self, change: impl FnOnce(&mut Delivery)) {
+        let mut delivery = Delivery::clone(self);
+        change(&mut delivery);
+        *self = Self::Changed(Arc::new(delivery));
+    }
+}
+
 /// What became of a settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Settled {
-    Done(Box<Delivery>),
+    Done(Arc<Delivery>),
     /// The claim was lost, or nothing follows from the event.
     Not,
 }
@@ -90,12 +114,12 @@ impl Shared {
             match self.settler.settles.write(write.clone(), urgent).await {
                 Some(Written::Done) => {
                     self.tell(&write.next, facts);
-                    return Settled::Done(Box::new(Arc::unwrap_or_clone(write).next));
+                    return Settled::Done(write.next);
                 }
                 Some(Written::Moved(current)) => {
                     // Somebody asked to stop it meanwhile; what this worker knows of the message stays.
-                    let content_hash = std::mem::take(&mut held.delivery.content_hash);
-                    *held.delivery = Delivery { content_hash, ..*current };
+                    let content_hash = held.delivery.content_hash.clone();
+                    held.delivery = Current::Changed(Arc::new(Delivery { content_hash, ..*current }));
                 }
                 Some(Written::Stale) => {
                     let event = if let Event::FailedOver { first, .. } = event { *first } else { event };
@@ -109,9 +133,9 @@ impl Shared {
         }
     }
 
-    fn decide(&self, held: &Held<'_>, event: Event) -> Option<(Arc<Settle>, Vec<StepFact>)> {
+    fn decide(&self, held: &Held<'_>, event: Event) -> Option<(Settle, Vec<StepFact>)> {
         let transition = step(&held.delivery, held.class, event, self.env(held.provider)).ok()?;
-        Some((Arc::new(Settle { next: transition.next, token: held.token }), transition.facts))
+        Some((Settle::new(transition.next, held.token), transition.facts))
     }
 
     pub(super) fn tell(&self, delivery: &Delivery, facts: Vec<StepFact>) {

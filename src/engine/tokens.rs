@@ -42,7 +42,7 @@ impl Tokens {
 
     /// A word about a token, by its hash. Whether the tokens are refused in a wave now.
     pub(super) fn hear(&self, provider: &str, token: &str, refused: bool, now: Boot) -> bool {
-        self.heard().entry(provider.to_owned()).or_default().wave.hear(token, refused, now)
+        super::with_entry(&mut self.heard(), provider, |of| of.wave.hear(token, refused, now))
     }
 
     /// Those that were put aside as late as a wave goes back; here they are forgotten.

@@ -25,6 +25,11 @@ pub trait Clock: Send + Sync + 'static {
 pub trait Dice: Send + Sync + 'static {
     /// Uniform over all of `u64`.
     fn roll(&self) -> u64;
+
+    /// The same for spreading waits, where it does not matter that somebody could guess it.
+    fn jitter(&self) -> u64 {
+        self.roll()
+    }
 }
 
 /// Starts tasks. Production hands them to tokio; the simulation counts their polls and drops them

@@ -2,6 +2,7 @@
 //! call again after a lost reply. The store compares and writes; what is written was decided by
 //! [`belfry_domain::step`].
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -102,8 +103,16 @@ pub struct Claims {
 /// A write under a claim. Where `next` is no longer `sending` the claim ends with it.
 #[derive(Clone, Debug)]
 pub struct Settle {
-    pub next: Delivery,
+    /// Shared: whoever asks keeps it, to ask again and to tell of it.
+    pub next: Arc<Delivery>,
     pub token: Token,
+}
+
+impl Settle {
+    #[must_use]
+    pub fn new(next: Delivery, token: Token) -> Self {
+        Self { next: Arc::new(next), token }
+    }
 }
 
 /// What became of a conditional write.

@@ -120,7 +120,7 @@ impl<'a> Prober<'a> {
         let mark = ClaimMark { worker: WORKER.into(), fence: claim.token.fence };
         let outcome = Outcome::Accepted { provider_ref: None, why: Why::new(WhyCode::Ok) };
         let event = Event::Called { claim: mark, outcome, took: Duration::from_millis(20) };
-        Ok(Settle { next: after(&self.class, &claim.delivery, event)?, token: claim.token })
+        Ok(Settle::new(after(&self.class, &claim.delivery, event)?, claim.token))
     }
 
     /// Takes in and ends new ones until so many are remembered.

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::hex::digit;
 use crate::time::UnixMs;
 
 /// What a key is the key of. Kinds keep keys of different origin apart even when their parts agree.
@@ -94,8 +95,26 @@ impl KeyKind {
 }
 
 /// 96 bits of SHA-256, written as 24 hex digits.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Key([u8; 12]);
+
+/// As its bytes are ordered, without a call for each comparison.
+impl Ord for Key {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        let number = |key: &Self| {
+            let mut bytes = [0; 16];
+            bytes[..12].copy_from_slice(&key.0);
+            u128::from_be_bytes(bytes)
+        };
+        number(self).cmp(&number(other))
+    }
+}
+
+impl PartialOrd for Key {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 /// First 24 hex digits of SHA-256 over the length-prefixed kind and parts.
 ///
@@ -138,21 +157,6 @@ impl fmt::Debug for Key {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, out)
     }
-}
-
-/// Lower-case hex.
-#[must_use]
-pub fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        text.push(char::from(digit(byte >> 4)));
-        text.push(char::from(digit(byte & 15)));
-    }
-    text
-}
-
-const fn digit(half: u8) -> u8 {
-    if half < 10 { b'0' + half } else { b'a' + half - 10 }
 }
 
 /// The text is not the id it should be.
@@ -357,8 +361,11 @@ mod tests {
     }
 
     #[test]
-    fn hex_is_two_digits_a_byte() {
-        assert_eq!(hex(&[0, 9, 10, 0x7f, 0xff]), "00090a7fff");
+    fn keys_are_ordered_as_their_bytes() {
+        let keys: Vec<Key> = (0..12).map(|at| Key(std::array::from_fn(|other| u8::from(other == at) << 7))).collect();
+        for one in &keys {
+            assert!(keys.iter().all(|other| one.cmp(other) == one.0.cmp(&other.0)), "{one}");
+        }
     }
 
     #[test]

@@ -98,6 +98,12 @@ impl Lane {
     pub fn new(provider: impl Into<String>, priority: Priority) -> Self {
         Self { provider: provider.into(), priority }
     }
+
+    /// As it is displayed, in one piece.
+    #[must_use]
+    pub fn text(&self) -> String {
+        [&self.provider, "/", self.priority.name()].concat()
+    }
 }
 
 impl fmt::Display for Lane {

@@ -1,6 +1,6 @@
 //! What a new broadcast is asked for with.
 
-use belfry_domain::key::hex;
+use belfry_domain::hex;
 use clap::Args;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

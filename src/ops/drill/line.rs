@@ -70,11 +70,11 @@ impl Line {
         let mut written = Vec::with_capacity(batch.len());
         for mut settle in batch {
             if let Some(stored) = self.current(settle.next.id).await? {
-                settle.next.rev = stored.rev + 1;
+                Arc::make_mut(&mut settle.next).rev = stored.rev + 1;
             }
             written.extend(match held.iter().find(|one| one.id == settle.next.id) {
                 Some(current) => self.inner.settle(vec![Settle { token: current.token, ..settle }]).await?,
-                None => self.inner.apply(vec![settle.next]).await?,
+                None => self.inner.apply(vec![Arc::unwrap_or_clone(settle.next)]).await?,
             });
         }
         Ok(written)
@@ -90,7 +90,7 @@ impl Line {
                 continue;
             };
             next.rev += 1;
-            written.extend(self.inner.settle(vec![Settle { next, token: spend.token }]).await?);
+            written.extend(self.inner.settle(vec![Settle::new(next, spend.token)]).await?);
         }
         Ok(written)
     }

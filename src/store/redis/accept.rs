@@ -81,11 +81,14 @@ impl RedisStore {
     pub(super) async fn accept_all(&self, batch: Vec<NewNotification>) -> Result<Vec<Accepted>> {
         let positions = self.positions(batch.len() as u64)..;
         let mut places: Vec<(u16, Vec<usize>, Vec<Item>)> = Vec::new();
-        for (position, (place, new)) in positions.zip(batch.iter().enumerate()) {
+        let mut asked = Vec::with_capacity(batch.len());
+        // Each is let go while it is still in the processor's cache, not after the round trip.
+        for (position, (place, new)) in positions.zip(batch.into_iter().enumerate()) {
             let id = new.notification.id;
             let waiting = new.deliveries.iter().filter(|one| one.state.waiting());
             let waiting = waiting.map(|one| (one.lane.clone(), one.claim_alone(), one.due_at)).collect();
-            let item = Item { id, values: NewValues::of(new)?, position, repeat: Repeat::line(new), waiting };
+            let item = Item { id, values: NewValues::of(&new)?, position, repeat: Repeat::line(&new), waiting };
+            asked.push((new.collapse_groups, new.notification.remembered_until));
             let shard = self.names.shard_of(&id.0);
             match places.iter_mut().find(|(other, ..)| *other == shard) {
                 Some((_, indexes, items)) => {
@@ -95,7 +98,7 @@ impl RedisStore {
                 None => places.push((shard, vec![place], vec![item])),
             }
         }
-        let mut order = Vec::with_capacity(batch.len());
+        let mut order = Vec::with_capacity(asked.len());
         let mut calls = Vec::with_capacity(places.len());
         for (shard, indexes, items) in places {
             order.extend(indexes);
@@ -105,10 +108,9 @@ impl RedisStore {
         let mut found: Vec<(usize, Known)> = order.into_iter().zip(answers.into_iter().flatten()).collect();
         found.sort_by_key(|(place, _)| *place);
         let mut groups = Vec::new();
-        for ((_, known), new) in found.iter().zip(&batch) {
-            let until = new.notification.remembered_until;
+        for ((_, known), (own, until)) in found.iter().zip(asked) {
             match &known.accepted {
-                Accepted::Created => groups.extend(new.collapse_groups.iter().flatten().map(|it| (it.clone(), until))),
+                Accepted::Created => groups.extend(own.into_iter().flatten().map(|it| (it, until))),
                 Accepted::Repeat(record) => {
                     let until = record.notification.remembered_until;
                     groups.extend(known.groups.iter().map(|it| (it.clone(), until)));

@@ -69,9 +69,8 @@ impl Caps for RedisStore {
         let mut calls: BTreeMap<u16, Vec<Place>> = BTreeMap::new();
         for (item, end) in batch.iter().enumerate() {
             for ledger in &end.ledgers {
-                let shard = if self.link.has_slots() { self.names.shard_of(ledger) } else { 0 };
                 let place = Place { item, ledger: *ledger, reservation: end.reservation, fate: end.fate };
-                calls.entry(shard).or_default().push(place);
+                calls.entry(self.script_shard(ledger)).or_default().push(place);
             }
         }
         let parts = calls.values().flat_map(|places| places.chunks(MOST_LEDGERS));

@@ -278,16 +278,18 @@ impl RedisStore {
         let this = Unanswered { worker: ask.worker.clone(), nonce: ask.nonce, alone: ask.alone };
         let answer = self.run(Ask { shard, script, keys: Vec::new(), args, need: Need::Done }).await;
         let answer = answer.inspect_err(|_| place.unanswered(this.clone()))?;
-        let [now, claims, heads] = answer.try_into().map_err(|_| corrupt("an answer"))?;
+        let [now, marks, values, heads] = answer.try_into().map_err(|_| corrupt("an answer"))?;
         place.answered(&this);
         self.saw_time(UnixMs(answers::number(&now)?));
         place.hear(woken, self.clock.boot(), heard(&lanes, ask.alone, heads)?);
-        let claims = answers::rows(claims)?;
-        let mut given = Vec::with_capacity(claims.len());
-        for [id, fence, delivery, record] in claims {
-            let id = DeliveryId(codec::key_of(&answers::bytes(id)?)?);
+        let (marks, values) = (codec::read_marks(&answers::bytes(marks)?)?, answers::rows(values)?);
+        if marks.len() != values.len() {
+            return Err(corrupt("an answer"));
+        }
+        let mut given = Vec::with_capacity(marks.len());
+        for ((id, fence), values) in marks.into_iter().zip(values) {
             // Those that were claimed with one that cannot be read would wait for their lapse.
-            given.extend(self.readable(id, claimed(id, [fence, delivery, record], ask.nonce)));
+            given.extend(self.readable(id, claimed(id, Token { fence, nonce: ask.nonce }, values)));
         }
         if !again {
             // Run again after a cut, it also answers what it has given since this call began.
@@ -295,8 +297,9 @@ impl RedisStore {
         }
         let claims = given;
         let now = self.clock.now();
+        let worker = ask.worker.as_str().into();
         for (claim, _) in &claims {
-            place.memory.claimed(now, claim.delivery.id, claim.token, &ask.worker, claim.delivery.rev);
+            place.memory.claimed(now, claim.delivery.id, claim.token, &worker, claim.delivery.rev);
         }
         Ok(claims)
     }
@@ -340,15 +343,14 @@ fn heard(lanes: &[&Lane], alone: bool, heads: redis::Value) -> Result<Vec<((Lane
     lanes.iter().zip(answers::list(heads)?).map(of_lane).collect()
 }
 
-fn claimed(id: DeliveryId, [fence, delivery, record]: [redis::Value; 3], nonce: u64) -> Result<Claimed> {
-    let fence = u64::try_from(answers::number(&fence)?).map_err(|_| corrupt("a fence"))?;
+fn claimed(id: DeliveryId, token: Token, [delivery, record]: [redis::Value; 2]) -> Result<Claimed> {
     let mut value = codec::read_delivery(&answers::bytes(delivery)?)?;
     let record = codec::read_notification(&answers::bytes(record)?)?;
     if value.delivery.state.waiting() {
         // As it was read; the script has claimed it since.
         value.delivery.rev += 1;
     }
-    value.delivery.state = State::Sending { fence };
+    value.delivery.state = State::Sending { fence: token.fence };
     if value.delivery.id != id {
         return Err(corrupt("a delivery's id"));
     }
@@ -356,7 +358,7 @@ fn claimed(id: DeliveryId, [fence, delivery, record]: [redis::Value; 3], nonce: 
         delivery: value.delivery,
         notification: record.notification,
         inputs: record.inputs,
-        token: Token { fence, nonce },
+        token,
         newest_version: None,
         newest_away: false,
         unconfirmed: false,

@@ -20,7 +20,7 @@ use crate::ports::StoreError;
 use crate::ports::attachments::Attached;
 use crate::ports::deliveries::{CollapseGroup, NewNotification, Token};
 
-pub use claim::read_claim;
+pub use claim::{read_claim, read_marks};
 use head::Head;
 pub use hex::all_digits;
 use index::entries;
@@ -41,12 +41,13 @@ const NAMED: u8 = 32;
 /// Bytes of a worker's name in a claim.
 pub const WORKER: usize = 24;
 
-const D_HEAD: usize = 113;
+/// Bytes of a delivery's head, and of a notification's.
+pub const D_HEAD: usize = 113;
 const N_HEAD: usize = 83;
 /// What a script puts in front of a new notification: position and ordinal.
-const N_GIVEN: usize = 12;
+pub const N_GIVEN: usize = 12;
 /// And of a new delivery: the position.
-const D_GIVEN: usize = 7;
+pub const D_GIVEN: usize = 7;
 
 /// By how finished they are, so that the lowest of several is their notification's. Stored: a new state
 /// gets a new number, and none ever changes.
@@ -148,7 +149,7 @@ pub fn token_bytes(token: Token) -> Vec<u8> {
 
 /// A new delivery's value, less the position in front.
 fn new_delivery(delivery: &Delivery, place: u8, group: Option<&CollapseGroup>) -> Result<Vec<u8>> {
-    let lane = delivery.lane.to_string();
+    let lane = delivery.lane.text();
     let collapse = group.map(collapse).unwrap_or_default();
     let body = body(delivery);
     let queue = delivery.queue();

@@ -1,6 +1,8 @@
 //! What recipients want: one text each, under the shard that the recipient's key says. What is changed is written over
 //! what was read.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use belfry_domain::Key;
 use redis::Value;
@@ -35,13 +37,13 @@ impl PreferenceBook for RedisStore {
 
     async fn preferences(&self, whom: Vec<Person>) -> Vec<Kept> {
         let people: Vec<Key> = whom.iter().map(Person::key).collect();
-        self.of_each(&people, |people| self.preferences_in_one(people)).await
+        self.wishes.of_each(self, &people).await
     }
 }
 
 impl RedisStore {
     /// Of recipients that one script may name.
-    async fn preferences_in_one(&self, people: Vec<Key>) -> Vec<Kept> {
+    pub(super) async fn preferences_in_one(self: Arc<Self>, people: Vec<Key>) -> Vec<Kept> {
         let count = people.len();
         let keys = people.iter().map(|person| self.names.preferences(person)).collect();
         match self.preferences_verb("find", keys, Vec::new(), Need::Done).await.and_then(answers::list) {

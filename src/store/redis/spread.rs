@@ -10,12 +10,17 @@ use super::store::RedisStore;
 use crate::ports::deliveries::MOST_ITEMS;
 
 impl RedisStore {
+    /// The same for all keys that one script may name.
+    pub(super) fn script_shard(&self, key: &Key) -> u16 {
+        if self.link.has_slots() { self.names.shard_of(key) } else { 0 }
+    }
+
     /// The answers in the order of `keys`. `ask` is given keys that one script may name, and answers as many.
     pub(super) async fn of_each<T, Asked>(&self, keys: &[Key], ask: impl Fn(Vec<Key>) -> Asked) -> Vec<Result<T>>
     where
         Asked: Future<Output = Vec<Result<T>>>,
     {
-        let shard = |at: &usize| if self.link.has_slots() { self.names.shard_of(&keys[*at]) } else { 0 };
+        let shard = |at: &usize| self.script_shard(&keys[*at]);
         let mut order: Vec<usize> = (0..keys.len()).collect();
         order.sort_by_key(shard);
         let parts = order.chunk_by(|one, other| shard(one) == shard(other)).flat_map(|part| part.chunks(MOST_ITEMS));

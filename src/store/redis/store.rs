@@ -14,6 +14,7 @@ use super::answers;
 use super::codec::{Result, corrupt};
 use super::keys::Names;
 use super::link::{Call, Link, Need, Wake, wakes};
+use super::looks::Looks;
 use super::mend;
 use super::presence::{Timepiece, is_skewed};
 use super::script::Script;
@@ -22,7 +23,9 @@ use super::shard::Shard;
 use crate::ports::StoreError;
 use crate::ports::clock::Clock;
 use crate::ports::deliveries::Urgency;
+use crate::ports::preferences::Wishes;
 use crate::ports::store_news::{StoreNews, StoreWatch};
+use crate::ports::suppressions::Suppressed;
 use crate::store::due::DueSignal;
 
 /// Version of the layout that the scripts write. Another is refused.
@@ -78,6 +81,8 @@ pub struct RedisStore {
     position: AtomicU64,
     asked: Mutex<VecDeque<(String, u64)>>,
     pub(super) doors: Doors,
+    pub(super) suppressed: Looks<Vec<Suppressed>>,
+    pub(super) wishes: Looks<Option<Wishes>>,
     /// Versions of templates that this node has kept, and so may use.
     pub(super) templates: Mutex<BTreeSet<String>>,
     /// Ends with the store.
@@ -134,6 +139,7 @@ impl RedisStore {
     pub fn new(link: Link, names: Names, clocks: Clocks, watch: Arc<dyn StoreWatch>, mark: u64) -> Arc<Self> {
         let (doors, parts) = accept::doors(names.shards());
         let Clocks { node: clock, store: store_clock } = clocks;
+        let (mut tasks, apart) = (JoinSet::new(), if link.has_slots() { names.shards() } else { 1 });
         let store = Arc::new_cyclic(|this| Self {
             link,
             shards: (0..names.shards()).map(|_| Shard::default()).collect(),
@@ -146,8 +152,10 @@ impl RedisStore {
             position: AtomicU64::new(0),
             asked: Mutex::default(),
             doors,
+            suppressed: Looks::start(this, apart, &mut tasks, Self::find_in_one),
+            wishes: Looks::start(this, apart, &mut tasks, Self::preferences_in_one),
             templates: Mutex::default(),
-            tasks: Mutex::default(),
+            tasks: Mutex::new(tasks),
             this: this.clone(),
             watch,
             mark,

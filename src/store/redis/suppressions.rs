@@ -1,6 +1,8 @@
 //! Suppressions: what is said of an address stands under the shard that its key says, with its place in that shard's
 //! part of the owner's list. A look before a batch of calls costs one script, in a Cluster one for each shard.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use belfry_domain::{Key, UnixMs};
 use redis::Value;
@@ -65,7 +67,7 @@ impl Suppressions for RedisStore {
 
     async fn find(&self, whom: Vec<Addressee>) -> Vec<Found> {
         let addresses: Vec<Key> = whom.iter().map(Addressee::key).collect();
-        self.of_each(&addresses, |addresses| self.find_in_one(addresses)).await
+        self.suppressed.of_each(self, &addresses).await
     }
 
     async fn listed(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SuppressedPage> {
@@ -94,7 +96,7 @@ impl Suppressions for RedisStore {
 
 impl RedisStore {
     /// Of addresses that one script may name.
-    async fn find_in_one(&self, addresses: Vec<Key>) -> Vec<Found> {
+    pub(super) async fn find_in_one(self: Arc<Self>, addresses: Vec<Key>) -> Vec<Found> {
         let count = addresses.len();
         let keys: Vec<_> = addresses.iter().map(|address| self.names.suppressed(address)).collect();
         let told = match self.suppression("find", keys, Vec::new(), Need::Done).await.and_then(answers::list) {

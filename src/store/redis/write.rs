@@ -81,13 +81,13 @@ impl RedisStore {
         };
         let items = batch.iter().zip(&settled).map(item).collect();
         let answers = self.each(&self.scripts.settle, items, Need::Done).await;
-        let answers = self.wake_for(batch.iter().map(|one| &one.next), answers)?;
+        let answers = self.wake_for(batch.iter().map(|one| &*one.next), answers)?;
         let now = self.clock.now();
         let each = batch.iter().zip(settled).zip(answers).map(|((one, settled), answer)| {
             let written = self.written(settled.id, answer)?;
             let memory = self.memory(settled.id);
             match written {
-                Written::Done => memory.settled(now, settled, matches!(one.next.state, State::Sending { .. })),
+                Written::Done => memory.settled(now, &settled, matches!(one.next.state, State::Sending { .. })),
                 Written::Stale | Written::Gone => memory.lost(settled.id, settled.token),
                 Written::Moved(_) | Written::Away => {}
             }
@@ -248,5 +248,5 @@ impl RedisStore {
 }
 
 fn next_args(next: &Delivery) -> [Vec<u8>; 3] {
-    [codec::fixed(next), next.lane.to_string().into_bytes(), codec::body(next)]
+    [codec::fixed(next), next.lane.text().into_bytes(), codec::body(next)]
 }

@@ -1,6 +1,8 @@
 //! Conditional writes of deliveries: compare, then write the record, its index columns, its
 //! notification's state and the counters in one go.
 
+use std::sync::Arc;
+
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, DeliveryId, State, UnixMs};
 use rusqlite::{OptionalExtension, params};
@@ -12,15 +14,16 @@ use crate::ports::deliveries::{Held, Reclaim, Settle, Spend, Token, Urgency, Wri
 
 /// A delivery as it is to be, with the text of its row: made before the writer's thread is asked.
 pub struct NextRow {
-    next: Delivery,
+    next: Arc<Delivery>,
     body: String,
 }
 
 impl NextRow {
     /// # Errors
     /// [`StoreError`] where it cannot be written as JSON.
-    pub fn of(next: Delivery) -> Result<Self> {
-        Ok(Self { body: rows::text(&next)?, next })
+    pub fn of(next: impl Into<Arc<Delivery>>) -> Result<Self> {
+        let next = next.into();
+        Ok(Self { body: rows::text(&*next)?, next })
     }
 }
 
@@ -151,7 +154,7 @@ impl Core {
         if !row.precedes(next) || held != sending || !keeps_fence(next, row.fence) {
             // After a lost reply the same write finds itself stored already.
             let stored = self.stored(&row)?;
-            return Ok(if stored == *next { Written::Done } else { Written::Moved(Box::new(stored)) });
+            return Ok(if stored == **next { Written::Done } else { Written::Moved(Box::new(stored)) });
         }
         self.put(&row, new, row.done)?;
         Ok(Written::Done)
@@ -168,7 +171,7 @@ impl Core {
         let Some(row) = self.row(next.id)? else { return Ok(Written::Gone) };
         let Some(claim) = &row.claim else {
             // The reply to the same reclaim was lost, or it was settled.
-            return Ok(if self.stored(&row)? == *next { Written::Done } else { Written::Stale });
+            return Ok(if self.stored(&row)? == **next { Written::Done } else { Written::Stale });
         };
         if claim.token != seen.token || claim.lease_until != seen.lease_until.0 || claim.lease_until > now.0 {
             return Ok(Written::Stale);

@@ -252,9 +252,8 @@ async fn each_of_a_thousand_intents_is_won_by_one_of_eight_threads() {
                 h.store.accept(batch).await.unwrap();
                 let claims = h.claims(ask(thread << 32 | part as u64, 20)).await.claims;
                 h.store.read(&acme(), id_of("k0")).await.unwrap();
-                let settles = claims
-                    .iter()
-                    .map(|claim| Settle { next: ended(&h, &claim.delivery, State::Accepted), token: claim.token });
+                let settles =
+                    claims.iter().map(|claim| Settle::new(ended(&h, &claim.delivery, State::Accepted), claim.token));
                 let written = h.store.settle(settles.collect()).await.unwrap();
                 assert!(written.iter().all(|one| *one == Written::Done));
             }

@@ -193,7 +193,7 @@ impl Harness {
     }
 
     pub async fn settle(&self, claim: &Claim, next: &Delivery) -> Written {
-        one(self.store.settle(vec![Settle { next: next.clone(), token: claim.token }]).await.unwrap())
+        one(self.store.settle(vec![Settle::new(next.clone(), claim.token)]).await.unwrap())
     }
 
     pub async fn spend(&self, claim: &Claim, rev: u64) -> Written {

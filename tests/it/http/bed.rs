@@ -226,7 +226,7 @@ impl Bed {
         let class = &policy().classes[&claim.delivery.class];
         let env = Env { now: self.clock.now(), jitter: 0, receipts: false, guard: RepeatGuard::None };
         let next = step(&claim.delivery, class, event(mark), env).unwrap().next;
-        let settled = self.store.settle(vec![Settle { next: next.clone(), token: claim.token }]).await.unwrap();
+        let settled = self.store.settle(vec![Settle::new(next.clone(), claim.token)]).await.unwrap();
         assert_eq!(settled, [Written::Done]);
         next
     }

@@ -223,7 +223,7 @@ async fn end(bed: &Bed, claim: &Claim, outcome: Outcome) -> Value {
     let mark = ClaimMark { worker: "w1".into(), fence: claim.token.fence };
     let called = Event::Called { claim: mark, outcome, took: Duration::from_millis(5) };
     let next = step(&current, class, called, env).unwrap().next;
-    let settled = bed.store.settle(vec![Settle { next, token: claim.token }]).await.unwrap();
+    let settled = bed.store.settle(vec![Settle::new(next, claim.token)]).await.unwrap();
     assert_eq!(settled, [Written::Done]);
     let id = claim.notification.id;
     bed.get(&format!("/v1/notifications/{id}")).await.json()["deliveries"][0]["state"].clone()

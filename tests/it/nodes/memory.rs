@@ -36,10 +36,8 @@ async fn hour(h: &Harness, hour: usize) {
         assert!(answers.iter().all(|answer| matches!(answer, Accepted::Created)));
         let claims = h.claims(ask((hour * PER_HOUR + from) as u64, MOST_ITEMS as u16)).await.claims;
         assert_eq!(claims.len(), MOST_ITEMS);
-        let settles = claims
-            .iter()
-            .map(|claim| Settle { next: ended(h, &claim.delivery, State::Accepted), token: claim.token })
-            .collect();
+        let settles =
+            claims.iter().map(|claim| Settle::new(ended(h, &claim.delivery, State::Accepted), claim.token)).collect();
         let written = h.store.settle(settles).await.unwrap();
         assert!(written.iter().all(|one| *one == Written::Done));
     }

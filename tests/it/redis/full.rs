@@ -49,7 +49,7 @@ async fn what_is_under_way_is_ended_and_aged_where_memory_is_full() {
     let settles = claims.iter().map(|claim| {
         let mut next = ended(&h, &claim.delivery, State::Accepted);
         next.rev += 1;
-        Settle { next, token: claim.token }
+        Settle::new(next, claim.token)
     });
     assert_eq!(h.store.settle(settles.collect()).await.unwrap(), vec![Written::Done; 8]);
     let ages = PurgeAsk { now: h.now(), keep_record: Duration::from_secs(60), limit: 100 };

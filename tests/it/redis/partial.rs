@@ -121,10 +121,8 @@ async fn case_94_while_one_shard_moves_the_others_renew_and_settle() {
     let renewed: BTreeSet<_> = h.store.renew(tokens()).await.unwrap().into_iter().collect();
     let there = claims.iter().map(|claim| claim.delivery.id).filter(|id| !is_away(*id));
     assert_eq!(renewed, there.map(|id| Renewed { id, held: true }).collect());
-    let settles: Vec<Settle> = claims
-        .iter()
-        .map(|claim| Settle { next: ended(&h, &claim.delivery, State::Accepted), token: claim.token })
-        .collect();
+    let settles: Vec<Settle> =
+        claims.iter().map(|claim| Settle::new(ended(&h, &claim.delivery, State::Accepted), claim.token)).collect();
     for (settle, written) in settles.iter().zip(h.store.settle(settles.clone()).await.unwrap()) {
         assert_eq!(written, if is_away(settle.next.id) { Written::Away } else { Written::Done });
     }

@@ -12,7 +12,7 @@ use belfry::store::redis::{Clocks, RedisStore, StoreClock};
 use belfry_domain::{DeliveryId, State, UnixMs};
 
 use super::Server;
-use crate::contract::fixture::{LEASE_MS, acme, ask, ended, id_of, intent};
+use crate::contract::fixture::{LEASE_MS, acme, ask, ended, id_of, intent, intent_of};
 use crate::contract::harness::{Harness, ManualClock, START};
 use crate::contract::suppressions::suppressed;
 
@@ -79,10 +79,10 @@ async fn one_that_cannot_be_read_holds_up_no_claim_no_settle_and_no_sweep() {
     // The one that is read beside it, and a write that would read it.
     let loaded = h.store.load(vec![claims[0].delivery.id, broken, claims[1].delivery.id]).await.unwrap();
     assert_eq!(loaded.len(), 2);
-    let settle =
-        |claim: usize| Settle { next: ended(h, &claims[claim].delivery, State::Accepted), token: claims[claim].token };
+    let settle = |claim: usize| Settle::new(ended(h, &claims[claim].delivery, State::Accepted), claims[claim].token);
     let mut strange = settle(0);
-    (strange.next.id, strange.next.rev) = (broken, 99);
+    let next = Arc::make_mut(&mut strange.next);
+    (next.id, next.rev) = (broken, 99);
     strange.token = h.store.held(10).await.unwrap().iter().find(|held| held.id == broken).unwrap().token;
     let written = h.store.settle(vec![settle(0), strange, settle(1)]).await.unwrap();
     assert_eq!(written, [Written::Done, Written::Gone, Written::Done]);
@@ -112,6 +112,24 @@ async fn one_that_was_deleted_holds_up_nothing_behind_it() {
     h.clock.step(86_400_000 * 30);
     let ages = PurgeAsk { now: h.now(), keep_record: Duration::from_secs(60), limit: 100 };
     assert_eq!(h.store.purge(ages).await.unwrap().records, 2);
+}
+
+#[tokio::test]
+async fn a_record_or_a_sibling_that_goes_under_a_claim_holds_up_no_settle() {
+    let site = Site::with(&["a", "no record", "b"]).await;
+    let h = &site.h;
+    h.create(intent_of(h, "two", "acme", 2)).await;
+    let mut claims = h.claims(ask(1, 10)).await.claims;
+    let sibling = claims.pop().unwrap().delivery;
+    assert_eq!(sibling.notification, id_of("two"));
+    let gone = [site.names.notification(id_of("no record")), site.names.delivery(sibling.id)];
+    assert_eq!(site.server.ask_bytes::<usize>(&[&b"DEL"[..], &gone[0], &gone[1]]), 2);
+    let settles = claims.iter().map(|claim| Settle::new(ended(h, &claim.delivery, State::Accepted), claim.token));
+    assert_eq!(h.store.settle(settles.collect()).await.unwrap(), vec![Written::Done; 4]);
+    assert!(h.store.read(&acme(), id_of("b")).await.unwrap().unwrap().deliveries[0].ended());
+    h.clock.step(86_400_000 * 30);
+    let ages = PurgeAsk { now: h.now(), keep_record: Duration::from_secs(60), limit: 100 };
+    assert_eq!(h.store.purge(ages).await.unwrap().records, 3);
 }
 
 #[tokio::test]

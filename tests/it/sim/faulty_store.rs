@@ -65,11 +65,11 @@ impl FaultyStore {
             if let Some(current) = held.iter().find(|one| one.id == settle.next.id) {
                 settle.token = current.token;
                 let stored = self.inner.load(vec![settle.next.id]).await?;
-                settle.next.rev = stored[0].rev + 1;
+                Arc::make_mut(&mut settle.next).rev = stored[0].rev + 1;
                 forced.push(settle);
             } else if let Some(stored) = self.inner.load(vec![settle.next.id]).await?.into_iter().next() {
-                settle.next.rev = stored.rev + 1;
-                return self.inner.apply(vec![settle.next]).await;
+                Arc::make_mut(&mut settle.next).rev = stored.rev + 1;
+                return self.inner.apply(vec![Arc::unwrap_or_clone(settle.next)]).await;
             }
         }
         self.inner.settle(forced).await.map(|written| written.into_iter().map(|_| Written::Done).collect())
@@ -134,7 +134,7 @@ impl Deliveries for FaultyStore {
                     continue;
                 };
                 stored.rev += 1;
-                written.extend(self.inner.settle(vec![Settle { next: stored, token: spend.token }]).await?);
+                written.extend(self.inner.settle(vec![Settle::new(stored, spend.token)]).await?);
             }
             return Ok(written);
         }

@@ -1,6 +1,6 @@
 //! A claim, as a delivery's head has it.
 
-use belfry_domain::UnixMs;
+use belfry_domain::{DeliveryId, UnixMs};
 
 use super::head::Head;
 use super::{HELD_ALONE, Result, WORKER, corrupt};
@@ -26,4 +26,16 @@ pub fn read_claim(value: &[u8]) -> Result<ClaimHead> {
     let worker: Vec<u8> = head.bytes(WORKER)?.iter().copied().take_while(|byte| *byte != 0).collect();
     let worker = String::from_utf8(worker).map_err(|_| corrupt("a worker"))?;
     Ok(ClaimHead { token, worker, lapse, lease_ms: head.number(6)?, alone: flags & HELD_ALONE != 0 })
+}
+
+/// What a call has claimed: each delivery with its fence.
+///
+/// # Errors
+/// [`StoreError::Corrupt`].
+pub fn read_marks(marks: &[u8]) -> Result<Vec<(DeliveryId, u64)>> {
+    let read = |mark| {
+        let mut mark = Head(mark);
+        Ok((DeliveryId(mark.key()?), mark.number(6)?))
+    };
+    marks.chunks(12 + 6).map(read).collect()
 }

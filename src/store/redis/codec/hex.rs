@@ -48,10 +48,17 @@ pub fn all_digits(text: &str) -> Option<Vec<u8>> {
 }
 
 fn of_pair(pair: &[u8]) -> Option<u8> {
-    let half = |digit: u8| match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
-    };
-    Some(half(pair[0])? << 4 | half(pair[1])?)
+    let (high, low) = (HALVES[usize::from(pair[0])], HALVES[usize::from(pair[1])]);
+    (high | low < 16).then_some(high << 4 | low)
 }
+
+/// What each digit stands for, and more than 15 for what is none. A table: whether a hash's next digit is a letter
+/// cannot be predicted.
+const HALVES: [u8; 256] = {
+    let (mut halves, mut half) = ([u8::MAX; 256], 0);
+    while half < 16 {
+        halves[b"0123456789abcdef"[half as usize] as usize] = half;
+        half += 1;
+    }
+    halves
+};

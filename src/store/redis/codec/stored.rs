@@ -212,7 +212,7 @@ pub(super) fn named<T: FromStr>(name: &str) -> Result<T> {
 }
 
 pub(super) fn bytes<T: Encode<()>>(value: &T) -> Vec<u8> {
-    let mut out = Vec::with_capacity(384);
+    let mut out = Vec::with_capacity(512);
     // Into a vector nothing can fail to be written.
     minicbor::encode(value, &mut out).unwrap_or_default();
     out

@@ -8,14 +8,10 @@ local position = tonumber(stood[4] or '0')
 local ordinal = tonumber(stood[5] or '0')
 local first = ordinal
 local buckets = tombs()
-local answers, values, live, made = {}, {}, {}, {}
+local answers, live, made = {}, {}, {}
 local found = call('MGET', unpack(KEYS, 2))
 local at = 7
 local KEPT_REPEATS = 16
-
-local function write(key, value)
-  values[#values + 1], values[#values + 2] = key, value
-end
 
 -- Of an epoch that takes no more, most may be gone already.
 local function seal(epoch)
@@ -48,7 +44,6 @@ local function deliver(pos, from)
   local id, value, lane = ARGV[from], ARGV[from + 1], ARGV[from + 2]
   local raw = pos .. value
   write(root .. 'd' .. id, raw)
-  made[root .. 'd' .. id] = raw
   if sinks then journal(id .. sub(raw, 24, 24) .. sub(raw, 32, 37) .. pack('>I6', 0)) end
   if lane == '' then return count_state(byte(raw, 24), '', 1) end
   enqueue(lane, ARGV[from + 3], place(raw, id), tonumber(ARGV[from + 4]))
@@ -87,8 +82,7 @@ local function known(key, raw, rest, line)
   -- Without its inputs, which can be large, and are nobody's business who only has the key.
   local answer = { sub(raw, 1, #raw - take('>I4', raw, 48)) }
   for nth = 1, byte(raw, 21) do
-    local one = root .. 'd' .. delivery_id(raw, nth)
-    answer[nth + 1] = made[one] or call('GET', one)
+    answer[nth + 1] = whole(root .. 'd' .. delivery_id(raw, nth))
   end
   return answer
 end
@@ -113,10 +107,9 @@ for item = 2, #KEYS do
   end
   at = at + 6 + deliveries * 5 + contents
 end
-for i = 1, #values, 1000 do call('MSET', unpack(values, i, math.min(i + 999, #values))) end
-local more = {}
 if ordinal > first then
-  more = { root .. 'pos', int(position), root .. 'ord', int(ordinal) }
+  write(root .. 'pos', int(position))
+  write(root .. 'ord', int(ordinal))
   for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
 end
-return { finish(more), position, answers }
+return { finish(), position, answers }

@@ -12,10 +12,9 @@ for item = 2, #KEYS do
   elseif sub(raw, 32, 37) ~= ARGV[at] or (byte(raw, 24) == SENDING) ~= (byte(fixed, 1) == SENDING)
     or (named ~= '' and named ~= sub(raw, 38, 43)) then
     -- Without a claim nobody may end one, nor make one up.
-    answer = call('GET', key)
+    answer = whole(key)
   else
     put(key, sub(key, #root + 2), raw, fixed, ARGV[at + 3], ARGV[at + 4], sub(raw, 94, 113))
-    roll_up(notification_of(raw), fixed)
   end
   answers[item - 1] = answer
 end

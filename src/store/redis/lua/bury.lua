@@ -23,4 +23,5 @@ for item = 2, #KEYS do
   answers[item - 1] = goes and 1 or 0
 end
 call('HSET', root .. 'tombs', 'count', int(kept))
-return { finish({ root .. 'buckets', int(buckets) }), answers }
+write(root .. 'buckets', int(buckets))
+return { finish(), answers }

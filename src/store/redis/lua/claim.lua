@@ -2,19 +2,20 @@
 -- 'n' (alone or not), how many, how many bytes, since when it has to be due by the node's clock (which is what
 -- due times are set by: a server whose clock is wrong neither holds up nor hurries anything), then per lane:
 -- name, most, its provider, most of that provider.
--- Answers claims (id, fence, delivery as it was, record; in one list, since each list costs Redis a call's time), and per lane when its longest due is due.
+-- Answers the time, id and fence of all claims in one text, the delivery as it was and the record of each in one list (each
+-- list costs Redis a call's time, and each text the node), and per lane when its longest due is due.
 local again, worker, nonce, side = ARGV[6], ARGV[7], ARGV[8], ARGV[9]
 local now = clock()
 local room, bytes, late = tonumber(ARGV[10]), tonumber(ARGV[11]), ARGV[12]
 local MOST_TENANTS = 256
 local lowest = tonumber(stood[3] or '0')
-local claims, heads, of_provider = {}, {}, {}
+local marks, given, claims, heads, of_provider = {}, 0, {}, {}, {}
 
 local function give(id, raw, fence)
   local n = call('GET', root .. 'n' .. notification_of(raw)) or ''
   bytes = bytes - #raw - #n
-  local at = #claims
-  claims[at + 1], claims[at + 2], claims[at + 3], claims[at + 4] = id, fence, raw, n
+  local at = 2 * given
+  marks[at + 1], marks[at + 2], claims[at + 1], claims[at + 2], given = id, fence, raw, n, given + 1
 end
 
 -- The answer to the same call again, where anything of it still holds. The lease starts anew: the
@@ -34,10 +35,22 @@ local function claim_again()
     if lapse == six(raw, 52) then lapse = lapse + 1 end
     call('SETRANGE', root .. 'd' .. id, 51, pack('>I6', lapse))
     lease(id, lapse)
-    give(id, call('GET', root .. 'd' .. id), six(raw, 38))
+    give(id, call('GET', root .. 'd' .. id), sub(raw, 38, 43))
   end
   return #found > 0
 end
+
+-- What a claim writes from the state on, over what stands from the flags to the fence.
+local function claim_over(before, lasts)
+  local flags, ended, rev, fence = take('>BI6I6I6', before)
+  if has(flags, HELD_ALONE) then flags = flags - HELD_ALONE end
+  if side == 'a' then flags = flags + HELD_ALONE end
+  local lapse = now + six(lasts, 1)
+  fence = pack('>I6', math.max(fence, lowest) + 1)
+  local text = pack('>BBI6I6c6c8I6c24', SENDING, flags, ended, rev + 1, fence, nonce, lapse, worker)
+  return { before = before, lasts = lasts, text = text, lapse = lapse, fence = fence }
+end
+local alike = {}
 
 -- Returns 1, or 0 where the delivery is gone (somebody deletes keys, or evicts them): its place in the queue
 -- goes with what was taken, or it would stop all that stands behind it.
@@ -46,14 +59,12 @@ local function take_one(member)
   local key = root .. 'd' .. id
   local raw = call('GET', key)
   if not raw or #raw < D_SIZE then return 0 end
-  local flags, rev, fence = byte(raw, 25), six(raw, 32) + 1, math.max(six(raw, 38), lowest) + 1
-  if has(flags, HELD_ALONE) then flags = flags - HELD_ALONE end
-  if side == 'a' then flags = flags + HELD_ALONE end
-  local lapse = now + six(raw, 82)
-  call('SETRANGE', key, '23',
-    char(SENDING, flags) .. sub(raw, 26, 31) .. pack('>I6I6c8I6', rev, fence, nonce, lapse) .. worker)
-  lease(id, lapse)
-  give(id, raw, fence)
+  local before, lasts = sub(raw, 25, 43), sub(raw, 82, 87)
+  -- Nearly all of a batch are claimed for the first time, and under one lease.
+  if before ~= alike.before or lasts ~= alike.lasts then alike = claim_over(before, lasts) end
+  call('SETRANGE', key, '23', alike.text)
+  lease(id, alike.lapse)
+  give(id, raw, alike.fence)
   return 1
 end
 
@@ -186,4 +197,4 @@ for i = 1, lanes do
   -- Something was taken: another one is the longest due now.
   if not heads[i] then heads[i] = head_of(ARGV[13 + (i - 1) * 4]) or '' end
 end
-return { sequence, now, claims, heads }
+return { sequence, now, table.concat(marks), claims, heads }

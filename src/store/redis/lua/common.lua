@@ -30,9 +30,16 @@ local function clock()
   return time[1] * 1000 + floor(time[2] / 1000)
 end
 
--- A whole number as a text: Redis would print a Lua number as a float, which costs more than most calls.
+-- A whole number as a text: Redis would print a Lua number as a float, which costs more than most calls. Most come
+-- again in the same batch.
+local digits = {}
 local function int(number)
-  return string.format('%d', number)
+  local text = digits[number]
+  if not text then
+    text = string.format('%d', number)
+    digits[number] = text
+  end
+  return text
 end
 
 -- State codes: the lowest is the least finished.
@@ -46,18 +53,30 @@ local ALONE, SPENT, HELD_ALONE, RECEIPT, UNNEEDED, NAMED = 1, 2, 4, 8, 16, 32
 -- Rust reads. What a claim and a spend write overrules the body. Verbs read and write in place and leave
 -- alone what they don't need: taking all of it apart costs more than all else that they do.
 local D_SIZE = 113
--- Its last byte, counted from 0, where each text has 255. A text, like all offsets on a hot path: see `int`.
-local FRONT = '877'
+-- Its last byte, counted from 0, where each text has 255.
+local FRONT = D_SIZE + 3 * 255 - 1
 
--- All but (most of) the body.
+-- Whole values that are set together at the end (`finish`), by key, and as the command takes them.
+local written, values = {}, {}
+
+local function write(key, value)
+  local at = #values
+  written[key], values[at + 1], values[at + 2] = value, key, value
+end
+
+local function whole(key)
+  return written[key] or call('GET', key)
+end
+
+-- At least all but the body.
 local function front(key)
-  local raw = call('GETRANGE', key, '0', FRONT)
+  local raw = written[key] or call('GETRANGE', key, '0', int(FRONT))
   if raw == '' then return nil end
   return raw
 end
 
 local function has(flags, bit)
-  return floor(flags / bit) % 2 == 1
+  return flags % (bit + bit) >= bit
 end
 
 -- Six bytes as a number.

@@ -83,6 +83,12 @@ local function variadic(command, key, list)
   end
 end
 
+-- Sets what was written: also before anything is changed in place.
+local function flush()
+  for i = 1, #values, 1000 do call('MSET', unpack(values, i, math.min(i + 999, #values))) end
+  written, values = {}, {}
+end
+
 local function names(map)
   local list, n = {}, 0
   for name in pairs(map) do
@@ -98,6 +104,16 @@ local function scored(map)
     list[n + 1], list[n + 2], n = int(score), name, n + 2
   end
   return list
+end
+
+-- Redis keeps a small sorted set as one packed list and walks all of it for each member that comes. A member that is too
+-- long for that makes it a skip list, which it stays while it has any.
+local LONG, MANY = string.rep('~', 65), 32
+local function add_scored(key, list)
+  if #list < 2 * MANY then return variadic('ZADD', key, list) end
+  call('ZADD', key, '0', LONG)
+  variadic('ZADD', key, list)
+  call('ZREM', key, LONG)
 end
 
 -- A tenant stands in its lane's ring at the moment its longest due is due. What goes out may put that off.
@@ -124,9 +140,10 @@ local function turn_sooner(queue)
   end
 end
 
--- Writes everything, raises the sequence and returns it; `more` are further small keys to set. Wakes
--- workers where something may be due sooner than they know.
-local function finish(more)
+-- Writes everything, raises the sequence and returns it. Wakes workers where something may be due sooner than they know.
+local function finish()
+  write(KEYS[1], int(seq + 1))
+  flush()
   for key, queue in pairs(unqueued) do
     variadic('ZREM', root .. 'q:' .. key, names(queue.members))
     turn_again(key, queue.ring, queue.tenant)
@@ -136,7 +153,7 @@ local function finish(more)
     turn_sooner(queue)
   end
   variadic('ZREM', root .. 'leases', names(released))
-  variadic('ZADD', root .. 'leases', scored(leased))
+  add_scored(root .. 'leases', scored(leased))
   for name, by in pairs(counted) do
     if by ~= 0 then call('HINCRBY', root .. 'counts', name, int(by)) end
   end
@@ -146,8 +163,5 @@ local function finish(more)
     if sub(name, 1, 1) == 'c' then call('SADD', root .. 'keeps', sub(name, 2)) end
   end
   if woken then call('PUBLISH', ARGV[4], ARGV[5] .. woken) end
-  local set = more or {}
-  set[#set + 1], set[#set + 2] = KEYS[1], int(seq + 1)
-  call('MSET', unpack(set))
   return seq + 1
 end

@@ -14,7 +14,6 @@ local function settled(key, id, raw, at)
   local token, rev, fixed = ARGV[at], ARGV[at + 1], ARGV[at + 2]
   if six(raw, 32) >= six(rev, 1) then return 2 end
   put(key, id, raw, fixed, ARGV[at + 3], ARGV[at + 4], token .. rev)
-  roll_up(notification_of(raw), fixed)
   return 1
 end
 
@@ -34,6 +33,7 @@ local function claimed(key, id, raw, at)
   end
   if ARGV[at + 3] == '1' and not has(flags, SPENT) then flags = flags + SPENT end
   local lapse = now + six(raw, 82)
+  flush()
   call('SETRANGE', key, 23,
     char(SENDING, flags) .. sub(raw, 26, 31) .. rev .. token .. pack('>I6', lapse) .. ARGV[at + 2])
   lease(id, lapse)

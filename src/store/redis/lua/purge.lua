@@ -142,14 +142,13 @@ while kept > 0 and swept < math.min(buckets, most_swept) and tombstones < most_t
   from = (from + 1) % buckets
   swept = swept + 1
 end
-local more = {}
 if records > 0 or swept > 0 then
   call('HSET', root .. 'tombs', 'count', int(kept), 'next', int(from))
-  more = { root .. 'buckets', int(buckets) }
+  write(root .. 'buckets', int(buckets))
 end
 -- Collapse groups that no remembered intent is in.
 for _, group in ipairs(call('ZRANGEBYSCORE', root .. 'grouped', '-inf', int(at), 'LIMIT', 0, most_records)) do
   call('HDEL', root .. 'groups', group)
   call('ZREM', root .. 'grouped', group)
 end
-return { finish(more), contents, records, tombstones, spared }
+return { finish(), contents, records, tombstones, spared }

@@ -11,14 +11,13 @@ for item = 2, #KEYS do
   if not raw then
     answer = 3
   elseif byte(raw, 24) ~= SENDING then
-    answer = { 2, call('GET', key) }
+    answer = { 2, whole(key) }
   elseif not held_by(raw, ARGV[at]) or six(raw, 52) ~= tonumber(ARGV[at + 1]) or six(raw, 52) > now then
     answer = 2
   elseif sub(raw, 32, 37) ~= ARGV[at + 2] or byte(fixed, 1) == SENDING then
-    answer = call('GET', key)
+    answer = whole(key)
   else
     put(key, sub(key, #root + 2), raw, fixed, ARGV[at + 4], ARGV[at + 5], sub(raw, 94, 113))
-    roll_up(notification_of(raw), fixed)
   end
   answers[item - 1] = answer
 end

@@ -5,18 +5,14 @@ for item = 2, #KEYS do
   local key, at = KEYS[item], 6 + (item - 2) * 5
   local done, rev, fixed = ARGV[at], ARGV[at + 1], ARGV[at + 2]
   local raw = front(key)
-  local answer = 1
+  local held, answer = raw and held_by(raw, sub(done, 1, 14)), 1
   if not raw then
     answer = 3
-  elseif sub(raw, 94, 113) == done then
-    answer = 1
-  elseif not held_by(raw, sub(done, 1, 14)) then
-    answer = 2
-  elseif sub(raw, 32, 37) ~= rev then
-    answer = call('GET', key)
-  else
+  elseif held and sub(raw, 32, 37) == rev then
     put(key, sub(key, #root + 2), raw, fixed, ARGV[at + 3], ARGV[at + 4], done)
-    roll_up(notification_of(raw), fixed)
+  elseif sub(raw, 94, 113) ~= done then
+    -- Not the same settle again, whose reply was lost.
+    answer = held and whole(key) or 2
   end
   answers[item - 1] = answer
 end

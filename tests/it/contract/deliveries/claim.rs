@@ -163,7 +163,7 @@ async fn fences_grow_over_ten_thousand_claims_under_a_frozen_clock(h: Harness) {
             assert!(before.is_none_or(|before| before < claim.token.fence), "{before:?} {claim:?}");
             assert_eq!(claim.delivery.state, State::Sending { fence: claim.token.fence });
         }
-        let back = claims.iter().map(|claim| Settle { next: queued(&h, &claim.delivery), token: claim.token });
+        let back = claims.iter().map(|claim| Settle::new(queued(&h, &claim.delivery), claim.token));
         let written = h.store.settle(back.collect()).await.unwrap();
         assert!(written.iter().all(|one| *one == Written::Done));
     }

@@ -96,7 +96,7 @@ async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
         let claims = h.claims(ask(nonce, 1)).await.claims;
         assert_eq!(claims.len(), 1, "round {nonce}");
         let next = ended(&h, &claims[0].delivery, State::Accepted);
-        h.store.settle(vec![Settle { next, token: claims[0].token }]).await.unwrap();
+        h.store.settle(vec![Settle::new(next, claims[0].token)]).await.unwrap();
         found.extend(tenants(&claims).into_iter().map(str::to_owned));
     }
     found.sort();

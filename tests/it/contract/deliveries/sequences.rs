@@ -219,7 +219,7 @@ impl Run {
             }
             Op::Settle { fresh, how, .. } => {
                 let next = become_of(now, if *fresh { &stored } else { &claim.delivery }, *how);
-                let settle = Settle { next, token };
+                let settle = Settle::new(next, token);
                 for _ in 0..times {
                     let expected = [self.model.settle(&settle)];
                     for store in &self.stores {

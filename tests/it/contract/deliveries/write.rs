@@ -1,8 +1,11 @@
+use std::sync::Arc;
+
 use belfry::ports::deliveries::{Settle, Spend, Token, Written};
+use belfry::ports::search::Query;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, DeliveryId, Lane, Priority, State};
 
-use crate::contract::fixture::{acme, ask, ended, intent, intent_of, next, queued};
+use crate::contract::fixture::{acme, ask, ended, everything, intent, intent_of, next, queued};
 use crate::contract::harness::Harness;
 use crate::contract::on_every_store;
 
@@ -19,6 +22,8 @@ on_every_store!(
     apply_never_ends_or_makes_a_claim,
     what_is_absent_is_gone,
     each_item_of_a_batch_stands_alone,
+    an_item_of_a_batch_finds_what_those_before_it_wrote,
+    claims_of_one_call_have_each_its_own_fence_and_lease,
     a_notification_is_its_least_finished_delivery,
 );
 
@@ -83,7 +88,7 @@ async fn settle_of_another_token_is_stale(h: Harness) {
     assert_eq!(h.settle(&first, &ended(&h, &second.delivery, State::Accepted)).await, Written::Stale);
     let guessed = Token { nonce: first.token.nonce, ..second.token };
     let next = ended(&h, &second.delivery, State::Failed);
-    assert_eq!(h.store.settle(vec![Settle { next: next.clone(), token: guessed }]).await.unwrap(), [Written::Stale]);
+    assert_eq!(h.store.settle(vec![Settle::new(next.clone(), guessed)]).await.unwrap(), [Written::Stale]);
     assert_eq!(h.stored(&next).await, second.delivery);
     assert_eq!(h.settle(&second, &next).await, Written::Done);
 }
@@ -167,23 +172,53 @@ async fn what_is_absent_is_gone(h: Harness) {
 async fn each_item_of_a_batch_stands_alone(h: Harness) {
     h.create(intent_of(&h, "k", "acme", 4)).await;
     let claims = h.claims(ask(1, 4)).await.claims;
-    let mut batch: Vec<Settle> = claims
-        .iter()
-        .map(|claim| Settle { next: ended(&h, &claim.delivery, State::Accepted), token: claim.token })
-        .collect();
+    let mut batch: Vec<Settle> =
+        claims.iter().map(|claim| Settle::new(ended(&h, &claim.delivery, State::Accepted), claim.token)).collect();
     batch[1].token.nonce += 1;
-    batch[2].next.rev += 1;
+    Arc::make_mut(&mut batch[2].next).rev += 1;
     let written = h.store.settle(batch).await.unwrap();
     let moved = Written::Moved(Box::new(claims[2].delivery.clone()));
     assert_eq!(written, [Written::Done, Written::Stale, moved, Written::Done]);
     assert_eq!(h.store.held(10).await.unwrap().len(), 2);
 }
 
+async fn an_item_of_a_batch_finds_what_those_before_it_wrote(h: Harness) {
+    h.create(intent_of(&h, "k", "acme", 2)).await;
+    let claims = h.claims(ask(1, 2)).await.claims;
+    let end = |at: usize, state| Settle::new(ended(&h, &claims[at].delivery, state), claims[at].token);
+    let later = Settle::new(next(&end(0, State::Accepted).next, State::Failed), claims[0].token);
+    let batch = vec![end(0, State::Accepted), end(0, State::Accepted), later, end(1, State::Accepted)];
+    assert_eq!(h.store.settle(batch).await.unwrap(), [Written::Done, Written::Done, Written::Stale, Written::Done]);
+    let query = Query { state: Some(StateName::Accepted), ..everything(acme()) };
+    assert_eq!(h.store.search(query).await.unwrap().records.len(), 1);
+    assert!(h.store.depths().await.unwrap().lanes.iter().all(|lane| lane.waiting + lane.sending == 0));
+}
+
+/// All of one notification, and so of one script; more than Redis keeps packed.
+async fn claims_of_one_call_have_each_its_own_fence_and_lease(h: Harness) {
+    let mut many = intent_of(&h, "k", "acme", 40);
+    many.deliveries.iter_mut().step_by(3).for_each(|one| one.lease *= 2);
+    h.create(many).await;
+    let first = h.claims(ask(1, 5)).await.claims;
+    for claim in &first {
+        assert_eq!(h.settle(claim, &queued(&h, &claim.delivery)).await, Written::Done);
+    }
+    let (claims, held) = (h.claims(ask(2, 100)).await.claims, h.store.held(100).await.unwrap());
+    assert_eq!((claims.len(), held.len()), (40, 40));
+    for claim in &claims {
+        let held = held.iter().find(|one| one.id == claim.delivery.id).unwrap();
+        assert_eq!((held.token, held.lease_until), (claim.token, h.now().plus(claim.delivery.lease)));
+        assert_eq!(h.stored(&claim.delivery).await, claim.delivery);
+        let before = first.iter().find(|one| one.delivery.id == claim.delivery.id);
+        assert!(before.is_none_or(|before| before.token.fence < claim.token.fence));
+    }
+}
+
 async fn a_notification_is_its_least_finished_delivery(h: Harness) {
     h.create(intent_of(&h, "k", "acme", 2)).await;
     let claims = h.claims(ask(1, 2)).await.claims;
     let search = |state| {
-        let query = belfry::ports::search::Query { state: Some(state), ..crate::contract::fixture::everything(acme()) };
+        let query = Query { state: Some(state), ..everything(acme()) };
         let store = h.store.clone();
         async move { store.search(query).await.unwrap().records.len() }
     };

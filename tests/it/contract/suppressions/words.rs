@@ -13,6 +13,7 @@ use crate::contract::on_every_store;
 use crate::contract::recipients::other;
 
 on_every_store!(
+    callers_who_ask_at_once_are_each_told_their_own,
     an_entry_is_kept_whole_and_found_by_its_address_alone,
     the_same_again_changes_nothing,
     a_later_word_takes_the_place_of_an_earlier_and_keeps_its_since_while_that_holds,
@@ -187,4 +188,24 @@ async fn whatever_is_said_of_categories_a_bounce_has_room(h: Harness) {
     }
     let last = Suppressed { sender: Some("x".into()), ..suppressed("ann", START) };
     assert_eq!(h.store.put(&acme(), &last).await.unwrap(), Put::TooMany);
+}
+
+/// More than one script may name, and some who stop waiting in between.
+async fn callers_who_ask_at_once_are_each_told_their_own(h: Harness) {
+    let address = |number: usize| format!("a{number}");
+    for number in (0..300).step_by(7) {
+        h.suppress(&acme(), &suppressed(&address(number), h.now())).await;
+    }
+    let ask = async |caller: usize| {
+        let numbers = caller * 10..caller * 10 + 10;
+        let asking = h.store.find(numbers.clone().map(|number| email(&address(number))).collect());
+        if caller % 4 == 1 {
+            return drop(futures::FutureExt::now_or_never(asking));
+        }
+        let masks = |found: Vec<Suppressed>| Vec::from_iter(found.into_iter().map(|it| it.address_mask));
+        let told: Vec<_> = asking.await.into_iter().map(|found| masks(found.unwrap())).collect();
+        let expected = numbers.map(|number| Vec::from_iter((number % 7 == 0).then(|| format!("a{number}…"))));
+        assert_eq!(told, expected.collect::<Vec<_>>());
+    };
+    futures::future::join_all((0..30).map(ask)).await;
 }
