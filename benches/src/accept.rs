@@ -28,8 +28,10 @@ pub(crate) async fn measure(plan: &Plan, kind: StoreKind, report: &mut Report) -
     let (singles, batches) = (plan.sized(20_000), plan.sized(400));
     let mut least_single = Row::told("parse and set one plain key, one per request", "accepts/s").beside("parse only");
     let mut least_batched = Row::told("parse and set plain keys, 100 per request", "accepts/s").beside("parse only");
+    let mut by_single = Row::told(&name("accept, 100 per request"), "accepts/s").beside("parse only, one per request");
     for round in 0..plan.rounds {
         let theirs = singly(&other, round, singles).await?;
+        let parsed_singly = theirs.rate;
         if let Some(least) = &least {
             least_single.rounds.push((singly(&least.server, round, singles).await?.rate, theirs.rate));
         }
@@ -43,8 +45,9 @@ pub(crate) async fn measure(plan: &Plan, kind: StoreKind, report: &mut Report) -
         }
         let mine = in_batches(&ours, round, batches).await?;
         batched.rounds.push((mine.rate * 100.0, theirs.rate * 100.0));
+        by_single.rounds.push((mine.rate * 100.0, parsed_singly));
     }
-    report.add([single, p99, batched]);
+    report.add([single, p99, batched, by_single]);
     if let Some(least) = least {
         report.add([least_single, least_batched]);
         least.server.stop().await?;

@@ -13,6 +13,7 @@ use rcgen::KeyPair;
 use crate::apns_sink::Sink;
 use crate::delivered::{Delivered, PROVIDER, bare_loop};
 use crate::least_guard::guarded;
+use crate::least_records::recorded;
 use crate::plan::Plan;
 use crate::records::Shape;
 use crate::rows::{Report, Row};
@@ -33,10 +34,12 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
         row("delivered to APNs (HTTP/2), at most once, instant sink", 0.45, 0.55),
     ];
     let mut least = Row::told("pushes to APNs from the least fenced queue in Redis", "messages/s");
+    let mut with_records = Row::told("pushes from the least queue that keeps the records", "messages/s");
     for _ in 0..plan.rounds {
         let other = bare_loop(Arc::new(channel(&sink)?), SHAPE, CALLS, messages).await?;
         if plan.store == StoreKind::Redis {
             least.rounds.push((guarded(Arc::new(channel(&sink)?), SHAPE, CALLS, messages).await?, other));
+            with_records.rounds.push((recorded(Arc::new(channel(&sink)?), SHAPE, CALLS, messages).await?, other));
         }
         for (row, order) in rows.iter_mut().zip([Order::SendThenRecord, Order::RecordThenSend]) {
             let channel = Arc::new(channel(&sink)?);
@@ -48,7 +51,7 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
     }
     report.add(rows);
     if plan.store == StoreKind::Redis {
-        report.add([least.beside("bare loop")]);
+        report.add([least, with_records].map(|row| row.beside("bare loop")));
     }
     sink.stop().await
 }

@@ -14,13 +14,12 @@ use belfry::machine::{MachineClock, MachineDice, MachineTasks};
 use belfry::ports::channel::{Call, Channel, LeaseGate};
 use belfry::ports::clock::Clock;
 use belfry::ports::deliveries::{Deliveries, MOST_ITEMS, NewNotification};
-use belfry::ports::links::LinkPolicy;
 use belfry::ports::message::{Address, Outgoing, Rendered};
 use belfry::ports::policy::{OUTBOX, Policy, Provider, Route};
 use belfry::telemetry::{Names, Recorder};
 use belfry_domain::caps::Cap;
 use belfry_domain::class::RetryPolicy;
-use belfry_domain::{ChannelKind, Class, Delivery, NotificationId, Order, Outcome, Priority};
+use belfry_domain::{ChannelKind, Class, Delivery, Notification, NotificationId, Order, Outcome, Priority};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -98,21 +97,13 @@ pub(crate) fn settings() -> Settings {
 pub(crate) fn policy(classes: Vec<Class>, channel: Arc<dyn Channel>, concurrency: u16) -> Policy {
     let provider = Provider { channel, concurrency, pace: None };
     Policy {
-        rules: BTreeMap::new(),
         classes: classes.into_iter().map(|class| (class.name.clone(), class)).collect(),
-        caps: BTreeMap::new(),
         providers: BTreeMap::from([(PROVIDER.to_owned(), provider.clone()), (OUTBOX.to_owned(), provider)]),
         routes: [ChannelKind::Email, ChannelKind::Webhook, ChannelKind::Apns]
             .map(|channel| (channel, vec![Route::any(PROVIDER)]))
             .into(),
-        environments: BTreeMap::new(),
-        links: LinkPolicy::default(),
-        codes: Default::default(),
-        inbox_origins: Vec::new(),
-        doors: Default::default(),
-        regions: Default::default(),
-        sources: BTreeMap::new(),
         keep_record: DAY * 15,
+        ..Policy::default()
     }
 }
 
@@ -184,21 +175,29 @@ impl LeaseGate for Always {
 
 /// The message as the engine hands it to a channel.
 pub(crate) fn outgoing(content: &Content, new: &NewNotification) -> Result<Outgoing> {
-    let delivery: &Delivery = &new.deliveries[0];
-    let inputs: Inputs = serde_json::from_str(&new.inputs)?;
+    outgoing_of(content, &new.notification, &new.deliveries[0], &new.inputs)
+}
+
+pub(crate) fn outgoing_of(
+    content: &Content,
+    notification: &Notification,
+    delivery: &Delivery,
+    inputs: &str,
+) -> Result<Outgoing> {
+    let inputs: Inputs = serde_json::from_str(inputs)?;
     let (slot, address) = inputs.to.slots(delivery.channel).remove(0);
     Ok(Outgoing {
         channel: delivery.channel,
         class: delivery.class.clone(),
-        tenant: new.notification.tenant.clone(),
-        environment: new.notification.environment.clone(),
-        notification: new.notification.id,
+        tenant: notification.tenant.clone(),
+        environment: notification.environment.clone(),
+        notification: notification.id,
         delivery: delivery.id,
         send: 1,
         send_key: delivery.id.send_key(1),
         signing_keys: Vec::new(),
-        message_key: new.notification.id.message_key(1),
-        created_at: new.notification.created_at,
+        message_key: notification.id.message_key(1),
+        created_at: notification.created_at,
         expires_at: delivery.expires_at,
         address,
         message: rendered(content, &inputs, delivery.channel, &slot)?,

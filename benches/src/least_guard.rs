@@ -38,23 +38,54 @@ const FENCE: &str = "1";
 type Numbered = (usize, Box<NewNotification>);
 
 /// What is claimed and not yet taken by a sender. No channel: its one receiver would be handed on for each message.
-struct InHand {
-    messages: Mutex<VecDeque<Numbered>>,
+pub(crate) struct InHand<T> {
+    messages: Mutex<VecDeque<T>>,
     /// One for each message, and at the end one for each sender.
     ready: Semaphore,
     room: Semaphore,
 }
 
-impl InHand {
-    fn messages(&self) -> std::sync::MutexGuard<'_, VecDeque<Numbered>> {
+impl<T> Default for InHand<T> {
+    fn default() -> Self {
+        Self { messages: Mutex::default(), ready: Semaphore::new(0), room: Semaphore::new(4 * MOST_ITEMS) }
+    }
+}
+
+impl<T> InHand<T> {
+    fn messages(&self) -> std::sync::MutexGuard<'_, VecDeque<T>> {
         self.messages.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn next(&self) -> Option<Numbered> {
+    pub(crate) async fn room_for_a_batch(&self) -> Result<()> {
+        self.room.acquire_many(MOST_ITEMS.try_into()?).await?.forget();
+        Ok(())
+    }
+
+    pub(crate) fn put(&self, batch: impl Iterator<Item = T>) {
+        let mut count = 0;
+        self.messages().extend(batch.inspect(|_| count += 1));
+        self.ready.add_permits(count);
+    }
+
+    pub(crate) fn end(&self, senders: u16) {
+        self.ready.add_permits(senders.into());
+    }
+
+    pub(crate) async fn next(&self) -> Option<T> {
         self.ready.acquire().await.ok()?.forget();
         self.room.add_permits(1);
         self.messages().pop_front()
     }
+}
+
+/// As many as a batch may have, or all that are `left`.
+pub(crate) async fn whole_batch<T>(sent: &mut mpsc::Receiver<T>, left: usize) -> Result<Vec<T>> {
+    let (whole, mut batch) = (left.min(MOST_ITEMS), Vec::with_capacity(MOST_ITEMS));
+    while batch.len() < whole {
+        let room = whole - batch.len();
+        ensure!(sent.recv_many(&mut batch, room).await > 0, "{left} were never sent");
+    }
+    Ok(batch)
 }
 
 /// The bare loop behind that queue; how many a second.
@@ -63,8 +94,7 @@ pub(crate) async fn guarded(channel: Arc<dyn Channel>, shape: Shape, calls: u16,
     let mut connection = server.connect().await?;
     let all = fill(&mut connection, shape, messages).await?;
     let content = Arc::new(Content::built_in().ok().context("the templates")?);
-    let room = Semaphore::new(4 * MOST_ITEMS);
-    let to_send = Arc::new(InHand { messages: Mutex::default(), ready: Semaphore::new(0), room });
+    let to_send = Arc::new(InHand::default());
     let (sent, to_settle) = mpsc::channel(4 * MOST_ITEMS);
     let started = Instant::now();
     let mut tasks = JoinSet::new();
@@ -103,31 +133,30 @@ async fn fill(connection: &mut MultiplexedConnection, shape: Shape, messages: us
     Ok(all)
 }
 
-async fn claim(mut connection: MultiplexedConnection, all: Vec<Numbered>, to: Arc<InHand>, senders: u16) -> Result<()> {
+async fn claim(
+    mut connection: MultiplexedConnection,
+    all: Vec<Numbered>,
+    to: Arc<InHand<Numbered>>,
+    senders: u16,
+) -> Result<()> {
     let (script, mut all) = (redis::Script::new(CLAIM), all.into_iter());
     while all.len() > 0 {
-        to.room.acquire_many(MOST_ITEMS.try_into()?).await?.forget();
+        to.room_for_a_batch().await?;
         let batch: Vec<String> = script.arg(MOST_ITEMS).arg(FENCE).invoke_async(&mut connection).await?;
-        let count = batch.len();
-        for (inputs, (number, mut new)) in batch.into_iter().zip(&mut all) {
+        to.put(batch.into_iter().zip(&mut all).map(|(inputs, (number, mut new))| {
             new.inputs = inputs;
-            to.messages().push_back((number, new));
-        }
-        to.ready.add_permits(count);
+            (number, new)
+        }));
     }
-    to.ready.add_permits(senders.into());
+    to.end(senders);
     Ok(())
 }
 
 async fn settle(mut connection: MultiplexedConnection, mut sent: mpsc::Receiver<usize>, messages: usize) -> Result<()> {
-    let (script, mut batch, mut left) = (redis::Script::new(SETTLE), Vec::new(), messages);
+    let (script, mut left) = (redis::Script::new(SETTLE), messages);
     while left > 0 {
-        let whole = left.min(MOST_ITEMS);
-        while batch.len() < whole {
-            let room = whole - batch.len();
-            ensure!(sent.recv_many(&mut batch, room).await > 0, "{left} were never sent");
-        }
-        let keys: Vec<String> = batch.drain(..).map(|number| format!("f{number}")).collect();
+        let keys: Vec<String> = whole_batch(&mut sent, left).await?.iter().map(|number| format!("f{number}")).collect();
+        let whole = keys.len();
         let done: usize = script.key(keys).arg(FENCE).invoke_async(&mut connection).await?;
         ensure!(done == whole, "{done} of {whole} had the fence");
         left -= whole;

@@ -21,6 +21,7 @@ mod growth;
 mod http_load;
 mod idle;
 mod least_guard;
+mod least_records;
 mod node;
 mod parse_only;
 mod peers;

@@ -1,9 +1,11 @@
 //! Notifications as the door would plan them, for measuring what lies behind it, and the same as
 //! requests, for measuring it with the door.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use belfry::content::inputs::{Device, Inline, Inputs, Source, To};
+use belfry::content::{Content, hash};
 use belfry::ports::deliveries::NewNotification;
 use belfry::ports::message::{Address, Mailbox};
 use belfry_domain::delivery::NewDelivery;
@@ -13,6 +15,8 @@ use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, P
 use serde_json::value::RawValue;
 
 const DAY: Duration = Duration::from_secs(86_400);
+
+static CONTENT: LazyLock<Content> = LazyLock::new(|| Content::built_in().expect("the built-in templates"));
 
 /// A webhook-like message's body.
 pub(crate) const BODY_BYTES: usize = 500;
@@ -55,14 +59,11 @@ impl Shape {
         let id = NotificationId::http("default", "live", "bench", &format!("order-{number}"));
         let send_at = (!self.wait.is_zero()).then_some(now.plus(self.wait));
         let expires_at = now.plus(self.wait + DAY * 3);
+        let inputs = self.inputs(number);
         let delivery = Delivery::new(NewDelivery {
             notification: id,
             channel: self.channel,
-            slot: match self.channel {
-                ChannelKind::Email => "to".into(),
-                ChannelKind::Apns => "device/0".into(),
-                _ => "webhook".into(),
-            },
+            slot: self.slot().into(),
             class: self.class.into(),
             lane: Lane::new(self.provider, self.priority),
             tenant: "default".into(),
@@ -70,13 +71,13 @@ impl Shape {
             send_at,
             expires_at,
             lease: Duration::from_secs(30),
-            content_hash: "5f".repeat(32),
+            content_hash: hash(&CONTENT.render(&inputs, self.channel, self.slot()).expect("texts and nothing else")),
             address_mask: "c…@example.com".into(),
             address_hash: format!("{number:064x}"),
             device: None,
             via: Hop::Http,
         });
-        let inputs = serde_json::to_string(&self.inputs(number)).expect("texts and nothing else");
+        let inputs = serde_json::to_string(&inputs).expect("texts and nothing else");
         let notification = Notification {
             id,
             tenant: "default".into(),
@@ -111,6 +112,14 @@ impl Shape {
             attached: Vec::new(),
             collapse_groups: vec![None],
             recipient_hash: None,
+        }
+    }
+
+    const fn slot(&self) -> &'static str {
+        match self.channel {
+            ChannelKind::Email => "to",
+            ChannelKind::Apns => "device/0",
+            _ => "webhook",
         }
     }
 

@@ -9,6 +9,7 @@ use belfry_domain::caps::{Cap, Per, Then};
 
 use crate::delivered::{Delivered, PROVIDER, bare_loop};
 use crate::least_guard::guarded;
+use crate::least_records::recorded;
 use crate::plan::Plan;
 use crate::records::Shape;
 use crate::rows::{Report, Row};
@@ -43,6 +44,7 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
     };
     let mut capped = [cost("instant sink", 1.6, 1.4), cost("20 ms sink", 1.2, 1.1)];
     let mut least = Row::told("webhooks from the least fenced queue in Redis", "messages/s");
+    let mut with_records = Row::told("webhooks from the least queue that keeps the records", "messages/s");
     let orders = [Order::SendThenRecord, Order::RecordThenSend];
     for _ in 0..plan.rounds {
         for (at, (path, calls, messages)) in
@@ -51,6 +53,8 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
             let other = bare_loop(ToSink::new(sink.address(), path)?, SHAPE, calls, messages).await?;
             if path == NOW && plan.store == StoreKind::Redis {
                 least.rounds.push((guarded(ToSink::new(sink.address(), NOW)?, SHAPE, calls, messages).await?, other));
+                let reached = recorded(ToSink::new(sink.address(), NOW)?, SHAPE, calls, messages).await?;
+                with_records.rounds.push((reached, other));
             }
             for (order, row) in orders.into_iter().zip(&mut rows[at * 2..]) {
                 let channel = ToSink::new(sink.address(), path)?;
@@ -69,7 +73,7 @@ pub(crate) async fn measure(plan: &Plan, report: &mut Report) -> Result<()> {
     report.add(rows);
     report.add(capped);
     if plan.store == StoreKind::Redis {
-        report.add([least.beside("bare loop")]);
+        report.add([least, with_records].map(|row| row.beside("bare loop")));
     }
     sink.stop().await
 }
