@@ -71,11 +71,37 @@ impl<T> InHand<T> {
         self.ready.add_permits(senders.into());
     }
 
-    pub(crate) async fn next(&self) -> Option<T> {
+    async fn next(&self) -> Option<T> {
         self.ready.acquire().await.ok()?.forget();
         self.room.add_permits(1);
         self.messages().pop_front()
     }
+}
+
+/// Has `calls` senders take what is in hand and pass on what came of it; returns once they and `tasks` have ended.
+pub(crate) async fn send_all<T: Send + 'static, E: Send + Sync + 'static, Sent>(
+    mut tasks: JoinSet<Result<()>>,
+    (to_send, sent): (Arc<InHand<T>>, mpsc::Sender<E>),
+    calls: u16,
+    send: impl Fn(T) -> Sent + Clone + Send + 'static,
+) -> Result<()>
+where
+    Sent: Future<Output = Result<E>> + Send,
+{
+    for _ in 0..calls {
+        let (send, to_send, sent) = (send.clone(), to_send.clone(), sent.clone());
+        tasks.spawn(async move {
+            while let Some(one) = to_send.next().await {
+                sent.send(send(one).await?).await?;
+            }
+            Ok(())
+        });
+    }
+    drop(sent);
+    while let Some(done) = tasks.join_next().await {
+        done??;
+    }
+    Ok(())
 }
 
 /// As many as a batch may have, or all that are `left`.
@@ -100,20 +126,11 @@ pub(crate) async fn guarded(channel: Arc<dyn Channel>, shape: Shape, calls: u16,
     let mut tasks = JoinSet::new();
     tasks.spawn(claim(connection.clone(), all, to_send.clone(), calls));
     tasks.spawn(settle(connection, to_settle, messages));
-    for _ in 0..calls {
-        let (channel, content, to_send, sent) = (channel.clone(), content.clone(), to_send.clone(), sent.clone());
-        tasks.spawn(async move {
-            while let Some((number, new)) = to_send.next().await {
-                send_bare(&*channel, &content, &new).await?;
-                sent.send(number).await?;
-            }
-            Ok(())
-        });
-    }
-    drop(sent);
-    while let Some(done) = tasks.join_next().await {
-        done??;
-    }
+    let send = move |(number, new): Numbered| {
+        let (channel, content) = (channel.clone(), content.clone());
+        async move { send_bare(&*channel, &content, &new).await.map(|()| number) }
+    };
+    send_all(tasks, (to_send, sent), calls, send).await?;
     let reached = rate(messages, started);
     server.stop().await?;
     Ok(reached)

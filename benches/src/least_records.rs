@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::delivered::{Always, class, outgoing_of, rate};
-use crate::least_guard::{InHand, whole_batch};
+use crate::least_guard::{InHand, send_all, whole_batch};
 use crate::records::Shape;
 use crate::redis_server::{Persistence, RedisServer};
 
@@ -82,19 +82,7 @@ pub(crate) async fn recorded(channel: Arc<dyn Channel>, shape: Shape, calls: u16
     let mut tasks = JoinSet::new();
     tasks.spawn(claim(connection.clone(), messages, to_send.clone(), calls));
     tasks.spawn(settle(connection, to_settle, messages));
-    for _ in 0..calls {
-        let (sender, to_send, sent) = (sender.clone(), to_send.clone(), sent.clone());
-        tasks.spawn(async move {
-            while let Some(claimed) = to_send.next().await {
-                sent.send(send(&sender, claimed).await?).await?;
-            }
-            Ok(())
-        });
-    }
-    drop(sent);
-    while let Some(done) = tasks.join_next().await {
-        done??;
-    }
+    send_all(tasks, (to_send, sent), calls, move |claimed| send(sender.clone(), claimed)).await?;
     let reached = rate(messages, started);
     server.stop().await?;
     Ok(reached)
@@ -132,7 +120,8 @@ async fn claim(mut to: MultiplexedConnection, mut left: usize, hand: Arc<InHand<
     Ok(())
 }
 
-async fn send(Sender { channel, content, class, facts }: &Sender, claimed: Claimed) -> Result<Ended> {
+async fn send(sender: Arc<Sender>, claimed: Claimed) -> Result<Ended> {
+    let Sender { channel, content, class, facts } = &*sender;
     let (number, (mut value, record)) = claimed;
     let (mut delivery, record) = (codec::read_delivery(&value)?.delivery, codec::read_notification(&record)?);
     let out = outgoing_of(content, &record.notification, &delivery, record.inputs.as_deref().context("inputs")?)?;
