@@ -1,5 +1,6 @@
 //! Encrypted documents. Each is one Redis string, in the shard chosen by its key, and is expired by Redis itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -29,22 +30,13 @@ impl DocumentStore for RedisStore {
     }
 
     async fn get_documents(&self, keys: Vec<Key>, part: DocumentPart) -> Vec<Result<Vec<u8>>> {
-        let last_byte = match part {
-            DocumentPart::Whole => b"-1".to_vec(),
-            DocumentPart::Stamp => decimal_arg(document::STAMP.end() as u64 - 1),
-        };
-        let last_byte = last_byte.as_slice();
-        let read_batch = |keys: Vec<Key>| async move {
-            match self
-                .run_document_script(&keys, &[b"read", last_byte], WaitFor::Executed)
-                .await
-                .and_then(replies::into_list)
-            {
-                Ok(values) if values.len() == keys.len() => values.into_iter().map(replies::into_bytes).collect(),
-                other => vec![other.and(Err(corrupt("a script reply"))); keys.len()],
+        match part {
+            DocumentPart::Whole => self.document_lookups.lookup_all(self, &keys).await,
+            DocumentPart::Stamp => {
+                let last_byte = decimal_arg(document::STAMP.end() as u64 - 1);
+                self.fetch_grouped(&keys, |keys| self.read_documents(keys, &last_byte)).await
             }
-        };
-        self.fetch_grouped(&keys, read_batch).await
+        }
     }
 
     async fn list_document_keys(&self, list: Key, after: Option<Key>, limit: u16) -> Result<Vec<Key>> {
@@ -56,6 +48,19 @@ impl DocumentStore for RedisStore {
 }
 
 impl RedisStore {
+    pub(super) async fn fetch_documents_batch(self: Arc<Self>, keys: Vec<Key>) -> Vec<Result<Vec<u8>>> {
+        self.read_documents(keys, b"-1").await
+    }
+
+    /// Reads each document up to the offset `last_byte`. One script call must be able to access all keys.
+    async fn read_documents(&self, keys: Vec<Key>, last_byte: &[u8]) -> Vec<Result<Vec<u8>>> {
+        let reply = self.run_document_script(&keys, &[b"read", last_byte], WaitFor::Executed).await;
+        match reply.and_then(replies::into_list) {
+            Ok(values) if values.len() == keys.len() => values.into_iter().map(replies::into_bytes).collect(),
+            other => vec![other.and(Err(corrupt("a script reply"))); keys.len()],
+        }
+    }
+
     async fn run_document_script(&self, keys: &[Key], args: &[&[u8]], wait_for: WaitFor) -> Result<Value> {
         self.ensure_same_installation()?;
         let keys = keys.iter().map(|key| self.key_names.document(key)).collect();

@@ -1,5 +1,6 @@
-//! Batches the suppression and preference lookups that every accept and every claim makes. Concurrent callers share a
-//! script call: the next batch collects while one is in flight. Every value is read after it was requested.
+//! Batches the lookups that every accept and every claim makes: suppressions, preferences and documents. Concurrent
+//! callers share a script call: the next batch collects while one is in flight. Every value is read after it was
+//! requested, and a key that several callers request is read once.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use belfry_domain::Key;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use crate::codec::Result;
+use crate::codec::{Result, corrupt};
 use crate::store::RedisStore;
 
 /// Maximum number of lookups queued for the next round trip. Further callers wait for capacity.
@@ -28,7 +29,7 @@ struct LookupRequest<T> {
 /// block the others.
 pub(super) struct LookupBatcher<T>(Vec<mpsc::Sender<LookupRequest<T>>>);
 
-impl<T: Send + 'static> LookupBatcher<T> {
+impl<T: Clone + Send + 'static> LookupBatcher<T> {
     /// Spawns one batching task for each of `queue_count` queues. `find` receives keys that a single script call can
     /// access and returns one result per key.
     pub(super) fn start<Find, Found>(
@@ -67,21 +68,27 @@ impl<T: Send + 'static> LookupBatcher<T> {
 /// Runs queued lookups in batches until every sender is dropped, or `find` returns `None` because the store is gone.
 async fn run_batches<T, Found>(mut receiver: mpsc::Receiver<LookupRequest<T>>, find: impl Fn(Vec<Key>) -> Option<Found>)
 where
-    T: Send + 'static,
+    T: Clone + Send + 'static,
     Found: Future<Output = Vec<Result<T>>> + Send + 'static,
 {
     let (mut queued_requests, mut in_flight) = (Vec::new(), JoinSet::new());
     while receiver.recv_many(&mut queued_requests, QUEUE_CAPACITY).await > 0 {
         let requests: Vec<LookupRequest<T>> =
             queued_requests.drain(..).filter(|request| !request.reply.is_closed()).collect();
-        let keys: Vec<Key> = requests.iter().flat_map(|request| &request.keys).copied().collect();
-        let calls: Option<Vec<Found>> = keys.chunks(MAX_BATCH_ITEMS).map(|keys| find(keys.to_vec())).collect();
+        let mut distinct_keys: Vec<Key> = requests.iter().flat_map(|request| &request.keys).copied().collect();
+        distinct_keys.sort_unstable();
+        distinct_keys.dedup();
+        let calls: Option<Vec<Found>> = distinct_keys.chunks(MAX_BATCH_ITEMS).map(|keys| find(keys.to_vec())).collect();
         let Some(calls) = calls else { return };
         while in_flight.try_join_next().is_some() {}
         in_flight.spawn(async move {
-            let mut results = futures::future::join_all(calls).await.into_iter().flatten();
+            let results: Vec<Result<T>> = futures::future::join_all(calls).await.into_iter().flatten().collect();
+            let result_of = |key: &Key| {
+                let result = distinct_keys.binary_search(key).ok().and_then(|index| results.get(index));
+                result.cloned().unwrap_or_else(|| Err(corrupt("a script reply")))
+            };
             for LookupRequest { keys, reply } in requests {
-                drop(reply.send(results.by_ref().take(keys.len()).collect()));
+                drop(reply.send(keys.iter().map(result_of).collect()));
             }
         });
         drop(tokio::time::timeout(PREVIOUS_BATCH_TIMEOUT, in_flight.join_next()).await);
@@ -91,6 +98,27 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_key_that_several_callers_request_is_read_once() {
+        let [first_key, second_key] = [1, 2].map(|byte| Key::from_bytes([byte; 12]));
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        let ((first_tx, first_rx), (second_tx, second_rx)) = (oneshot::channel(), oneshot::channel());
+        sender.send(LookupRequest { keys: vec![second_key, first_key], reply: first_tx }).await.unwrap();
+        sender.send(LookupRequest { keys: vec![second_key], reply: second_tx }).await.unwrap();
+        let find = move |keys: Vec<Key>| {
+            assert_eq!(keys, [first_key, second_key]);
+            Some(std::future::ready(keys.into_iter().map(Ok).collect::<Vec<_>>()))
+        };
+        tokio::select! {
+            biased;
+            (first, second) = futures::future::join(first_rx, second_rx) => {
+                assert_eq!(first.unwrap(), [Ok(second_key), Ok(first_key)]);
+                assert_eq!(second.unwrap(), [Ok(second_key)]);
+            }
+            () = run_batches(receiver, find) => panic!("the batching task exited unexpectedly"),
+        }
+    }
 
     #[tokio::test]
     async fn a_lookup_on_a_hanging_server_does_not_block_later_lookups() {

@@ -25,6 +25,9 @@ impl RedisStore {
     where
         Fetch: Future<Output = Vec<Result<T>>>,
     {
+        if let [key] = keys {
+            return fetch(vec![*key]).await;
+        }
         let group_of = |index: &usize| self.script_group(&keys[*index]);
         let mut grouped_indexes: Vec<usize> = (0..keys.len()).collect();
         grouped_indexes.sort_by_key(group_of);

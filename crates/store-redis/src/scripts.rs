@@ -91,7 +91,7 @@ scripts! {
     broadcast new: ;
     key_exists new: ;
     digest new: ;
-    document new: ;
+    document new: WRONG_TYPE;
     topic new: DERIVED_KEYS;
     workflow_commit new: DERIVED_KEYS WORKFLOW_KEYS;
     workflow_due allow_oom: DERIVED_KEYS WORKFLOW_KEYS;

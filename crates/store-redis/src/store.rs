@@ -87,6 +87,7 @@ pub struct RedisStore {
     pub(super) accept_senders: ShardSenders,
     pub(super) suppression_lookups: LookupBatcher<Vec<SuppressionEntry>>,
     pub(super) preference_lookups: LookupBatcher<Option<PreferenceRecord>>,
+    pub(super) document_lookups: LookupBatcher<Vec<u8>>,
     /// Template versions that this node has stored and may therefore use.
     pub(super) stored_template_versions: Mutex<BTreeSet<String>>,
     /// Background tasks, aborted when the store is dropped.
@@ -164,6 +165,7 @@ impl RedisStore {
             accept_senders,
             suppression_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_suppressions_batch),
             preference_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_preferences_batch),
+            document_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_documents_batch),
             stored_template_versions: Mutex::default(),
             tasks: Mutex::new(tasks),
             weak_self: this.clone(),

@@ -17,10 +17,10 @@ local function swap()
   return 1
 end
 
--- KEYS: documents. ARGV: offset of the last byte to read from each.
+-- KEYS: documents. ARGV: offset of the last byte to read from each. Returns each one's bytes, or WRONG_TYPE.
 local function read()
   local found = {}
-  for at, key in ipairs(KEYS) do found[at] = call('GETRANGE', key, 0, ARGV[2]) end
+  for at, key in ipairs(KEYS) do found[at] = or_wrong_type(redis.pcall('GETRANGE', key, '0', ARGV[2])) end
   return found
 end
 
