@@ -6,9 +6,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::hex::hex_digit;
+use crate::sha256::sha256_of_parts;
 use crate::time::UnixMs;
 
 /// What a key identifies. The kind is hashed too, so keys of different kinds differ even if their parts are equal. Each
@@ -137,18 +137,10 @@ impl PartialOrd for Key {
 }
 
 /// First 24 hex digits of SHA-256 over the length-prefixed kind and parts.
-///
-/// The length prefix (eight bytes, big endian) keeps `("ab", "c")` and `("a", "bc")` apart.
 #[must_use]
 pub fn derive_key(kind: KeyKind, parts: &[&[u8]]) -> Key {
-    let mut hasher = Sha256::new();
-    for part in std::iter::once(&kind.name().as_bytes()).chain(parts) {
-        hasher.update((part.len() as u64).to_be_bytes());
-        hasher.update(part);
-    }
-    let mut key = [0; 12];
-    key.copy_from_slice(&hasher.finalize()[..12]);
-    Key(key)
+    let digest = sha256_of_parts(&[], std::iter::once(kind.name().as_bytes()).chain(parts.iter().copied()));
+    Key(std::array::from_fn(|index| digest[index]))
 }
 
 impl Key {

@@ -2,8 +2,7 @@
 
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::broadcasts::ChunkId;
-use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId};
-use sha2::{Digest, Sha256};
+use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
 
 /// Builds the key names of one installation.
 #[derive(Clone, Debug)]
@@ -33,7 +32,7 @@ impl KeyNames {
     /// Returns the shard of a string, evenly distributed by hash.
     #[must_use]
     pub fn shard_of_text(&self, text: &str) -> u16 {
-        let hash = Sha256::digest(text.as_bytes());
+        let hash = sha256(text.as_bytes());
         u16::from_be_bytes([hash[0], hash[1]]) % self.shard_count
     }
 

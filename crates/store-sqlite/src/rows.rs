@@ -2,10 +2,9 @@
 
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::least_finished_state;
-use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs, sha256};
 use rusqlite::Row;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
-use sha2::{Digest, Sha256};
 
 use crate::database::Result;
 use crate::errors::{json_parse_error, json_serialize_error};
@@ -92,7 +91,7 @@ pub fn address_key(hash: &str) -> i64 {
 
 /// Returns the index key for an external id. Equal ids have equal keys; the full id is compared in the record.
 pub fn external_id_key(id: &str) -> i64 {
-    let digest = Sha256::digest(id);
+    let digest = sha256(id);
     i64::from_be_bytes(std::array::from_fn(|index| digest[index]))
 }
 

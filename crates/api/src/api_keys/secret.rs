@@ -2,8 +2,7 @@
 //! find leaked keys. The checksum lets a mistyped key be rejected without a store lookup.
 
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
-use belfry_domain::{UnixMs, hex};
-use sha2::{Digest, Sha256};
+use belfry_domain::{UnixMs, hex, sha256};
 
 /// Messages in this environment are really sent, unless configured otherwise.
 pub const LIVE_ENVIRONMENT: &str = "live";
@@ -56,7 +55,7 @@ pub const KEY_EXISTS_MESSAGE: &str = "already exists here as an active or revoke
 /// Returns the key's SHA-256 in hex. Keys are random, so a plain hash is enough.
 #[must_use]
 pub fn hash(key: &str) -> String {
-    hex(&Sha256::digest(key.as_bytes()))
+    hex(&sha256(key.as_bytes()))
 }
 
 /// Derives a key's public id from its hash.
@@ -129,7 +128,7 @@ pub fn environment_error(environment: &str, configured_environments: &[String]) 
 }
 
 fn checksum(key_body: &str) -> String {
-    hex(&Sha256::digest(key_body.as_bytes())[..CHECKSUM_DIGITS / 2])
+    hex(&sha256(key_body.as_bytes())[..CHECKSUM_DIGITS / 2])
 }
 
 #[cfg(test)]

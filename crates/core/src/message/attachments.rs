@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use belfry_domain::hex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sha2::{Digest, Sha256};
 
 use crate::ports::deliveries::Owner;
 
@@ -35,14 +34,8 @@ impl AttachmentId {
         Self(bytes)
     }
 
-    /// Hashes the parts. The length prefix (eight bytes, big endian) keeps `("ab", "c")` and `("a", "bc")` apart.
     fn from_parts(parts: &[&[u8]]) -> Self {
-        let mut hasher = Sha256::new();
-        for part in parts {
-            hasher.update((part.len() as u64).to_be_bytes());
-            hasher.update(part);
-        }
-        Self(hasher.finalize().into())
+        Self(belfry_domain::sha256_of_parts(&[], parts.iter().copied()))
     }
 
     #[must_use]

@@ -9,9 +9,8 @@ pub mod webhook_headers;
 
 use std::fmt;
 
-use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
+use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key, sha256};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 /// Prefix of the Message-ID of an operator alert. Alerts belong to no notification, so reconciliation skips them.
 pub const ALERT_ID_PREFIX: &[u8] = b"alert";
@@ -232,6 +231,6 @@ impl OutgoingMessage {
 pub fn hash_with_settings(hash: &str, settings_fingerprint: Option<String>) -> String {
     settings_fingerprint.map_or_else(
         || hash.to_owned(),
-        |settings_fingerprint| belfry_domain::hex(&Sha256::digest(format!("{hash} {settings_fingerprint}"))),
+        |settings_fingerprint| belfry_domain::hex(&sha256(format!("{hash} {settings_fingerprint}"))),
     )
 }

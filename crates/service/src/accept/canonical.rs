@@ -7,8 +7,7 @@ use std::fmt::Write as _;
 
 use belfry_domain::hex;
 use belfry_domain::notification::Fingerprint;
-use hmac::{Hmac, Mac};
-use sha2::Sha256;
+use ring::hmac;
 
 use crate::request::json::{JsonKind, Node, RawJson, child_pointer};
 
@@ -20,7 +19,7 @@ const MAX_SPLIT_NAME_BYTES: usize = 64;
 
 /// The installation's secret, prepared as an HMAC key.
 #[derive(Clone)]
-pub struct Secret(Hmac<Sha256>);
+pub struct Secret(hmac::Key);
 
 impl std::fmt::Debug for Secret {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -31,21 +30,19 @@ impl std::fmt::Debug for Secret {
 impl Secret {
     #[must_use]
     pub fn new(secret: &[u8; 32]) -> Self {
-        // Pad to exactly one block, a key length that HMAC uses as is.
-        let mut block = [0; 64];
-        block[..32].copy_from_slice(secret);
-        Self(<Hmac<Sha256> as Mac>::new(&block.into()))
+        Self(hmac::Key::new(hmac::HMAC_SHA256, secret))
     }
 
     /// HMAC-SHA256 over length-prefixed parts, so that parts cannot run together.
     #[must_use]
     pub fn hash(&self, parts: &[&[u8]]) -> [u8; 32] {
-        let mut mac = self.0.clone();
+        let mut mac = hmac::Context::with_key(&self.0);
         for part in parts {
             mac.update(&(part.len() as u64).to_be_bytes());
             mac.update(part);
         }
-        mac.finalize().into_bytes().into()
+        let tag = mac.sign();
+        std::array::from_fn(|index| tag.as_ref()[index])
     }
 }
 

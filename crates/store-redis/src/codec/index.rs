@@ -3,7 +3,6 @@
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{ChannelKind, Delivery};
-use sha2::{Digest, Sha256};
 
 use super::header::HeaderWriter;
 use super::layout::{INDEX_TERM_LEN, STATE_HASH_MULTIPLIER, index_entry};
@@ -46,13 +45,8 @@ impl IndexKind {
 /// Returns a 48-bit hash. Collisions are harmless because matches are compared again.
 #[must_use]
 pub fn index_hash(kind: IndexKind, parts: &[&str]) -> u64 {
-    let mut hasher = Sha256::new();
-    hasher.update([kind.code()]);
-    for part in parts {
-        hasher.update((part.len() as u64).to_be_bytes());
-        hasher.update(part.as_bytes());
-    }
-    hasher.finalize()[..index_entry::HASH.len].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
+    let digest = belfry_domain::sha256_of_parts(&[kind.code()], parts.iter().map(|part| part.as_bytes()));
+    digest[..index_entry::HASH.len].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
 /// Returns the index hash of an owner's records in one of the rare states. Must match `index_state` in `record.lua`.
