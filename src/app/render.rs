@@ -179,10 +179,10 @@ impl Templates {
             }
             _ => self.catalog(),
         };
-        match catalog.render(inputs, channel, slot) {
+        match catalog.render_accepted(inputs, channel, slot) {
             Err(problem) if problem.kind == RenderErrorKind::UnknownVersion => {
                 self.load_frozen_template(&catalog, inputs).await?;
-                catalog.render(inputs, channel, slot)
+                catalog.render_accepted(inputs, channel, slot)
             }
             result => result,
         }

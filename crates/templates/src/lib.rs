@@ -51,12 +51,11 @@ use belfry_core::ports::installation::TemplateSnapshot;
 use belfry_core::text::column_name;
 use belfry_domain::ChannelKind;
 use belfry_domain::notification::TemplateRef;
-use sha2::{Digest, Sha256};
 
 use files::TemplateFiles;
 use folder::FolderContents;
 use inputs::{ContentSource, RenderInputs};
-use render::CurrentFile;
+use render::{CurrentFile, NumberCheck};
 use template::Template;
 use thread_pool::{JOB_TIMEOUT, TemplateJobError};
 
@@ -228,13 +227,38 @@ impl TemplateCatalog {
         channel: ChannelKind,
         slot: &str,
     ) -> Result<RenderedContent, RenderError> {
+        self.render_with(inputs, channel, slot, NumberCheck::Run)
+    }
+
+    /// Like [`Self::render`], for inputs that it has already rendered. Skips the checks that they passed then.
+    ///
+    /// # Errors
+    /// As [`Self::render`].
+    pub fn render_accepted(
+        &self,
+        inputs: &RenderInputs,
+        channel: ChannelKind,
+        slot: &str,
+    ) -> Result<RenderedContent, RenderError> {
+        self.render_with(inputs, channel, slot, NumberCheck::Skip)
+    }
+
+    fn render_with(
+        &self,
+        inputs: &RenderInputs,
+        channel: ChannelKind,
+        slot: &str,
+        number_check: NumberCheck,
+    ) -> Result<RenderedContent, RenderError> {
         let template = match &inputs.source {
             ContentSource::Template { template, .. } => self.find_version(&template.version),
             ContentSource::Inline(_) => None,
         };
         let current_file = CurrentFile::default();
         // Inline content is not a template: nothing in it is evaluated.
-        let Some(template) = template else { return render::render(inputs, channel, slot, None, &current_file) };
+        let Some(template) = template else {
+            return render::render(inputs, channel, slot, None, &current_file, number_check);
+        };
         let name = template.files.name.clone();
         let timeout_error = |file: &str, message: &str| {
             let path = if file.is_empty() { name.clone() } else { format!("{name}/{file}") };
@@ -245,7 +269,7 @@ impl TemplateCatalog {
         }
         let abandoned_renders = template.abandoned_renders.clone();
         let (inputs, slot, worker_file) = (inputs.clone(), slot.to_owned(), Arc::clone(&current_file));
-        let job = move || render::render(&inputs, channel, &slot, Some(&template), &worker_file);
+        let job = move || render::render(&inputs, channel, &slot, Some(&template), &worker_file, number_check);
         thread_pool::run(&abandoned_renders, job).unwrap_or_else(|job_error| {
             Err(timeout_error(
                 &current_file.lock().unwrap_or_else(PoisonError::into_inner),
@@ -339,5 +363,5 @@ pub fn hash(message: &RenderedContent) -> String {
 }
 
 fn sha256_hex(bytes: &[u8]) -> String {
-    belfry_domain::hex(&Sha256::digest(bytes))
+    belfry_domain::hex(&belfry_domain::sha256(bytes))
 }

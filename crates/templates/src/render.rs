@@ -36,6 +36,14 @@ const BUILTIN_VARIABLE: &str = "belfry";
 /// Path of the file being rendered, shared with the caller that waits for the result.
 pub type CurrentFile = Arc<Mutex<String>>;
 
+/// Whether to make sure that the output does not depend on how exact numbers compare. That takes two more renders.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum NumberCheck {
+    Run,
+    /// The same inputs have passed the check before.
+    Skip,
+}
+
 /// Renders the message for one address slot. If the inputs name a template, `template` is its frozen version.
 ///
 /// # Errors
@@ -46,6 +54,7 @@ pub fn render(
     slot: &str,
     template: Option<&Template>,
     current_file: &CurrentFile,
+    number_check: NumberCheck,
 ) -> Result<RenderedContent, RenderError> {
     if !inputs.to.slots(channel).iter().any(|(slot_name, _)| slot_name == slot) {
         return Err(RenderError::new(RenderErrorKind::NoSuchAddress, format!("no such address on {channel}")));
@@ -68,6 +77,7 @@ pub fn render(
                 zone_and_builtins,
                 (data.get(), current_file),
                 cells.as_deref(),
+                number_check,
             )?;
             let message = apply_envelope(renderer.render_message(inputs, channel, data)?, envelope.as_deref())?;
             Ok(with_unsubscribe_headers(brand::with_senders(message, inputs.brand.as_deref()), inputs, slot))
@@ -321,7 +331,7 @@ struct TemplateRenderer<'a> {
     locale: &'a str,
     values: Value,
     /// Two variants of `values` for detecting float-dependent logic: exact numbers printed as floats, and real floats.
-    /// `None` if the data has no numbers that need exact representation.
+    /// `None` if the data has no numbers that need exact representation, or the check is skipped.
     float_contexts: Option<(Value, Value)>,
     /// Present if the data comes from a row of a table.
     cells: Option<CellContext>,
@@ -336,6 +346,7 @@ impl<'a> TemplateRenderer<'a> {
         (time_zone, builtins): (Option<&'a str>, Value),
         (data, current_file): (&str, &'a CurrentFile),
         cells: Option<&Cells>,
+        number_check: NumberCheck,
     ) -> Result<Self, RenderError> {
         let data = parse_data(data)?;
         // Large data is converted lazily, as the template reads it. Cells need only the top-level names and strings. A
@@ -366,7 +377,7 @@ impl<'a> TemplateRenderer<'a> {
             (merge_maps([lazy_view, Value::from(values)]), has_exact_number(data))
         };
         let (values, has_exact_numbers) = build_context(NumberMode::Exact);
-        let float_contexts = has_exact_numbers
+        let float_contexts = (has_exact_numbers && number_check == NumberCheck::Run)
             .then(|| (build_context(NumberMode::ExactPrintedAsFloat).0, build_context(NumberMode::Float).0));
         Ok(Self { template, locale, values, float_contexts, cells, time_zone, current_file })
     }

@@ -3,11 +3,12 @@
 //! caller gets an error, the thread is replaced, and the job runs until its fuel is exhausted without blocking other
 //! work.
 
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
-use std::thread;
+use std::thread::{self, Thread};
 use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -73,9 +74,48 @@ impl JobState {
     }
 }
 
+/// Hands each job to the worker that became idle last, whose stack and heap are still in the CPU's caches.
+#[derive(Default)]
+struct JobQueue(Mutex<JobQueueState>);
+
+#[derive(Default)]
+struct JobQueueState {
+    jobs: VecDeque<Job>,
+    idle_workers: Vec<Thread>,
+}
+
+impl JobQueue {
+    /// Adds a job. Returns `false` if the queue is full.
+    fn push(&self, job: Job) -> bool {
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if state.jobs.len() >= MAX_QUEUED_JOBS {
+            return false;
+        }
+        state.jobs.push_back(job);
+        let idle_worker = state.idle_workers.pop();
+        drop(state);
+        idle_worker.inspect(Thread::unpark);
+        true
+    }
+
+    /// Blocks until there is a job for `worker`, the current thread.
+    fn pop(&self, worker: &Thread) -> Job {
+        loop {
+            let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            // The worker is still listed after a spurious wake-up.
+            state.idle_workers.retain(|idle_worker| idle_worker.id() != worker.id());
+            if let Some(job) = state.jobs.pop_front() {
+                return job;
+            }
+            state.idle_workers.push(worker.clone());
+            drop(state);
+            thread::park();
+        }
+    }
+}
+
 struct Pool {
-    queue: SyncSender<Job>,
-    receiver: Arc<Mutex<Receiver<Job>>>,
+    queue: JobQueue,
     abandoned_threads: Mutex<AbandonedThreads>,
     /// Whether the last job took longer than [`INLINE_WAIT`]. If so, the next caller does not block its runtime thread
     /// directly.
@@ -91,23 +131,19 @@ struct AbandonedThreads {
 }
 
 static POOL: LazyLock<Pool> = LazyLock::new(|| {
-    let (queue, receiver) = sync_channel(MAX_QUEUED_JOBS);
-    let receiver = Arc::new(Mutex::new(receiver));
     for _ in 0..WORKER_COUNT {
-        spawn_worker(&receiver);
+        spawn_worker();
     }
-    Pool { queue, receiver, abandoned_threads: Mutex::default(), last_job_was_slow: AtomicBool::new(false) }
+    Pool { queue: JobQueue::default(), abandoned_threads: Mutex::default(), last_job_was_slow: AtomicBool::new(false) }
 });
 
 /// Spawns a worker thread, which exits once it finishes an abandoned job for which it was replaced. If the OS cannot
 /// spawn a thread, callers find that none is free.
-fn spawn_worker(receiver: &Arc<Mutex<Receiver<Job>>>) {
-    let receiver = Arc::clone(receiver);
-    let worker_loop = move || {
+fn spawn_worker() {
+    let worker_loop = || {
+        let worker = thread::current();
         loop {
-            let job = receiver.lock().unwrap_or_else(PoisonError::into_inner).recv();
-            // The queue lives as long as the program.
-            let Ok(Job { work, state }) = job else { return };
+            let Job { work, state } = POOL.queue.pop(&worker);
             if !state.transition(WAITING, RUNNING) {
                 continue;
             }
@@ -134,7 +170,7 @@ impl Pool {
         }
         state.abandoned_count.fetch_add(1, Ordering::AcqRel);
         if abandoned_threads.total_count < MAX_ABANDONED_THREADS {
-            spawn_worker(&self.receiver);
+            spawn_worker();
         } else {
             abandoned_threads.unreplaced_count += 1;
         }
@@ -181,7 +217,7 @@ fn run_with_timeout<T: Send + 'static>(
         started_tx.try_send(()).unwrap_or_default();
         result_tx.try_send(catch_unwind(AssertUnwindSafe(work))).unwrap_or_default();
     });
-    if POOL.queue.try_send(Job { work, state: Arc::clone(&state) }).is_err() {
+    if !POOL.queue.push(Job { work, state: Arc::clone(&state) }) {
         return Err(TemplateJobError::NoFreeThread);
     }
     let wait_briefly = || result_rx.recv_timeout(INLINE_WAIT);
