@@ -1,4 +1,4 @@
-// The HTTP front end of the BullMQ peer: POST /notify takes JSON, adds one job under the caller's key, and
+// The HTTP front end of the BullMQ peer: POST /v1/notifications takes JSON, adds one job under the caller's key, and
 // answers 202. Settings as for production: no log, keep-alive, a fixed number of finished jobs retained.
 //
 //   node api.js REDIS_PORT
@@ -20,7 +20,7 @@ const queue = new Queue('notify', {
 
 const app = fastify({ logger: false, disableRequestLogging: true, keepAliveTimeout: 75000 });
 
-app.post('/notify', async (request, reply) => {
+app.post('/v1/notifications', async (request, reply) => {
   const jobId = request.headers['idempotency-key'].replaceAll('"', '');
   await queue.add('notify', request.body, { jobId });
   reply.code(202);

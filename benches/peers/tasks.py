@@ -1,9 +1,12 @@
-"""The Celery peer: one POST to the sink for each task, over a persistent connection; acknowledged late.
+"""The Celery peer: one signed POST to the sink for each task, over a persistent connection; acknowledged late.
 
-  celery -A tasks worker …            BROKER and SINK come from the environment
+  celery -A tasks worker …            BROKER, SINK and SIGNING_KEY come from the environment
 """
 
+import base64
+import hmac
 import os
+import time
 
 import requests
 from celery import Celery
@@ -26,7 +29,7 @@ app.conf.update(
 )
 
 SINK = f"http://{os.environ.get('SINK', '')}/now"
-HEADERS = {"content-type": "application/json"}
+KEY = base64.b64decode(os.environ["SIGNING_KEY"].removeprefix("whsec_"))
 _sessions = {}
 
 
@@ -42,6 +45,14 @@ def session():
     return own
 
 
-@app.task(name="notify", max_retries=10, default_retry_delay=2)
-def notify(body):
-    session().post(SINK, data=body, headers=HEADERS, timeout=30).raise_for_status()
+@app.task(name="notify", bind=True, max_retries=10, default_retry_delay=2)
+def notify(task, body):
+    timestamp = str(int(time.time()))
+    signature = hmac.digest(KEY, f"{task.request.id}.{timestamp}.{body}".encode(), "sha256")
+    headers = {
+        "content-type": "application/json",
+        "webhook-id": task.request.id,
+        "webhook-timestamp": timestamp,
+        "webhook-signature": "v1," + base64.b64encode(signature).decode(),
+    }
+    session().post(SINK, data=body, headers=headers, timeout=30).raise_for_status()

@@ -1,9 +1,11 @@
 // The worker of the BullMQ peer: one call to the provider for each job, over persistent connections.
+// Webhooks are signed as in Standard Webhooks, with the key in SIGNING_KEY.
 //
 //   node worker.js REDIS_PORT CONCURRENCY http 127.0.0.1:PORT
 //   node worker.js REDIS_PORT CONCURRENCY smtp 127.0.0.1:PORT CONNECTIONS
 'use strict';
 
+const { createHmac, createSecretKey } = require('node:crypto');
 const { Worker } = require('bullmq');
 
 const [port, concurrency, kind, sink, connections] = process.argv.slice(2);
@@ -11,9 +13,17 @@ const [port, concurrency, kind, sink, connections] = process.argv.slice(2);
 function byHttp() {
   const { Pool } = require('undici');
   const pool = new Pool(`http://${sink}`, { connections: Number(concurrency), pipelining: 1 });
-  const headers = { 'content-type': 'application/json' };
+  const key = createSecretKey(process.env.SIGNING_KEY.replace('whsec_', ''), 'base64');
   return async (job) => {
     const body = JSON.stringify(job.data.content.webhook);
+    const timestamp = String(Math.floor(Date.now() / 1000));
+    const signature = createHmac('sha256', key).update(`${job.id}.${timestamp}.${body}`).digest('base64');
+    const headers = {
+      'content-type': 'application/json',
+      'webhook-id': job.id,
+      'webhook-timestamp': timestamp,
+      'webhook-signature': `v1,${signature}`,
+    };
     const { statusCode, body: answer } = await pool.request({ path: '/now', method: 'POST', headers, body });
     await answer.dump();
     if (statusCode >= 300) throw new Error(`answered ${statusCode}`);

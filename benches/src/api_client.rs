@@ -1,5 +1,6 @@
-//! A client for Belfry's HTTP API, on one keep-alive connection.
+//! A client for Belfry's HTTP API, on one keep-alive connection, and functions that send many notifications.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -7,12 +8,17 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::delivery::{per_second, run_concurrently};
-use crate::http_load::{build_request, head_end, read_response};
+use crate::http_load::{build_request, read_response};
+use crate::installation::Installation;
+use crate::requests::webhook_request;
+use crate::sampling::{per_second, run_concurrently};
+use crate::webhook_sink::{INSTANT_PATH, WebhookSink};
 
 const BATCH_SIZE: usize = 100;
 /// Number of requests that [`accept_in_batches`] has in flight.
 const CONCURRENT_BATCHES: usize = 8;
+/// Number of notifications whose requests are in memory at once during a large fill.
+const CHUNK_SIZE: usize = 50_000;
 
 pub(crate) struct ApiClient {
     stream: TcpStream,
@@ -23,11 +29,15 @@ impl ApiClient {
     pub(crate) async fn connect(address: &str) -> Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        Ok(Self { stream, buffer: Vec::new() })
+        Ok(Self { stream, buffer: Vec::with_capacity(8 * 1024) })
     }
 
     pub(crate) async fn get(&mut self, path: &str) -> Result<Value> {
         self.send("GET", path, None, "").await
+    }
+
+    pub(crate) async fn get_text(&mut self, path: &str) -> Result<&str> {
+        self.send_for_text("GET", path, None, "").await
     }
 
     pub(crate) async fn put(&mut self, path: &str, body: &Value) -> Result<Value> {
@@ -50,8 +60,8 @@ impl ApiClient {
     /// Returns the response's body. Fails unless its status is 2xx.
     async fn send_for_text(&mut self, method: &str, path: &str, key: Option<&str>, body: &str) -> Result<&str> {
         self.stream.write_all(&build_request(method, path, key, body)).await?;
-        read_response(&mut self.stream, &mut self.buffer, "2").await.with_context(|| format!("{method} {path}"))?;
-        let body_start = head_end(&self.buffer).context("the response has no complete headers")?;
+        let response = read_response(&mut self.stream, &mut self.buffer, "2").await;
+        let body_start = response.with_context(|| format!("{method} {path}"))?;
         Ok(std::str::from_utf8(&self.buffer[body_start..])?)
     }
 }
@@ -77,6 +87,42 @@ pub(crate) async fn accept_in_batches(
     let (address, started) = (address.to_owned(), Instant::now());
     run_concurrently(shares, CONCURRENT_BATCHES, move |batches| send_batches(address.clone(), batches)).await?;
     Ok(per_second(count, started))
+}
+
+fn chunks(numbers: &Range<usize>) -> Vec<Range<usize>> {
+    numbers.clone().step_by(CHUNK_SIZE).map(|start| start..numbers.end.min(start + CHUNK_SIZE)).collect()
+}
+
+/// Like [`accept_in_batches`], for any number of notifications and with progress output.
+pub(crate) async fn fill(
+    address: &str,
+    key_prefix: &str,
+    numbers: Range<usize>,
+    build_notification: impl Fn(usize) -> Value,
+) -> Result<()> {
+    for chunk in chunks(&numbers) {
+        let (start, chunk_prefix) = (chunk.start, format!("{key_prefix}{}", chunk.start));
+        let rate =
+            accept_in_batches(address, &chunk_prefix, chunk.len(), |index| build_notification(start + index)).await?;
+        if numbers.len() > CHUNK_SIZE {
+            eprintln!("  {} of {} accepted, {rate:.0}/s", chunk.end - numbers.start, numbers.len());
+        }
+    }
+    Ok(())
+}
+
+/// Sends webhooks in batches and waits until all have arrived. Only one chunk is queued at a time.
+pub(crate) async fn deliver_webhooks(node: &Installation, sink: &WebhookSink, numbers: Range<usize>) -> Result<()> {
+    let url = sink.url(INSTANT_PATH);
+    for chunk in chunks(&numbers) {
+        let (final_count, done_count) = (sink.received_count() + chunk.len(), chunk.end - numbers.start);
+        fill(node.address(), "order", chunk, |number| webhook_request("receipt", &url, number)).await?;
+        sink.wait_for_count(final_count).await?;
+        if numbers.len() > CHUNK_SIZE {
+            eprintln!("  {done_count} of {} sent", numbers.len());
+        }
+    }
+    Ok(())
 }
 
 /// Sends each batch, given as its number of items and its body. Fails unless every item is accepted.

@@ -1,7 +1,8 @@
-//! Runs servers as child processes: the real Belfry, or a baseline. Each leads its own process group, so that
-//! everything it starts ends with it. The group is killed on drop.
+//! Runs servers as child processes: Belfry, a database or a comparable system. Each leads its own process group, so
+//! that everything it starts ends with it. The group is killed on drop.
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -33,6 +34,11 @@ pub(crate) fn target_dir() -> PathBuf {
     current_exe.ancestors().nth(3).map_or_else(|| PathBuf::from("target"), Path::to_path_buf)
 }
 
+/// Returns a loopback port that was free a moment ago.
+pub(crate) fn free_port() -> Result<u16> {
+    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
+}
+
 /// Creates the log file for a server's standard error.
 fn create_log(name: &str) -> Result<fs::File> {
     let folder = target_dir().join("bench");
@@ -41,25 +47,6 @@ fn create_log(name: &str) -> Result<fs::File> {
 }
 
 impl ChildServer {
-    /// Starts an axum server that only parses the request body. If `redis_url` is given, the server also sets one key
-    /// per item in that Redis.
-    pub(crate) async fn start_parse_only(redis_url: Option<&str>) -> Result<Self> {
-        Self::start("parse-only", Command::new(std::env::current_exe()?).arg("parse-only").args(redis_url)).await
-    }
-
-    /// Starts the real server in `folder` with the configuration `config`.
-    pub(crate) async fn start_belfry(folder: &Path, config: &str) -> Result<Self> {
-        let path = folder.join("belfry.toml");
-        fs::write(&path, config)?;
-        let current_exe = std::env::current_exe()?;
-        // This executable is in `<profile>/examples`, and the server is in `<profile>`.
-        let program = current_exe.parent().context("the executable has no folder")?.with_file_name("belfry");
-        let mut command = Command::new(program);
-        command.current_dir(folder).env("BELFRY_BOOTSTRAP_KEY", API_KEY).env("AWS_EC2_METADATA_DISABLED", "true");
-        command.arg("serve").arg("--port").arg("0").arg("--config").arg(path);
-        Self::start("belfry", &mut command).await
-    }
-
     /// Starts the command and waits for a line of output that contains its address.
     pub(crate) async fn start(name: &str, command: &mut Command) -> Result<Self> {
         let mut server = Self::spawn(name, command.stdin(Stdio::null()).stdout(Stdio::piped()))?;
@@ -140,8 +127,10 @@ impl ChildServer {
         Ok(kib / 1024.0)
     }
 
-    /// Total CPU time, user and system, used so far by the whole process group.
+    /// Total CPU time, user and system, used so far by the whole process group and by the server's children,
+    /// including those that have exited. Each Postgres child leads a group of its own.
     pub(crate) fn cpu_time(&self) -> Result<Duration> {
+        let id = self.process_group.as_raw_nonzero().get();
         let mut total = Duration::ZERO;
         for entry in fs::read_dir("/proc")? {
             let path = entry?.path();
@@ -151,9 +140,8 @@ impl ChildServer {
             let Some(stat) = is_process_dir.then(|| fs::read_to_string(path.join("stat")).ok()).flatten() else {
                 continue;
             };
-            let (group, process_time) = parse_stat(&stat).unwrap_or_default();
-            if group == self.process_group.as_raw_nonzero().get() {
-                total += process_time;
+            if let Some(process) = parse_stat(&stat).filter(|process| process.group == id || process.parent == id) {
+                total += process.own_cpu_time + process.exited_children_cpu_time;
             }
         }
         Ok(total)
@@ -161,7 +149,12 @@ impl ChildServer {
 
     /// Sends SIGTERM and waits for the child to exit, then kills its process group.
     pub(crate) async fn terminate(&mut self) -> Result<()> {
-        kill_process(self.process_group, Signal::TERM)?;
+        self.stop_with(Signal::TERM).await
+    }
+
+    /// Sends `signal` and waits for the child to exit, then kills its process group.
+    pub(crate) async fn stop_with(&mut self, signal: Signal) -> Result<()> {
+        kill_process(self.process_group, signal)?;
         let exit_result = tokio::time::timeout(TIMEOUT, self.child.wait()).await;
         self.kill_group();
         exit_result.context("timed out waiting for the child to exit")??;
@@ -190,19 +183,30 @@ impl Drop for ChildServer {
 
 /// CPU time used so far by this process.
 pub(crate) fn self_cpu_time() -> Result<Duration> {
-    let (_, cpu_time) = parse_stat(&fs::read_to_string("/proc/self/stat")?).context("/proc/self/stat")?;
-    Ok(cpu_time)
+    Ok(parse_stat(&fs::read_to_string("/proc/self/stat")?).context("/proc/self/stat")?.own_cpu_time)
 }
 
-/// Parses the process group id and the CPU time (user plus system) from a process's `stat` file.
-fn parse_stat(stat: &str) -> Option<(i32, Duration)> {
+/// Fields of a process's `stat` file. The times are user plus system time.
+struct ProcessStat {
+    parent: i32,
+    group: i32,
+    own_cpu_time: Duration,
+    exited_children_cpu_time: Duration,
+}
+
+fn parse_stat(stat: &str) -> Option<ProcessStat> {
     // The name in parentheses may contain any character; it is followed by state, ppid, pgrp, …
-    let mut fields = stat.rsplit_once(") ")?.1.split(' ');
-    let group = fields.nth(2)?.parse().ok()?;
-    let user_ticks: u64 = fields.nth(8)?.parse().ok()?;
-    let system_ticks: u64 = fields.next()?.parse().ok()?;
-    let ticks = user_ticks + system_ticks;
-    Some((group, Duration::from_millis(ticks * 1_000 / rustix::param::clock_ticks_per_second())))
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let cpu_time_at = |index: usize| {
+        let ticks = fields.get(index)?.parse::<u64>().ok()? + fields.get(index + 1)?.parse::<u64>().ok()?;
+        Some(Duration::from_millis(ticks * 1_000 / rustix::param::clock_ticks_per_second()))
+    };
+    Some(ProcessStat {
+        parent: fields.get(1)?.parse().ok()?,
+        group: fields.get(2)?.parse().ok()?,
+        own_cpu_time: cpu_time_at(11)?,
+        exited_children_cpu_time: cpu_time_at(13)?,
+    })
 }
 
 /// Finds `127.0.0.1:port` in a line of output.

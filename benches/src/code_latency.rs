@@ -1,130 +1,78 @@
-//! Measures the latency of a login code from request to provider, both on an idle node and while a backlog of a million
-//! marketing messages is being sent. Codes go one at a time, over HTTP, to a sink that takes 20 ms to respond. The
-//! clock stops when the call arrives, not when it is answered.
+//! Measures the latency of a login code from request to provider, both on an idle node and while a backlog of marketing
+//! messages is being sent to a receiver that takes 20 ms to respond. Codes go one at a time, as webhooks through the
+//! same provider. The clock stops when the call arrives.
 
+use std::ops::RangeFrom;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
-use belfry_domain::{ChannelKind, Priority};
-use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::process::Command;
-use tokio::sync::mpsc;
+use anyhow::{Context, Result};
+use tokio::time::{sleep, timeout};
 
-use crate::child::ChildServer;
-use crate::delivery::{PROVIDER, fill_store};
-use crate::http_load::{build_post_request, read_response};
+use crate::api_client::fill;
+use crate::installation::Installation;
 use crate::plan::BenchPlan;
-use crate::records::{NotificationShape, webhook_request};
-use crate::redis_server::Persistence;
 use crate::report::{Report, ReportRow};
-use crate::stores::StoreBackend;
-use crate::webhook_sink::{ArrivalWatch, SLOW_PATH, listen};
+use crate::requests::webhook_request;
+use crate::sampling::percentile_ms;
+use crate::webhook_sink::{SLOW_PATH, WATCHED_PATH, WebhookSink, provider_config};
 
 const CODES_PER_SAMPLE: usize = 500;
 /// Delay between one code's arrival and the next request.
 const CODE_INTERVAL: Duration = Duration::from_millis(5);
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(10);
-/// Concurrent calls to the sink. Marketing may use half of them, which gives 1,600 messages per second.
-const CONCURRENT_CALLS: &str = "64";
-const MARKETING: NotificationShape = NotificationShape {
-    channel: ChannelKind::Webhook,
-    class: "marketing",
-    priority: Priority::Low,
-    provider: PROVIDER,
-    delay: Duration::ZERO,
-};
-
-/// The sink's address and the arrival times of the codes that it receives.
-struct CodeLatencyBench {
-    sink_address: String,
-    arrivals: mpsc::Receiver<Instant>,
-    /// Number of the next code, so that no key is reused on the same store.
-    next_number: usize,
-}
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (arrival_sender, arrivals) = mpsc::channel(16);
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let sink_address = listener.local_addr()?.to_string();
-    let watch = ArrivalWatch { marker: b"\"event\":\"code\"", arrivals: arrival_sender };
-    let sink_task = tokio::spawn(listen(listener, Some(watch)));
+    let sink = WebhookSink::start()?;
+    let mut idle = Installation::start(&plan.program, plan.store, &provider_config(), &[]).await?;
+    idle.stop_nodes().await?;
+    let mut loaded = Installation::start(&plan.program, plan.store, &provider_config(), &[]).await?;
+    let slow_url = sink.url(SLOW_PATH);
+    fill(loaded.address(), "offer", 0..plan.backlog, |number| webhook_request("marketing", &slow_url, number)).await?;
+    loaded.stop_nodes().await?;
 
-    let empty_backend = StoreBackend::new(plan.store, Persistence::EverySecond).await?;
-    let backlogged_backend = StoreBackend::new(plan.store, Persistence::EverySecond).await?;
-    let store = backlogged_backend.open()?;
-    // Use numbers that do not overlap with those of the codes.
-    fill_store(&store.deliveries, MARKETING, CODES_PER_SAMPLE * 1_000..CODES_PER_SAMPLE * 1_000 + plan.backlog).await?;
-    store.close().await;
-    let mut bench = CodeLatencyBench { sink_address, arrivals, next_number: 0 };
     let (store, code_count) = (plan.store.name(), plan.scaled(CODES_PER_SAMPLE));
     let mut median_row = ReportRow::informational(&format!("login code, accept → provider: p50, {store}"), "ms");
     let mut idle_row =
         ReportRow::lower_is_better(&format!("login code, accept → provider: p99, {store}"), "ms", 20.0, 10.0);
     let loaded_label = format!("login code, {} marketing messages queued: p99, {store}", plan.backlog);
     let mut loaded_row = ReportRow::lower_is_better(&loaded_label, "ms", 2.0, 1.5).with_baseline("idle");
+    let mut numbers = 0..;
     for _ in 0..plan.rounds {
-        let idle_latency = bench.run(&empty_backend, code_count).await?;
-        let loaded_latency = bench.run(&backlogged_backend, code_count).await?;
-        median_row.rounds.push((idle_latency.0, 1.0));
-        idle_row.rounds.push((idle_latency.1, 1.0));
-        loaded_row.rounds.push((loaded_latency.1, idle_latency.1));
+        let mut idle_latencies = time_codes(&mut idle, &sink, &mut numbers, code_count).await?;
+        let mut loaded_latencies = time_codes(&mut loaded, &sink, &mut numbers, code_count).await?;
+        let idle_p99 = percentile_ms(&mut idle_latencies, 99);
+        median_row.rounds.push((percentile_ms(&mut idle_latencies, 50), 1.0));
+        idle_row.rounds.push((idle_p99, 1.0));
+        loaded_row.rounds.push((percentile_ms(&mut loaded_latencies, 99), idle_p99));
+    }
+    if sink.received_count() >= plan.backlog {
+        loaded_row = loaded_row.with_note("too favourable, because the backlog may have run out");
     }
     report.add([median_row, idle_row, loaded_row]);
-    sink_task.abort();
-    empty_backend.stop().await?;
-    backlogged_backend.stop().await
+    idle.stop().await?;
+    loaded.stop().await
 }
 
-impl CodeLatencyBench {
-    /// Starts a node and returns the median and p99 code latency, in milliseconds.
-    async fn run(&mut self, backend: &StoreBackend, code_count: usize) -> Result<(f64, f64)> {
-        let mut command = Command::new(std::env::current_exe()?);
-        command.args([
-            "node",
-            backend.kind.as_arg(),
-            &backend.location()?,
-            &self.sink_address,
-            SLOW_PATH,
-            CONCURRENT_CALLS,
-        ]);
-        let mut node = ChildServer::start("node", &mut command).await?;
-        let mut stream = TcpStream::connect(&node.address).await?;
-        stream.set_nodelay(true)?;
-        // Warm up connections and caches, and let startup work finish.
-        self.send_codes(&mut stream, code_count / 10 + 10).await?;
-        let mut latencies = self.send_codes(&mut stream, code_count).await?;
-        drop(stream);
-        node.terminate().await?;
-        latencies.sort_unstable();
-        let percentile =
-            |percent: usize| latencies.get(latencies.len() * percent / 100).map(|latency| latency.as_secs_f64() * 1e3);
-        Ok((
-            percentile(50).context("no code latencies were measured")?,
-            percentile(99).context("no code latencies were measured")?,
-        ))
+/// Returns the latencies of `count` codes. The node runs only meanwhile, so that it does not disturb the other sample.
+async fn time_codes(
+    installation: &mut Installation,
+    sink: &WebhookSink,
+    numbers: &mut RangeFrom<usize>,
+    count: usize,
+) -> Result<Vec<Duration>> {
+    installation.add_node().await?;
+    let (mut client, mut arrivals, mut latencies) = (installation.connect().await?, sink.watch_arrivals(), Vec::new());
+    // The first codes open connections and let startup work finish.
+    let warm_up_count = count / 10 + 10;
+    for number in numbers.take(warm_up_count + count) {
+        let request = webhook_request("code", &sink.url(WATCHED_PATH), number);
+        let started = Instant::now();
+        client.post_with_key("/v1/notifications", &format!("code-{number}"), &request).await?;
+        timeout(ARRIVAL_TIMEOUT, arrivals.changed()).await.context("timed out waiting for a code")??;
+        latencies.push(arrivals.borrow_and_update().duration_since(started));
+        sleep(CODE_INTERVAL).await;
     }
-
-    async fn send_codes(&mut self, stream: &mut TcpStream, count: usize) -> Result<Vec<Duration>> {
-        let mut latencies = Vec::with_capacity(count);
-        let mut buffer = Vec::new();
-        for code_number in self.next_number..self.next_number + count {
-            let request = build_post_request(
-                "/v1/notifications",
-                &format!("order-{code_number}"),
-                &webhook_request("code", code_number),
-            );
-            let started = Instant::now();
-            stream.write_all(&request).await?;
-            read_response(stream, &mut buffer, "202").await?;
-            let arrived_at = tokio::time::timeout(ARRIVAL_TIMEOUT, self.arrivals.recv())
-                .await
-                .context("timed out waiting for a code")?;
-            latencies.push(arrived_at.context("the sink stopped")?.duration_since(started));
-            ensure!(self.arrivals.is_empty(), "a code arrived twice");
-            tokio::time::sleep(CODE_INTERVAL).await;
-        }
-        self.next_number += count;
-        Ok(latencies)
-    }
+    drop(client);
+    installation.stop_nodes().await?;
+    Ok(latencies.split_off(warm_up_count))
 }

@@ -26,7 +26,7 @@ pub(crate) async fn measure(address: &str, store_label: &str, rounds: usize, rep
     let token = response.split_once("belfry_session=").and_then(|(_, rest)| rest.split(';').next());
     let cookie = format!("Cookie: belfry_session={}", token.context("the login response has no session cookie")?);
     for (name, paths) in [("requests before first paint", FIRST_PAINT_PATHS), ("stuck and retrying", DUE_VIEW_PATHS)] {
-        let mut row = ReportRow::lower_is_better(&format!("dashboard, {name}, with {store_label}"), "ms", 100.0, 50.0);
+        let mut row = ReportRow::informational(&format!("dashboard, {name}, with {store_label}"), "ms");
         for _ in 0..rounds {
             tokio::time::sleep(ROUND_INTERVAL).await;
             let started = Instant::now();

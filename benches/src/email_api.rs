@@ -1,21 +1,19 @@
 //! Benchmarks the real server's delivery through each email API against a bare HTTP loop. Both post bodies of the same
 //! size, with the same number of concurrent requests, to a sink that takes 20 ms to respond.
 
-use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::api_client::accept_in_batches;
-use crate::delivery::per_second;
-use crate::email_api_sink::{EMAIL_APIS, EmailApi, EmailApiSink, SLOW_RESPONSE_DELAY};
-use crate::http_load::{CONNECTIONS, HttpLoad, build_request};
+use crate::email_api_sink::{CONNECTIONS, EMAIL_APIS, EmailApi, EmailApiSink, SLOW_RESPONSE_DELAY};
+use crate::http_load::{HttpLoad, build_request};
 use crate::installation::Installation;
 use crate::plan::BenchPlan;
-use crate::records::receipt_request;
 use crate::report::{Report, ReportRow};
-use crate::sampling::wait_for_count;
+use crate::requests::receipt_request;
+use crate::sampling::{per_second, wait_for_count};
 
 const EMAILS_PER_SAMPLE: usize = 2_560;
 
@@ -29,16 +27,16 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 
 async fn measure_provider(plan: &BenchPlan, api: EmailApi) -> Result<ReportRow> {
     let sink = EmailApiSink::start(api, SLOW_RESPONSE_DELAY).await?;
-    let node = Installation::start(plan.store, &sink.config(), &[]).await?;
+    let node = Installation::start(&plan.program, plan.store, &sink.config(), &[]).await?;
     send_first_email(&node, &sink).await?;
     measure_delivery(&node, &sink, "warm-up", CONNECTIONS).await?;
     let body = sink.first_body().context("no email has arrived")?;
     let request = build_request("POST", "/", None, std::str::from_utf8(&body)?);
     let email_count = plan.scaled_steeply(EMAILS_PER_SAMPLE);
     let bare_loop = HttpLoad {
-        address: sink.address.clone(),
-        request_count: email_count,
-        build_request: Arc::new(move |_| request.clone()),
+        addresses: vec![sink.address.clone()],
+        connections: CONNECTIONS,
+        requests: vec![request; email_count].into(),
         expected_status: "2",
     };
     let label = format!("delivered through {}, 20 ms sink, {}", api.kind, plan.store.name());

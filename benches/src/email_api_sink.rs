@@ -18,8 +18,9 @@ use tokio::task::JoinSet;
 use crate::installation::SECRET_FILE;
 use crate::sampling::wait_for_count;
 
-/// The provider's `connections`. A quarter is reserved for high priority, which leaves
-/// [`CONNECTIONS`](crate::http_load::CONNECTIONS) for a class of normal priority.
+/// Requests in flight for a class of normal priority.
+pub(crate) const CONNECTIONS: usize = 32;
+/// The provider's `connections`. A quarter is reserved for high priority, which leaves [`CONNECTIONS`].
 const PROVIDER_CONNECTIONS: usize = 43;
 /// The arrival time of an email is reported if its request contains this text.
 pub(crate) const WATCHED_MARKER: &str = "watched-";

@@ -1,19 +1,22 @@
-//! A minimal-overhead HTTP load generator: writes requests as raw bytes on keep-alive connections and reads responses
-//! only up to their content length.
+//! A low-overhead HTTP load generator: writes prebuilt requests on keep-alive connections, and parses only the headers
+//! of the responses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
+use httparse::{EMPTY_HEADER, Header, Status};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use crate::child::API_KEY;
+use crate::sampling::{per_second, percentile_ms};
 
 /// Number of connections, each with one request in flight.
-pub(crate) const CONNECTIONS: usize = 32;
+pub(crate) const CONNECTIONS: usize = 64;
+pub(crate) const MAX_HEADERS: usize = 32;
 
 /// Builds a JSON `POST` request with the benchmark's API key and the idempotency key `key`.
 pub(crate) fn build_post_request(path: &str, key: &str, body: &str) -> Vec<u8> {
@@ -31,93 +34,90 @@ pub(crate) fn build_request(method: &str, path: &str, key: Option<&str>, body: &
     .into_bytes()
 }
 
-/// A load test: the requests to send, their number and the expected status code.
-#[derive(Clone)]
 pub(crate) struct HttpLoad {
-    pub address: String,
-    pub request_count: usize,
-    /// Builds the complete request with the given number.
-    pub build_request: Arc<dyn Fn(usize) -> Vec<u8> + Send + Sync>,
+    /// The connections are spread evenly over these addresses.
+    pub addresses: Vec<String>,
+    pub connections: usize,
+    pub requests: Arc<[Vec<u8>]>,
+    /// The status code of every response starts with this.
     pub expected_status: &'static str,
 }
 
 pub(crate) struct LoadResult {
+    /// When all connections were open and the first request was sent.
+    pub started: Instant,
     /// Requests per second.
     pub rate: f64,
-    pub p99: Duration,
+    pub p99_ms: f64,
 }
 
 impl HttpLoad {
     pub(crate) async fn run(&self) -> Result<LoadResult> {
-        let next_request_index = Arc::new(AtomicUsize::new(0));
-        let started = Instant::now();
-        let mut callers = JoinSet::new();
-        for _ in 0..CONNECTIONS {
-            callers.spawn(self.clone().run_connection(next_request_index.clone()));
+        let mut streams = Vec::new();
+        for address in self.addresses.iter().cycle().take(self.connections) {
+            let stream = TcpStream::connect(address).await?;
+            stream.set_nodelay(true)?;
+            streams.push(stream);
         }
-        let mut latencies: Vec<Duration> = Vec::with_capacity(self.request_count);
+        let (next_index, started) = (Arc::new(AtomicUsize::new(0)), Instant::now());
+        let mut callers = JoinSet::new();
+        for stream in streams {
+            callers.spawn(send_requests(stream, self.requests.clone(), next_index.clone(), self.expected_status));
+        }
+        let mut latencies = Vec::with_capacity(self.requests.len());
         while let Some(caller) = callers.join_next().await {
             latencies.extend(caller??);
         }
-        let seconds = started.elapsed().as_secs_f64();
-        latencies.sort_unstable();
-        let p99 = latencies.get(latencies.len() * 99 / 100).copied().unwrap_or_default();
-        #[expect(clippy::cast_precision_loss, reason = "the values are far below 2^52")]
-        Ok(LoadResult { rate: self.request_count as f64 / seconds, p99 })
-    }
-
-    async fn run_connection(self, next_request_index: Arc<AtomicUsize>) -> Result<Vec<Duration>> {
-        let mut stream = TcpStream::connect(&self.address).await?;
-        stream.set_nodelay(true)?;
-        let mut latencies = Vec::new();
-        let mut buffer = Vec::with_capacity(64 * 1024);
-        loop {
-            let request_index = next_request_index.fetch_add(1, Ordering::Relaxed);
-            if request_index >= self.request_count {
-                return Ok(latencies);
-            }
-            let request = (self.build_request)(request_index);
-            let started = Instant::now();
-            stream.write_all(&request).await?;
-            read_response(&mut stream, &mut buffer, self.expected_status).await?;
-            latencies.push(started.elapsed());
-        }
+        let rate = per_second(self.requests.len(), started);
+        Ok(LoadResult { started, rate, p99_ms: percentile_ms(&mut latencies, 99) })
     }
 }
 
-/// Reads one complete response. Fails unless its status code starts with `expected_status`.
-pub(crate) async fn read_response(stream: &mut TcpStream, buffer: &mut Vec<u8>, expected_status: &str) -> Result<()> {
+/// Sends the next unsent request until none is left, and returns the latencies.
+async fn send_requests(
+    mut stream: TcpStream,
+    requests: Arc<[Vec<u8>]>,
+    next_index: Arc<AtomicUsize>,
+    expected_status: &'static str,
+) -> Result<Vec<Duration>> {
+    let (mut latencies, mut buffer) = (Vec::new(), Vec::with_capacity(8 * 1024));
+    while let Some(request) = requests.get(next_index.fetch_add(1, Ordering::Relaxed)) {
+        let started = Instant::now();
+        stream.write_all(request).await?;
+        read_response(&mut stream, &mut buffer, expected_status).await?;
+        latencies.push(started.elapsed());
+    }
+    Ok(latencies)
+}
+
+/// Reads one response into `buffer`, and returns the offset of its body. Fails unless its status code starts with
+/// `expected_status`.
+pub(crate) async fn read_response(
+    stream: &mut TcpStream,
+    buffer: &mut Vec<u8>,
+    expected_status: &str,
+) -> Result<usize> {
     buffer.clear();
-    let head_len = loop {
-        if let Some(end) = head_end(buffer) {
-            break end;
-        }
-        if stream.read_buf(buffer).await? == 0 {
-            bail!("the server closed the connection");
-        }
-    };
-    if !buffer.get(9..).is_some_and(|status| status.starts_with(expected_status.as_bytes())) {
-        bail!("expected {expected_status}: {}", String::from_utf8_lossy(buffer));
-    }
-    let total_length = head_len + content_length(&buffer[..head_len]).context("the response has no Content-Length")?;
-    while buffer.len() < total_length {
-        if stream.read_buf(buffer).await? == 0 {
-            bail!("the server closed the connection");
+    loop {
+        ensure!(stream.read_buf(buffer).await? > 0, "the server closed the connection");
+        if let Some(body_start) = find_complete_body(buffer)? {
+            let is_expected = buffer["HTTP/1.1 ".len()..].starts_with(expected_status.as_bytes());
+            ensure!(is_expected, "expected {expected_status}: {:.2000}", String::from_utf8_lossy(buffer));
+            return Ok(body_start);
         }
     }
-    Ok(())
 }
 
-/// Returns the offset at which the headers end and the body begins.
-pub(crate) fn head_end(bytes: &[u8]) -> Option<usize> {
-    bytes.windows(4).position(|window| window == b"\r\n\r\n").map(|index| index + 4)
+/// Returns the offset of the body, or `None` if the response is incomplete.
+fn find_complete_body(bytes: &[u8]) -> Result<Option<usize>> {
+    let mut headers = [EMPTY_HEADER; MAX_HEADERS];
+    let mut response = httparse::Response::new(&mut headers);
+    let Status::Complete(body_start) = response.parse(bytes)? else { return Ok(None) };
+    let body_length = if response.code == Some(204) { 0 } else { content_length(response.headers)? };
+    Ok((bytes.len() >= body_start + body_length).then_some(body_start))
 }
 
-fn content_length(head: &[u8]) -> Option<usize> {
-    let text = std::str::from_utf8(head).ok()?;
-    let header = text
-        .lines()
-        .filter_map(|line| line.split_once(':'))
-        .find(|(name, _)| name.eq_ignore_ascii_case("content-length"))?;
-    header.1.trim().parse().ok()
+pub(crate) fn content_length(headers: &[Header<'_>]) -> Result<usize> {
+    let header = headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
+    Ok(std::str::from_utf8(header.context("there is no Content-Length header")?.value)?.parse()?)
 }

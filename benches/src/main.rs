@@ -1,5 +1,5 @@
-//! Benchmarks Belfry against baselines. Results are median ratios over at least five rounds, interleaved in one run,
-//! because absolute figures say more about the machine than about the code.
+//! Benchmarks the `belfry` binary from outside, through its configuration file, HTTP API and metrics. Results are
+//! medians over several rounds, and the two sides of a comparison take turns within one run.
 //!
 //! Everything listens on loopback, every loop is bounded and every child process is stopped.
 
@@ -7,64 +7,44 @@
 
 mod accept;
 mod api_client;
-mod apns;
-mod apns_sink;
 mod broadcast;
 mod child;
 mod code_latency;
 mod dashboard;
-mod delivery;
 mod email_api;
 mod email_api_sink;
+mod end_to_end;
 mod events;
-mod group_commit;
 mod growth;
 mod http_load;
 mod idle;
 mod installation;
-mod minimal_queue;
-mod minimal_record_queue;
-mod node;
-mod parse_only;
-mod peers;
+mod memory;
+mod metrics;
 mod plan;
-mod records;
+mod postgres_server;
+mod program;
 mod redis_server;
 mod report;
+mod requests;
 mod sampling;
-mod smtp;
+mod search;
 mod smtp_sink;
 mod stores;
 mod templates;
-mod webhook;
-mod webhook_sender;
 mod webhook_sink;
 mod workflows;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use tokio::signal::unix::{SignalKind, signal};
 
 use plan::BenchPlan;
 use report::Report;
-use stores::StoreKind;
-
-/// The same allocator as the real server, used by both sides of each comparison.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> Result<()> {
-    let mut arguments = std::env::args().skip(1).peekable();
-    let child_mode =
-        arguments.next_if(|first| ["parse-only", "webhook-sink", "apns-sink", "node"].contains(&first.as_str()));
-    match child_mode.as_deref() {
-        Some("parse-only") => return parse_only::serve(arguments.next()),
-        Some("webhook-sink") => return webhook_sink::serve(),
-        Some("apns-sink") => return apns_sink::serve(arguments.next()),
-        Some("node") => return node::serve(arguments),
-        _ => {}
-    }
-    let plan = BenchPlan::from_args(arguments)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let plan = BenchPlan::from_args(std::env::args().skip(1))?;
+    // One thread, so that the load generator takes as little CPU time as possible from the system under test.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut report = Report::default();
     let outcome = runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate())?;
@@ -73,65 +53,47 @@ fn main() -> Result<()> {
             biased;
             _ = tokio::signal::ctrl_c() => bail!("interrupted"),
             _ = terminate.recv() => bail!("interrupted"),
-            result = measure(&plan, &mut report) => result,
+            result = measure_all(&plan, &mut report) => result,
         }
     });
     report.print();
-    report.write(plan.is_quick)?;
+    report.write(&plan)?;
     outcome
 }
 
-async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    // Benchmarks with SQLite targets always run on SQLite, whichever store is selected for the others.
-    let kinds: &[StoreKind] = match plan.store {
-        StoreKind::Sqlite => &[StoreKind::Sqlite],
-        StoreKind::Redis => &[StoreKind::Sqlite, StoreKind::Redis],
-    };
-    for kind in kinds {
-        if plan.includes("accept") {
-            accept::measure(plan, *kind, report).await?;
+async fn measure_all(plan: &BenchPlan, report: &mut Report) -> Result<()> {
+    for name in plan.benchmarks() {
+        if plan.program.can_run(name).await? {
+            eprintln!("running {name}");
+            Box::pin(measure(name, plan, report)).await.with_context(|| format!("the benchmark {name} failed"))?;
+        } else {
+            eprintln!("skipping {name}: {} lacks the feature", plan.program.path.display());
         }
-    }
-    if plan.includes("events") {
-        events::measure(plan, report).await?;
-    }
-    if plan.includes("store") {
-        group_commit::measure(plan, report).await?;
-    }
-    if plan.includes("smtp") {
-        smtp::measure(plan, plan.store, report).await?;
-    }
-    if plan.includes("email-api") {
-        email_api::measure(plan, report).await?;
-    }
-    if plan.includes("webhook") {
-        webhook::measure(plan, report).await?;
-    }
-    if plan.includes("apns") {
-        apns::measure(plan, report).await?;
-    }
-    if plan.includes("templates") {
-        templates::measure(plan, report).await?;
-    }
-    if plan.includes("code") {
-        code_latency::measure(plan, report).await?;
-    }
-    if plan.includes("broadcast") {
-        broadcast::measure(plan, report).await?;
-    }
-    if plan.includes("workflows") {
-        workflows::measure(plan, report).await?;
-    }
-    if plan.includes("peers") {
-        peers::measure(plan, report).await?;
-    }
-    for kind in kinds {
-        if plan.includes("idle") {
-            idle::measure(plan, *kind, report).await?;
-        }
-    }
-    if plan.includes("growth") {
-        growth::measure(plan, report).await?;
     }
     Ok(())
+}
+
+async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()> {
+    match name {
+        "bullmq" => end_to_end::compare_with_bullmq(plan, report).await,
+        "history" => end_to_end::measure_history(plan, report).await,
+        "nodes" => end_to_end::measure_nodes(plan, report).await,
+        "sqlite" => end_to_end::measure_sqlite(plan, report).await,
+        "endpoint" => end_to_end::measure_endpoint(plan, report).await,
+        "smtp" => end_to_end::compare_email_with_bullmq(plan, report).await,
+        "celery" => end_to_end::compare_with_celery(plan, report).await,
+        "accept" => accept::measure(plan, report).await,
+        "events" => events::measure(plan, report).await,
+        "email-api" => email_api::measure(plan, report).await,
+        "templates" => templates::measure(plan, report).await,
+        "code" => code_latency::measure(plan, report).await,
+        "broadcast" => broadcast::measure(plan, report).await,
+        "workflows" => workflows::measure(plan, report).await,
+        "idle" => idle::measure(plan, report).await,
+        "growth" => growth::measure(plan, report).await,
+        "memory" => memory::measure(plan, report).await,
+        "history-memory" => memory::measure_with_history(plan, report).await,
+        "search" => search::measure(plan, report).await,
+        other => bail!("unknown benchmark {other}"),
+    }
 }

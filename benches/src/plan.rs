@@ -1,81 +1,100 @@
 //! The options of a benchmark run, parsed from the arguments that `scripts/bench` passes on.
 
+use std::num::NonZeroUsize;
+
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::end_to_end::TuningChoice;
+use crate::program::Program;
 use crate::stores::StoreKind;
 
 /// The benchmark names, in the order in which they run.
-pub(crate) const BENCHMARKS: [&str; 14] = [
+const BENCHMARKS: [&str; 19] = [
+    "bullmq",
+    "history",
+    "nodes",
+    "sqlite",
+    "endpoint",
+    "smtp",
+    "celery",
     "accept",
     "events",
-    "store",
-    "smtp",
     "email-api",
-    "webhook",
-    "apns",
     "templates",
     "code",
     "broadcast",
     "workflows",
-    "peers",
     "idle",
     "growth",
+    "memory",
+    "history-memory",
+    "search",
 ];
 
 pub(crate) struct BenchPlan {
+    pub program: Program,
     pub rounds: usize,
     /// Use small sizes for a trial run; the results then mean little.
     pub is_quick: bool,
     /// The store for benchmarks that support either one.
     pub store: StoreKind,
-    /// Number of messages queued before codes are sent, of rows in the broadcast, and of sleeping workflow runs.
+    /// Number of queued messages, broadcast rows, sleeping workflow runs, and notifications moved to measure memory.
     pub backlog: usize,
     /// Tombstone counts at which growth is measured, in ascending order.
     pub growth_sizes: Vec<usize>,
+    /// Number of records in Postgres while searches are timed.
+    pub history_records: usize,
+    pub bullmq: TuningChoice,
     selected_benchmarks: Vec<String>,
 }
 
 impl BenchPlan {
-    pub(crate) fn from_args(arguments: impl Iterator<Item = String>) -> Result<Self> {
-        let mut arguments = arguments;
-        let mut plan = Self {
-            rounds: 0,
-            is_quick: false,
-            store: StoreKind::Sqlite,
-            backlog: 0,
-            growth_sizes: Vec::new(),
-            selected_benchmarks: Vec::new(),
-        };
+    pub(crate) fn from_args(mut arguments: impl Iterator<Item = String>) -> Result<Self> {
+        let (mut rounds, mut backlog, mut history_records, mut growth_sizes) = (None, None, None, None::<Vec<usize>>);
+        let (mut program, mut is_quick, mut store) = (None, false, StoreKind::Redis);
+        let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Remembered, Vec::new());
         while let Some(argument) = arguments.next() {
             let mut next_value = || arguments.next().with_context(|| format!("{argument} needs a value"));
+            let parse_count = |text: &str| {
+                let count = text.parse::<NonZeroUsize>().map(NonZeroUsize::get);
+                count.with_context(|| format!("{argument}: expected a positive number, found {text}"))
+            };
             match argument.as_str() {
-                "--quick" => plan.is_quick = true,
-                "--rounds" => plan.rounds = next_value()?.parse()?,
-                "--store" => plan.store = next_value()?.parse()?,
-                "--backlog" => plan.backlog = next_value()?.parse()?,
-                "--growth" => {
-                    plan.growth_sizes = next_value()?.split(',').map(str::parse).collect::<Result<_, _>>()?;
-                }
-                name if BENCHMARKS.contains(&name) => plan.selected_benchmarks.push(name.to_owned()),
+                "--quick" => is_quick = true,
+                "--program" => program = Some(next_value()?),
+                "--rounds" => rounds = Some(parse_count(&next_value()?)?),
+                "--store" => store = next_value()?.parse()?,
+                "--backlog" => backlog = Some(parse_count(&next_value()?)?),
+                "--growth" => growth_sizes = Some(next_value()?.split(',').map(parse_count).collect::<Result<_>>()?),
+                "--history-records" => history_records = Some(parse_count(&next_value()?)?),
+                "--bullmq" => bullmq = next_value()?.parse().context("--bullmq")?,
+                name if BENCHMARKS.contains(&name) => selected_benchmarks.push(name.to_owned()),
                 other => bail!("unknown argument {other}: expected an option or one of {}", BENCHMARKS.join(", ")),
             }
         }
-        let or_default = |given: usize, quick_default: usize, full_default: usize| match (given, plan.is_quick) {
-            (0, true) => quick_default,
-            (0, false) => full_default,
-            (given, _) => given,
-        };
-        plan.rounds = or_default(plan.rounds, 1, 5);
-        plan.backlog = or_default(plan.backlog, 20_000, 1_000_000);
-        if plan.growth_sizes.is_empty() {
-            plan.growth_sizes = if plan.is_quick { vec![2_000, 20_000] } else { vec![100_000, 1_000_000, 10_000_000] };
-        }
-        ensure!(plan.growth_sizes.is_sorted(), "--growth: sizes must be in ascending order");
-        Ok(plan)
+        let default = |quick: usize, full: usize| if is_quick { quick } else { full };
+        let growth_sizes = growth_sizes.unwrap_or_else(|| vec![default(2_000, 100_000), default(20_000, 1_000_000)]);
+        ensure!(growth_sizes.is_sorted(), "--growth: sizes must be in ascending order");
+        Ok(Self {
+            program: Program::locate(program)?,
+            rounds: rounds.unwrap_or(default(1, 5)),
+            is_quick,
+            store,
+            backlog: backlog.unwrap_or(default(20_000, 1_000_000)),
+            growth_sizes,
+            history_records: history_records.unwrap_or(default(50_000, 10_000_000)),
+            bullmq,
+            selected_benchmarks,
+        })
     }
 
-    pub(crate) fn includes(&self, benchmark: &str) -> bool {
-        self.selected_benchmarks.is_empty() || self.selected_benchmarks.iter().any(|name| name == benchmark)
+    /// Returns the names of the benchmarks to run.
+    pub(crate) fn benchmarks(&self) -> Vec<&'static str> {
+        let selected = &self.selected_benchmarks;
+        BENCHMARKS
+            .into_iter()
+            .filter(|name| selected.is_empty() || selected.iter().any(|given| given == name))
+            .collect()
     }
 
     /// Scales a count: a tenth of it in quick mode.

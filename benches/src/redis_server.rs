@@ -1,55 +1,34 @@
-//! A dedicated Redis server on a free loopback port, with its own folder and access to its statistics.
+//! A dedicated Redis server on a free loopback port, with its own folder.
 
-use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use redis::aio::MultiplexedConnection;
 use tempfile::TempDir;
 
-use crate::child::ChildServer;
+use crate::child::{ChildServer, free_port};
 
 /// The server's persistence mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Persistence {
-    /// Nothing is written to disk except on an explicit `SAVE`.
+    /// Nothing is written to disk.
     Disabled,
     /// Every write is logged and synced each second: the usual setting for a queue.
     EverySecond,
 }
 
-impl Persistence {
-    pub(crate) const fn describe(self) -> &'static str {
-        match self {
-            Self::Disabled => "no AOF, no RDB",
-            Self::EverySecond => "AOF, fsync every second",
-        }
-    }
-}
-
 pub(crate) struct RedisServer {
     server: ChildServer,
-    folder: TempDir,
-    persistence: Persistence,
+    _folder: TempDir,
     port: u16,
-}
-
-/// Memory and CPU statistics from `INFO`.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RedisStats {
-    /// Bytes used by keys, values and their tables, excluding clients, buffers and scripts.
-    pub data_bytes: f64,
-    /// CPU time of the main thread, user and system.
-    pub cpu_time: Duration,
 }
 
 impl RedisServer {
     pub(crate) async fn start(persistence: Persistence) -> Result<Self> {
         let folder = tempfile::tempdir_in(crate::child::target_dir())?;
-        // Pick a port that was free a moment ago.
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port()?;
         let server = Self::spawn(&folder, persistence, port).await?;
-        let instance = Self { server, folder, persistence, port };
+        let instance = Self { server, _folder: folder, port };
         instance.wait_until_ready(Duration::from_secs(10)).await?;
         Ok(instance)
     }
@@ -81,8 +60,8 @@ impl RedisServer {
 
     pub(crate) async fn connect(&self) -> Result<MultiplexedConnection> {
         let client = redis::Client::open(self.url())?;
-        // A SAVE or FLUSHALL of millions of keys is slow.
-        let config = redis::AsyncConnectionConfig::new().set_response_timeout(Some(Duration::from_secs(600)));
+        // A long pipeline takes longer than the default timeout.
+        let config = redis::AsyncConnectionConfig::new().set_response_timeout(Some(Duration::from_secs(60)));
         Ok(client.get_multiplexed_async_connection_with_config(&config).await?)
     }
 
@@ -99,14 +78,8 @@ impl RedisServer {
         bail!("redis-server did not respond within {timeout:?}")
     }
 
-    pub(crate) async fn flush_all(&self) -> Result<()> {
-        let mut connection = self.connect().await?;
-        let reply: String = redis::cmd("FLUSHALL").arg("SYNC").query_async(&mut connection).await?;
-        ensure!(reply == "OK", "{reply}");
-        Ok(())
-    }
-
-    pub(crate) async fn stats(&self) -> Result<RedisStats> {
+    /// Returns the bytes used by keys, values and their tables, excluding clients, buffers and scripts.
+    pub(crate) async fn data_bytes(&self) -> Result<f64> {
         let mut connection = self.connect().await?;
         let info: String = redis::cmd("INFO").arg("all").query_async(&mut connection).await?;
         let read_field = |name: &str| -> Result<f64> {
@@ -124,27 +97,7 @@ impl RedisServer {
         ] {
             data_bytes -= read_field(overhead_field)?;
         }
-        let cpu_seconds = read_field("used_cpu_user_main_thread")? + read_field("used_cpu_sys_main_thread")?;
-        Ok(RedisStats { data_bytes, cpu_time: Duration::from_secs_f64(cpu_seconds) })
-    }
-
-    /// Saves to disk, restarts the server and returns the load time that Redis reports in its log.
-    pub(crate) async fn reload(&mut self) -> Result<Duration> {
-        let mut connection = self.connect().await?;
-        let reply: String = redis::cmd("SAVE").query_async(&mut connection).await?;
-        ensure!(reply == "OK", "{reply}");
-        drop(connection);
-        self.server.terminate().await?;
-        let log_path = self.folder.path().join("redis.log");
-        let log_offset = std::fs::read_to_string(&log_path)?.len();
-        self.server = Self::spawn(&self.folder, self.persistence, self.port).await?;
-        self.wait_until_ready(Duration::from_secs(300)).await?;
-        let log = std::fs::read_to_string(&log_path)?;
-        let line = log[log_offset..].lines().find(|line| line.contains("DB loaded from disk: "));
-        let seconds = line
-            .and_then(|line| line.split("disk: ").nth(1)?.split(' ').next())
-            .context("the Redis log does not report the load time")?;
-        Ok(Duration::from_secs_f64(seconds.parse()?))
+        Ok(data_bytes)
     }
 
     pub(crate) async fn stop(self) -> Result<()> {

@@ -1,4 +1,4 @@
-//! The benchmark report: each measurement, its baseline, and whether it meets its floor (minimum target) and goal.
+//! The benchmark report: each measurement, its baseline, and whether it meets its target and long-term goal.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,6 +6,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 use serde::Serialize;
+use serde_json::json;
+
+use crate::plan::BenchPlan;
 
 /// Whether higher or lower values are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -19,16 +22,13 @@ pub(crate) enum BetterDirection {
 pub(crate) struct ReportRow {
     pub what: String,
     pub unit: &'static str,
-    pub better: BetterDirection,
+    pub better: Option<BetterDirection>,
     /// Name of the baseline, or `None` for an absolute measurement.
     pub baseline: Option<String>,
-    pub floor: Option<f64>,
+    pub target: Option<f64>,
     pub goal: Option<f64>,
     /// Per round: Belfry's value and the baseline's (1 for an absolute measurement).
     pub rounds: Vec<(f64, f64)>,
-    /// The reason why the row was not measured, if it was not.
-    #[serde(skip)]
-    pub skip_reason: Option<&'static str>,
     pub note: Option<String>,
 }
 
@@ -44,32 +44,34 @@ struct EvaluatedRow<'a> {
 }
 
 impl ReportRow {
-    pub(crate) fn higher_is_better(label: &str, unit: &'static str, floor: f64, goal: f64) -> Self {
+    /// Creates a row that has no target.
+    pub(crate) fn informational(label: &str, unit: &'static str) -> Self {
         Self {
             what: label.to_owned(),
             unit,
-            better: BetterDirection::Higher,
+            better: None,
             baseline: None,
-            floor: Some(floor),
-            goal: Some(goal),
+            target: None,
+            goal: None,
             rounds: Vec::new(),
-            skip_reason: None,
             note: None,
         }
     }
 
-    pub(crate) fn lower_is_better(label: &str, unit: &'static str, floor: f64, goal: f64) -> Self {
-        Self { better: BetterDirection::Lower, ..Self::higher_is_better(label, unit, floor, goal) }
+    pub(crate) fn higher_is_better(label: &str, unit: &'static str, target: f64, goal: f64) -> Self {
+        Self::informational(label, unit).at_least(target, goal)
     }
 
-    /// Creates a row that has no floor or goal.
-    pub(crate) fn informational(label: &str, unit: &'static str) -> Self {
-        Self { floor: None, goal: None, ..Self::lower_is_better(label, unit, 0.0, 0.0) }
+    pub(crate) fn lower_is_better(label: &str, unit: &'static str, target: f64, goal: f64) -> Self {
+        Self::informational(label, unit).at_most(target, goal)
     }
 
-    /// Creates a row that was not measured, with the reason.
-    pub(crate) fn skipped(label: &str, floor: f64, goal: f64, reason: &'static str) -> Self {
-        Self { skip_reason: Some(reason), ..Self::lower_is_better(label, "", floor, goal) }
+    pub(crate) fn at_least(self, target: f64, goal: f64) -> Self {
+        Self { better: Some(BetterDirection::Higher), target: Some(target), goal: Some(goal), ..self }
+    }
+
+    pub(crate) fn at_most(self, target: f64, goal: f64) -> Self {
+        Self { better: Some(BetterDirection::Lower), target: Some(target), goal: Some(goal), ..self }
     }
 
     pub(crate) fn with_baseline(self, baseline: &str) -> Self {
@@ -104,17 +106,14 @@ impl ReportRow {
     }
 
     fn verdict(&self) -> &'static str {
-        let reaches = |target: f64| match self.better {
-            BetterDirection::Higher => self.ratio() >= target,
-            BetterDirection::Lower => self.ratio() <= target,
+        let reaches = |limit: f64| match self.better {
+            Some(BetterDirection::Higher) => self.ratio() >= limit,
+            Some(BetterDirection::Lower) | None => self.ratio() <= limit,
         };
-        if let Some(reason) = self.skip_reason {
-            return reason;
-        }
-        match (self.floor, self.goal) {
-            (Some(floor), Some(goal)) => match (reaches(floor), reaches(goal)) {
-                (_, true) => "met",
-                (true, false) => "floor met",
+        match (self.target, self.goal) {
+            (Some(target), Some(goal)) => match (reaches(target), reaches(goal)) {
+                (_, true) => "goal met",
+                (true, false) => "met",
                 (false, false) => "MISSED",
             },
             _ => "informational",
@@ -122,7 +121,7 @@ impl ReportRow {
     }
 }
 
-pub(crate) fn median(mut values: Vec<f64>) -> f64 {
+fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     match values.len() {
         0 => f64::NAN,
@@ -178,8 +177,8 @@ impl Report {
 
     pub(crate) fn print(&self) {
         println!(
-            "\n{:<64} {:>10} {:>10} {:>8} {:>7} {:>7}  verdict",
-            "benchmark", "belfry", "baseline", "ratio", "floor", "goal"
+            "\n{:<72} {:>10} {:>10} {:>8} {:>8} {:>8}  verdict",
+            "benchmark", "belfry", "baseline", "ratio", "target", "goal"
         );
         for row in &self.rows {
             println!("{}", format_row(row));
@@ -187,12 +186,13 @@ impl Report {
     }
 
     /// Writes the report to `target/bench/results.json`.
-    pub(crate) fn write(&self, quick: bool) -> Result<()> {
+    pub(crate) fn write(&self, plan: &BenchPlan) -> Result<()> {
         let folder = crate::child::target_dir().join("bench");
         fs::create_dir_all(&folder)?;
         let path: PathBuf = folder.join("results.json");
         let rows: Vec<EvaluatedRow<'_>> = self.rows.iter().map(ReportRow::evaluate).collect();
-        let document = serde_json::json!({ "machine": MachineInfo::detect(), "quick": quick, "rows": rows });
+        let (machine, program) = (MachineInfo::detect(), &plan.program.path);
+        let document = json!({"machine": machine, "program": program, "quick": plan.is_quick, "rows": rows});
         fs::write(&path, serde_json::to_vec_pretty(&document)?)?;
         println!("\n{}", path.display());
         Ok(())
@@ -206,11 +206,11 @@ fn format_row(row: &ReportRow) -> String {
     let format_target = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |number| format!("{number:.3}"));
     let name = row.baseline.as_ref().map_or_else(|| row.what.clone(), |baseline| format!("{} ÷ {baseline}", row.what));
     format!(
-        "{name:<64} {:>10} {:>10} {:>8} {:>7} {:>7}  {}{}{}",
-        format_value(evaluated_row.ours, 1),
-        format_value(evaluated_row.other, 1),
-        format_value(evaluated_row.ratio, 3),
-        format_target(row.floor),
+        "{name:<72} {:>10} {:>10} {:>8} {:>8} {:>8}  {}{}{}",
+        format_value(evaluated_row.ours, 2),
+        format_value(evaluated_row.other, 2),
+        format_value(evaluated_row.ratio.filter(|_| row.baseline.is_some()), 3),
+        format_target(row.target),
         format_target(row.goal),
         evaluated_row.verdict,
         if row.unit.is_empty() { String::new() } else { format!(" ({})", row.unit) },
@@ -250,14 +250,13 @@ mod tests {
             let rounds = ratios.iter().map(|ratio| (*ratio * 10.0, 10.0)).collect();
             ReportRow { rounds, ..new_row("it", "s", 2.0, 1.5) }.verdict()
         };
-        assert_eq!(verdict_for(ReportRow::lower_is_better, &[9.0, 1.4, 1.2]), "met");
-        assert_eq!(verdict_for(ReportRow::lower_is_better, &[1.9, 1.8, 0.1]), "floor met");
+        assert_eq!(verdict_for(ReportRow::lower_is_better, &[9.0, 1.4, 1.2]), "goal met");
+        assert_eq!(verdict_for(ReportRow::lower_is_better, &[1.9, 1.8, 0.1]), "met");
         assert_eq!(verdict_for(ReportRow::lower_is_better, &[2.1]), "MISSED");
         assert_eq!(verdict_for(ReportRow::higher_is_better, &[1.4]), "MISSED");
         let higher_is_better_row =
             ReportRow { rounds: vec![(3.0, 1.0)], ..ReportRow::higher_is_better("it", "s", 2.0, 4.0) };
-        assert_eq!(higher_is_better_row.verdict(), "floor met");
-        assert_eq!(ReportRow::skipped("bytes", 1.2, 1.1, "not measured").verdict(), "not measured");
+        assert_eq!(higher_is_better_row.verdict(), "met");
         assert_eq!(ReportRow::informational("it", "s").with_values([1.0]).verdict(), "informational");
         assert_eq!(
             ReportRow::lower_is_better("it", "s", 2.0, 1.5).verdict(),

@@ -1,8 +1,10 @@
-//! Waiting for progress, and percentiles of latencies.
+//! Waiting for progress, running work concurrently, and rates and percentiles.
 
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use tokio::task::JoinSet;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum time without progress: longer than a lease.
@@ -31,6 +33,35 @@ pub(crate) async fn wait_for_count(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Calls `work` for every item, with at most `concurrency` calls in progress.
+pub(crate) async fn run_concurrently<T, F, R>(items: Vec<T>, concurrency: usize, work: F) -> Result<()>
+where
+    T: Send + 'static,
+    F: Fn(T) -> R + Send + Sync + Clone + 'static,
+    R: Future<Output = Result<()>> + Send + 'static,
+{
+    let queue = Arc::new(Mutex::new(items.into_iter()));
+    let mut workers = JoinSet::new();
+    for _ in 0..concurrency {
+        let (queue, work) = (queue.clone(), work.clone());
+        workers.spawn(async move {
+            loop {
+                let item = queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+                let Some(item) = item else { return anyhow::Ok(()) };
+                work(item).await?;
+            }
+        });
+    }
+    while let Some(result) = workers.join_next().await {
+        result??;
+    }
+    Ok(())
+}
+
+pub(crate) fn per_second(count: usize, since: Instant) -> f64 {
+    1.0 / per_item(since.elapsed().as_secs_f64(), count)
 }
 
 /// Returns a percentile of the latencies in milliseconds, or NaN if there are none.

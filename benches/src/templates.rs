@@ -7,15 +7,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use crate::accept::due_in_a_month;
 use crate::api_client::{ApiClient, accept_in_batches};
-use crate::delivery::run_concurrently;
 use crate::email_api_sink::{EmailApiSink, RESEND};
 use crate::installation::Installation;
 use crate::plan::BenchPlan;
-use crate::records::receipt_request;
 use crate::report::{Report, ReportRow};
-use crate::sampling::{per_item, percentile_ms};
+use crate::requests::{due_in_a_month, receipt_request};
+use crate::sampling::{per_item, percentile_ms, run_concurrently};
 
 /// The name under which both servers have a copy of the built-in receipt.
 const RECEIPT_COPY: &str = "shop_receipt";
@@ -44,8 +42,8 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
     eprintln!("templates: CPU time per email");
     let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
     let files = RECEIPT_FILES.map(|(name, content)| (format!("templates/{RECEIPT_COPY}/{name}"), content));
-    let folder_node = Installation::start(plan.store, &sink.config(), &files).await?;
-    let stored_node = Installation::start(plan.store, &sink.config(), &[]).await?;
+    let folder_node = Installation::start(&plan.program, plan.store, &sink.config(), &files).await?;
+    let stored_node = Installation::start(&plan.program, plan.store, &sink.config(), &[]).await?;
     let mut client = stored_node.connect().await?;
     publish(&mut client, RECEIPT_COPY, json!(BTreeMap::from(RECEIPT_FILES))).await?;
     let brand = json!({"name": "Acme", "color": "#0f766e", "logo_url": "https://acme.example/logo.png",
@@ -67,7 +65,7 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
         anyhow::Ok(per_item((node.cpu_time()? - cpu_before).as_secs_f64() * 1e6, count))
     };
     let label = format!("CPU per email, stored template and brand, {}", plan.store.name());
-    let mut row = ReportRow::lower_is_better(&label, "us each", 1.1, 1.05).with_baseline("folder template");
+    let mut row = ReportRow::lower_is_better(&label, "µs", 1.1, 1.05).with_baseline("folder template");
     let email_count = plan.scaled_steeply(EMAILS_PER_SAMPLE);
     cpu_per_email(&folder_node, None, "warm-up", email_count / 10).await?;
     cpu_per_email(&stored_node, Some("acme"), "warm-up", email_count / 10).await?;
@@ -143,7 +141,7 @@ async fn measure_latency(plan: &BenchPlan, report: &mut Report) -> Result<()> {
 
 /// Starts a server and publishes `count` small email templates, all different.
 async fn start_with_templates(plan: &BenchPlan, count: usize) -> Result<Installation> {
-    let node = Installation::start(plan.store, "", &[]).await?;
+    let node = Installation::start(&plan.program, plan.store, "", &[]).await?;
     let (address, started) = (node.address().to_owned(), Instant::now());
     let publish_one = move |number: usize| {
         let address = address.clone();

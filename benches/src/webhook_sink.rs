@@ -1,140 +1,141 @@
-//! A single-threaded webhook sink: accepts any POST, counts it, responds 204 and stores nothing.
-//!
-//! `POST /now` responds immediately and `POST /slow` after 20 ms. `GET /count` returns the number received.
+//! A low-overhead webhook receiver on a thread of its own. It parses the headers of each request, counts it and
+//! responds 204.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
-use tokio::io::AsyncWriteExt;
+use anyhow::{Result, ensure};
+use httparse::{EMPTY_HEADER, Status};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 
-use crate::child::ChildServer;
-use crate::http_load::{head_end, read_response};
+use crate::http_load::{MAX_HEADERS, content_length};
+use crate::sampling::wait_for_count;
 
+/// Answered immediately.
 pub(crate) const INSTANT_PATH: &str = "/now";
+/// Answered after 20 ms.
 pub(crate) const SLOW_PATH: &str = "/slow";
+/// Answered immediately, and the arrival time is reported.
+pub(crate) const WATCHED_PATH: &str = "/watched";
 const SLOW_RESPONSE_DELAY: Duration = Duration::from_millis(20);
-const MAX_CONNECTIONS: usize = 1_024;
-const MAX_BODY_BYTES: usize = 1024 * 1024;
 
-/// Reports the arrival time of each request whose body contains `marker`.
-#[derive(Clone)]
-pub(crate) struct ArrivalWatch {
-    pub marker: &'static [u8],
-    pub arrivals: mpsc::Sender<Instant>,
+/// The Standard Webhooks key with which every system signs.
+pub(crate) const SIGNING_KEY: &str = "whsec_YmVuY2gtMDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODk=";
+pub(crate) const SIGNING_KEY_FILE: &str = "webhook-keys";
+
+/// Returns the configuration of a webhook provider that may call loopback and otherwise has default settings.
+pub(crate) fn provider_config() -> String {
+    format!(
+        "[channels.webhook]\nproviders = [\"hooks\"]\n[providers.hooks]\nkind = \"webhook\"\n\
+         keys_file = \"{SIGNING_KEY_FILE}\"\nallow_http = true\nallow_networks = [\"127.0.0.0/8\"]\n"
+    )
 }
 
-/// The sink, running as a single-threaded child process.
+struct SinkState {
+    received_count: AtomicUsize,
+    unsigned_count: AtomicUsize,
+    watched_arrival: watch::Sender<Instant>,
+}
+
 pub(crate) struct WebhookSink {
-    server: ChildServer,
+    pub address: String,
+    state: Arc<SinkState>,
+    /// Ends the thread when dropped.
+    _stop: oneshot::Sender<()>,
 }
 
 impl WebhookSink {
-    pub(crate) async fn start() -> Result<Self> {
-        let mut command = tokio::process::Command::new(std::env::current_exe()?);
-        Ok(Self { server: ChildServer::start("webhook-sink", command.arg("webhook-sink")).await? })
-    }
-
-    pub(crate) fn address(&self) -> &str {
-        &self.server.address
-    }
-
-    /// Returns the number of requests received since the sink started.
-    pub(crate) async fn received_count(&self) -> Result<usize> {
-        let mut stream = TcpStream::connect(self.address()).await?;
-        stream.write_all(b"GET /count HTTP/1.1\r\nHost: bench\r\n\r\n").await?;
-        let mut buffer = Vec::new();
-        read_response(&mut stream, &mut buffer, "200").await?;
-        let end = head_end(&buffer).context("incomplete HTTP response")?;
-        Ok(std::str::from_utf8(&buffer[end..])?.parse()?)
-    }
-
-    /// Waits until `count` requests have arrived, and returns the start time of the poll that saw them.
-    pub(crate) async fn wait_for_count(&self, count: usize, timeout: Duration) -> Result<Instant> {
-        let deadline = Instant::now() + timeout;
-        while Instant::now() < deadline {
-            let polled_at = Instant::now();
-            let received = self.received_count().await?;
-            ensure!(received <= count, "received {received} requests, expected {count}");
-            if received == count {
-                return Ok(polled_at);
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-        bail!("only {} of {count} requests arrived within {timeout:?}", self.received_count().await?)
-    }
-
-    pub(crate) async fn stop(self) -> Result<()> {
-        self.server.stop().await
-    }
-}
-
-/// Entry point of the child process.
-pub(crate) fn serve() -> Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        println!("http://{}", listener.local_addr()?);
-        listen(listener, None).await
-    })
-}
-
-/// Accepts connections forever.
-pub(crate) async fn listen(listener: TcpListener, watch: Option<ArrivalWatch>) -> Result<()> {
-    let request_count = Arc::new(AtomicUsize::new(0));
-    let semaphore = Arc::new(tokio::sync::Semaphore::new(MAX_CONNECTIONS));
-    loop {
-        let permit = semaphore.clone().acquire_owned().await?;
-        let (stream, _) = listener.accept().await?;
-        let (request_count, watch) = (request_count.clone(), watch.clone());
-        tokio::spawn(async move {
-            // Errors are ignored: a sender that disconnects midway shows up as a missing request.
-            serve_connection(stream, &request_count, watch.as_ref()).await.ok();
-            drop(permit);
+    pub(crate) fn start() -> Result<Self> {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+        listener.set_nonblocking(true)?;
+        let address = listener.local_addr()?.to_string();
+        let state = Arc::new(SinkState {
+            received_count: AtomicUsize::new(0),
+            unsigned_count: AtomicUsize::new(0),
+            watched_arrival: watch::Sender::new(Instant::now()),
         });
+        let (stop, stopped) = oneshot::channel();
+        let listening = listen(listener, state.clone());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        std::thread::spawn(move || {
+            runtime.block_on(async {
+                tokio::select! {
+                    _ = stopped => {}
+                    Err(error) = listening => eprintln!("the webhook receiver failed: {error}"),
+                }
+            });
+        });
+        Ok(Self { address, state, _stop: stop })
+    }
+
+    pub(crate) fn url(&self, path: &str) -> String {
+        format!("http://{}{path}", self.address)
+    }
+
+    pub(crate) fn received_count(&self) -> usize {
+        self.state.received_count.load(Ordering::Relaxed)
+    }
+
+    /// Waits until `count` webhooks have arrived since the start. Fails if there are more, or if any was unsigned.
+    pub(crate) async fn wait_for_count(&self, count: usize) -> Result<()> {
+        let received_count = wait_for_count("webhooks", count, async || Ok(self.received_count())).await?;
+        ensure!(received_count == count, "received {received_count} webhooks, expected {count}");
+        let unsigned_count = self.state.unsigned_count.load(Ordering::Relaxed);
+        ensure!(unsigned_count == 0, "{unsigned_count} webhooks had no signature");
+        Ok(())
+    }
+
+    /// Reports the arrival of each later request for [`WATCHED_PATH`].
+    pub(crate) fn watch_arrivals(&self) -> watch::Receiver<Instant> {
+        self.state.watched_arrival.subscribe()
     }
 }
 
-async fn serve_connection(stream: TcpStream, request_count: &AtomicUsize, watch: Option<&ArrivalWatch>) -> Result<()> {
+async fn listen(listener: std::net::TcpListener, state: Arc<SinkState>) -> Result<()> {
+    let listener = TcpListener::from_std(listener)?;
+    // Connection errors are ignored: a sender that disconnects midway shows up as a missing request.
+    let mut connections = JoinSet::new();
+    loop {
+        connections.spawn(serve_connection(listener.accept().await?.0, state.clone()));
+        while connections.try_join_next().is_some() {}
+    }
+}
+
+async fn serve_connection(mut stream: TcpStream, state: Arc<SinkState>) -> Result<()> {
     stream.set_nodelay(true)?;
-    let service = service_fn(|request| handle_request(request, request_count, watch));
-    Ok(http1::Builder::new().pipeline_flush(true).serve_connection(TokioIo::new(stream), service).await?)
+    let mut buffer = Vec::with_capacity(8 * 1024);
+    // No sender pipelines its requests, so the buffer never holds more than one.
+    while stream.read_buf(&mut buffer).await? > 0 {
+        let Some(delay) = state.receive(&buffer)? else { continue };
+        buffer.clear();
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
+        stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await?;
+    }
+    Ok(())
 }
 
-async fn handle_request(
-    request: Request<Incoming>,
-    request_count: &AtomicUsize,
-    watch: Option<&ArrivalWatch>,
-) -> Result<Response<Full<Bytes>>> {
-    let is_slow = match request.uri().path() {
-        "/count" => {
-            let total = request_count.load(Ordering::Relaxed).to_string();
-            return Ok(Response::new(Full::new(Bytes::from(total))));
+impl SinkState {
+    /// Counts the request and returns how long to delay the response, or returns `None` if the request is incomplete.
+    fn receive(&self, bytes: &[u8]) -> Result<Option<Duration>> {
+        let mut headers = [EMPTY_HEADER; MAX_HEADERS];
+        let mut request = httparse::Request::new(&mut headers);
+        let Status::Complete(body_start) = request.parse(bytes)? else { return Ok(None) };
+        if bytes.len() < body_start + content_length(request.headers)? {
+            return Ok(None);
         }
-        path => path == SLOW_PATH,
-    };
-    let body = Limited::new(request.into_body(), MAX_BODY_BYTES)
-        .collect()
-        .await
-        .map_err(|_| anyhow!("cannot read the request body"))?;
-    request_count.fetch_add(1, Ordering::Relaxed);
-    if let Some(watch) = watch
-        && body.to_bytes().windows(watch.marker.len()).any(|window| window == watch.marker)
-    {
-        watch.arrivals.send(Instant::now()).await?;
+        if !request.headers.iter().any(|header| header.name.eq_ignore_ascii_case("webhook-signature")) {
+            self.unsigned_count.fetch_add(1, Ordering::Relaxed);
+        }
+        if request.path == Some(WATCHED_PATH) {
+            self.watched_arrival.send_replace(Instant::now());
+        }
+        self.received_count.fetch_add(1, Ordering::Relaxed);
+        Ok(Some(if request.path == Some(SLOW_PATH) { SLOW_RESPONSE_DELAY } else { Duration::ZERO }))
     }
-    if is_slow {
-        tokio::time::sleep(SLOW_RESPONSE_DELAY).await;
-    }
-    Ok(Response::builder().status(StatusCode::NO_CONTENT).body(Full::default())?)
 }

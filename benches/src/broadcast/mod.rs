@@ -16,10 +16,10 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::delivery::per_second;
 use crate::http_load::{build_post_request, read_response};
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
+use crate::sampling::per_second;
 use nodes::Nodes;
 use relay::Relay;
 
@@ -45,7 +45,7 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?.to_string();
     let relay_task = tokio::spawn(bench.relay.clone().listen(listener));
-    let mut nodes = Nodes::start(&address).await?;
+    let mut nodes = Nodes::start(&plan.program, &address).await?;
     let path = create_broadcast(&nodes, plan.backlog).await?;
     report.add(bench.measure_code_latency(plan, &nodes, &path).await?);
     report.add(bench.finish_with_kills(plan.backlog, &mut nodes, &path).await?);
@@ -91,7 +91,7 @@ impl BroadcastBench {
             full_speed_row.rounds.push((self.code_latency_p99(nodes, code_count).await?, idle_p99));
             let pause_result = nodes.post(&format!("{path}/pause"), &json!({}), "200").await;
             pause_result.context("the broadcast finished before all codes were sent; use a larger --backlog")?;
-            self.wait_until(async || Ok(nodes.count_open_and_unknown().await?.0 == 0)).await?;
+            nodes.installation.wait_until_drained().await?;
         }
         Ok([idle_row, throttled_row, full_speed_row])
     }
@@ -118,7 +118,7 @@ impl BroadcastBench {
     }
 
     /// Runs the rest of the broadcast while killing nodes. Fails if any recipient got two emails, or if more recipients
-    /// got none than there are `unknown_count` deliveries.
+    /// got none than there are `unknown` deliveries.
     async fn finish_with_kills(&self, row_count: usize, nodes: &mut Nodes, path: &str) -> Result<[ReportRow; 2]> {
         let (delivered_before, started) = (self.relay.count_rows_with_emails(1), Instant::now());
         nodes.post(&format!("{path}/resume"), &json!({}), "200").await?;
@@ -129,12 +129,14 @@ impl BroadcastBench {
             eprintln!("broadcast: {threshold} of {row_count} delivered, {kill_number} of {KILL_COUNT} nodes killed");
         }
         self.wait_until(async || {
-            Ok(nodes.get(path).await?["state"] == "done" && nodes.count_open_and_unknown().await?.0 == 0)
+            Ok(nodes.get(path).await?["state"] == "done" && nodes.installation.open_count().await? == 0)
         })
         .await?;
+        let rate = per_second(self.relay.count_rows_with_emails(1) - delivered_before, started);
+        nodes.installation.wait_until_drained().await?;
         let (delivered_count, duplicated_count) =
             (self.relay.count_rows_with_emails(1), self.relay.count_rows_with_emails(2));
-        let unknown_count = usize::try_from(nodes.count_open_and_unknown().await?.1)?;
+        let unknown_count = nodes.installation.unknown_count().await?;
         let summary = format!(
             "{delivered_count} of {row_count} distinct rows delivered, {duplicated_count} twice, {unknown_count} recorded as unknown"
         );
@@ -144,7 +146,7 @@ impl BroadcastBench {
         let memory_row =
             ReportRow::lower_is_better("peak resident memory per node during a broadcast", "MiB", 100.0, 64.0);
         Ok([
-            throughput_row.with_values([per_second(delivered_count - delivered_before, started)]).with_note(summary),
+            throughput_row.with_values([rate]).with_note(summary),
             memory_row.with_values([nodes.peak_resident_mib()?]),
         ])
     }

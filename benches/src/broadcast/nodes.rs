@@ -1,62 +1,49 @@
 //! Two real servers sharing one Redis, with helpers for sending them requests.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::accept::LISTEN_CONFIG;
-use crate::child::{API_KEY, ChildServer};
-use crate::http_load::{build_post_request, head_end, read_response};
-use crate::idle::wait_until_ready;
-use crate::redis_server::Persistence;
-use crate::stores::{StoreBackend, StoreKind};
+use crate::child::API_KEY;
+use crate::http_load::{build_post_request, read_response};
+use crate::installation::Installation;
+use crate::program::Program;
+use crate::smtp_sink::provider_config;
+use crate::stores::StoreKind;
 
 pub(super) struct Nodes {
-    store: StoreBackend,
-    config: String,
-    /// Oldest first.
-    servers: Vec<ChildServer>,
+    pub installation: Installation,
     /// Peak resident memory recorded up to the last kill, in MiB.
     peak_resident_mib: f64,
 }
 
 impl Nodes {
     /// Starts two nodes with the default configuration, except for the store and the relay.
-    pub(super) async fn start(relay_address: &str) -> Result<Self> {
-        let store = StoreBackend::new(StoreKind::Redis, Persistence::EverySecond).await?;
-        let config = format!(
-            "{LISTEN_CONFIG}{}[channels.email]\nproviders = [\"main\"]\n\
-             [providers.main]\nkind = \"smtp\"\nurl = \"smtp://{relay_address}\"\nfrom = \"Shop <shop@example.com>\"\n",
-            store.config()?
-        );
-        let mut nodes = Self { store, config, servers: Vec::new(), peak_resident_mib: 0.0 };
-        nodes.start_node().await?;
-        nodes.start_node().await?;
-        Ok(nodes)
-    }
-
-    async fn start_node(&mut self) -> Result<()> {
-        let node = ChildServer::start_belfry(self.store.folder.path(), &self.config).await?;
-        wait_until_ready(&node.address).await?;
-        self.servers.push(node);
-        Ok(())
+    pub(super) async fn start(program: &Program, relay_address: &str) -> Result<Self> {
+        let mut installation =
+            Installation::start(program, StoreKind::Redis, &provider_config(relay_address), &[]).await?;
+        installation.add_node().await?;
+        Ok(Self { installation, peak_resident_mib: 0.0 })
     }
 
     /// Kills the older node with `kill -9` and starts a replacement.
     pub(super) async fn kill_one(&mut self) -> Result<()> {
         self.peak_resident_mib = self.peak_resident_mib()?;
-        self.servers.remove(0).stop().await?;
-        self.start_node().await
+        self.installation.nodes.remove(0).stop().await?;
+        self.installation.add_node().await
     }
 
     /// Returns the peak resident memory of any node so far, in MiB.
     pub(super) fn peak_resident_mib(&self) -> Result<f64> {
-        self.servers.iter().try_fold(self.peak_resident_mib, |peak, node| Ok(peak.max(node.peak_resident_mib()?)))
+        self.installation
+            .nodes
+            .iter()
+            .try_fold(self.peak_resident_mib, |peak, node| Ok(peak.max(node.peak_resident_mib()?)))
     }
 
     pub(super) async fn connect(&self) -> Result<TcpStream> {
-        let stream = TcpStream::connect(&self.servers[0].address).await?;
+        let stream = TcpStream::connect(self.installation.address()).await?;
         stream.set_nodelay(true)?;
         Ok(stream)
     }
@@ -78,19 +65,12 @@ impl Nodes {
     async fn send_request(&self, request: &[u8], expected_status: &str) -> Result<Value> {
         let (mut stream, mut buffer) = (self.connect().await?, Vec::new());
         stream.write_all(request).await?;
-        read_response(&mut stream, &mut buffer, expected_status).await?;
-        Ok(serde_json::from_slice(&buffer[head_end(&buffer).context("the response has no complete headers")?..])?)
-    }
-
-    /// Returns the number of unfinished deliveries and the number with an unknown outcome.
-    pub(super) async fn count_open_and_unknown(&self) -> Result<(u64, u64)> {
-        let depths = self.store.open()?.deliveries.queue_depths().await?;
-        Ok((depths.lanes.iter().map(|lane| lane.waiting + lane.sending).sum(), depths.unknown_count))
+        let body_start = read_response(&mut stream, &mut buffer, expected_status).await?;
+        Ok(serde_json::from_slice(&buffer[body_start..])?)
     }
 
     pub(super) async fn stop(self) -> Result<()> {
-        drop(self.servers);
-        self.store.stop().await
+        self.installation.stop().await
     }
 }
 

@@ -9,11 +9,11 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::node::{INBOX_WORKFLOW, WorkflowNode, comment_data, recipient_id};
-use crate::accept::due_in_a_month;
 use crate::api_client::accept_in_batches;
-use crate::delivery::per_second;
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
+use crate::requests::due_in_a_month;
+use crate::sampling::per_second;
 
 const TOPIC: &str = "watchers";
 const SCHEDULED_RECIPIENTS: usize = 40_000;
@@ -58,7 +58,7 @@ impl FanOutRows {
 
 async fn measure_scheduled(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled_steeply(SCHEDULED_RECIPIENTS);
-    let mut node = WorkflowNode::start("").await?;
+    let mut node = WorkflowNode::start(plan, "").await?;
     node.subscribe(TOPIC, 0..count).await?;
     let mut notification = inbox_notification();
     notification["send_at"] = due_in_a_month().into();
@@ -81,7 +81,7 @@ async fn measure_scheduled(plan: &BenchPlan, report: &mut Report) -> Result<()> 
 
 async fn measure_delivered(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled_steeply(DELIVERED_RECIPIENTS);
-    let mut node = WorkflowNode::start("").await?;
+    let mut node = WorkflowNode::start(plan, "").await?;
     node.subscribe(TOPIC, 0..count).await?;
     let mut rows = FanOutRows::new("fan-out, delivered to inboxes", count, "batches, delivered");
     for round in 0..plan.rounds {

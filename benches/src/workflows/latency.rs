@@ -8,11 +8,10 @@ use tokio::time::{sleep, timeout};
 
 use super::node::{EMAIL_WORKFLOW, INBOX_WORKFLOW, WorkflowNode, recipient_id};
 use crate::api_client::ApiClient;
-use crate::delivery::run_concurrently;
 use crate::email_api_sink::{EmailApiSink, RESEND, SLOW_RESPONSE_DELAY, WATCHED_MARKER};
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
-use crate::sampling::percentile_ms;
+use crate::sampling::{percentile_ms, run_concurrently};
 
 const REQUESTS_PER_SAMPLE: usize = 300;
 const SMALL_TOPIC_SIZE: usize = 5;
@@ -41,7 +40,7 @@ const INBOX_LOAD: Load =
 
 pub(super) async fn measure_small_trigger(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     eprintln!("workflows: small triggers");
-    let mut node = WorkflowNode::start("").await?;
+    let mut node = WorkflowNode::start(plan, "").await?;
     let label = format!("trigger → {SMALL_TOPIC_SIZE} inboxes, idle");
     let mut median_row = ReportRow::informational(&format!("{label}: p50"), "ms");
     let mut p99_row = ReportRow::lower_is_better(&format!("{label}: p99"), "ms", 50.0, 25.0);
@@ -80,7 +79,7 @@ async fn time_small_trigger(node: &mut WorkflowNode, number: usize) -> Result<Du
 
 pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let sink = EmailApiSink::start(RESEND, SLOW_RESPONSE_DELAY).await?;
-    let mut node = WorkflowNode::start(&sink.config()).await?;
+    let mut node = WorkflowNode::start(plan, &sink.config()).await?;
     store_recipients(node.installation.address(), plan.scaled_steeply(EMAIL_LOAD.subscriber_count)).await?;
     node.reconnect().await?;
     let mut loads = [EMAIL_LOAD, INBOX_LOAD].map(|load| {
@@ -104,7 +103,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
             if node.client.post(&path, &json!({"cancel_key": key})).await?["unfinished_fan_outs"] != 1 {
                 row.note = Some("too favourable, because a fan-out ended before the last code".into());
             }
-            node.wait_until_delivered().await?;
+            node.installation.wait_until_drained().await?;
         }
     }
     report.add(loads.map(|(_, row)| row));
@@ -126,7 +125,7 @@ async fn store_recipients(address: &str, count: usize) -> Result<()> {
             Ok(())
         }
     };
-    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_share).await.map(drop)
+    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_share).await
 }
 
 /// Sends codes one at a time. Returns the p99 latency from the request to the call's arrival, in milliseconds.

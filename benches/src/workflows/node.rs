@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 
 use crate::api_client::ApiClient;
 use crate::installation::Installation;
+use crate::metrics::{ENDED, PLANNED};
+use crate::plan::BenchPlan;
 use crate::sampling::wait_for_count;
 use crate::stores::StoreKind;
 
@@ -34,8 +36,9 @@ pub(super) fn comment_data() -> Value {
 }
 
 impl WorkflowNode {
-    pub(super) async fn start(config: &str) -> Result<Self> {
-        let installation = Installation::start(StoreKind::Redis, &format!("{INBOX_CONFIG}{config}"), &[]).await?;
+    pub(super) async fn start(plan: &BenchPlan, config: &str) -> Result<Self> {
+        let installation =
+            Installation::start(&plan.program, StoreKind::Redis, &format!("{INBOX_CONFIG}{config}"), &[]).await?;
         let mut client = installation.connect().await?;
         let send = |channel| json!({"name": "notify", "send": {"channels": [channel], "template": "comment"}});
         for (name, steps) in [
@@ -85,19 +88,9 @@ impl WorkflowNode {
         wait_for_count(&format!("runs {state}"), count, count_runs).await
     }
 
-    /// Waits until no delivery is waiting or being sent.
+    /// Waits until every delivery that was accepted so far has ended.
     pub(super) async fn wait_until_delivered(&self) -> Result<()> {
-        let store = self.installation.store.open()?;
-        let count_open = async || {
-            let depths = store.deliveries.queue_depths().await?;
-            ensure!(depths.parked_count + depths.unknown_count == 0, "some deliveries are parked or unknown");
-            anyhow::Ok(usize::try_from(depths.lanes.iter().map(|lane| lane.waiting + lane.sending).sum::<u64>())?)
-        };
-        let total = count_open().await?;
-        let count_finished = async || Ok(total.saturating_sub(count_open().await?));
-        wait_for_count("queued deliveries sent", total, count_finished).await?;
-        store.close().await;
-        Ok(())
+        self.installation.wait_for_counter(ENDED, self.installation.counter(PLANNED).await?).await
     }
 
     pub(super) async fn stop(self) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::node::{DELAYED_WORKFLOW, WorkflowNode};
 use crate::plan::BenchPlan;
@@ -10,20 +10,18 @@ use crate::report::{Report, ReportRow};
 use crate::sampling::per_item;
 
 const TOPIC: &str = "customers";
-/// Long enough for Redis to finish resizing its tables and writing its log.
-const SETTLE_TIME: Duration = Duration::from_secs(3);
 const IDLE_SAMPLE_MS: usize = 6_000;
 
 pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.backlog;
-    let (empty_node, mut node) = (WorkflowNode::start("").await?, WorkflowNode::start("").await?);
+    let (empty_node, mut node) = (WorkflowNode::start(plan, "").await?, WorkflowNode::start(plan, "").await?);
     eprintln!("workflows: subscribing {count} recipients");
     node.subscribe(TOPIC, 0..count).await?;
-    let bytes_before = settled_redis_bytes(&node).await?;
+    let bytes_before = node.installation.redis_bytes().await?;
     eprintln!("workflows: starting {count} sleeping runs");
     let trigger = node.trigger(DELAYED_WORKFLOW, TOPIC, "sleep").await?;
     node.wait_for_runs(&trigger, "waiting", count).await?;
-    let bytes_per_run = per_item(settled_redis_bytes(&node).await? - bytes_before, count);
+    let bytes_per_run = per_item(node.installation.redis_bytes().await? - bytes_before, count);
     let label = format!("Redis memory per sleeping run, of {count}");
     report.add([ReportRow::lower_is_better(&label, "bytes", 600.0, 500.0).with_values([bytes_per_run])]);
 
@@ -45,10 +43,4 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     report.add([total_row, added_row]);
     empty_node.stop().await?;
     node.stop().await
-}
-
-async fn settled_redis_bytes(node: &WorkflowNode) -> Result<f64> {
-    tokio::time::sleep(SETTLE_TIME).await;
-    let redis = node.installation.store.redis.as_ref().context("the store is not Redis")?;
-    Ok(redis.stats().await?.data_bytes)
 }

@@ -14,7 +14,9 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("aws", &["core", "domain"]),
     ("brokers", &["aws", "core", "domain"]),
     ("engine", &["core", "domain"]),
+    ("history", &["core", "domain"]),
     ("provider-kit", &["core", "domain"]),
+    ("store-postgres", &["core", "domain"]),
     ("store-redis", &["core", "domain"]),
     ("store-sqlite", &["core", "domain"]),
     ("tables", &["core", "domain"]),
@@ -38,9 +40,11 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
             "drill",
             "email",
             "engine",
+            "history",
             "provider-kit",
             "providers",
             "service",
+            "store-postgres",
             "store-redis",
             "store-sqlite",
             "tables",
@@ -54,8 +58,9 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
 /// Each test-only crate and the workspace crates that it may depend on. They may use any library, and no product crate
 /// may depend on them.
 const TEST_CRATES: &[(&str, &[&str])] = &[
+    ("benches", &[]),
     ("test-support", &["brokers", "core", "domain"]),
-    ("store-contract", &["core", "domain", "store-redis", "store-sqlite", "test-support"]),
+    ("store-contract", &["core", "domain", "history", "store-redis", "store-sqlite", "test-support"]),
 ];
 
 /// Libraries that only the listed product crates may use, so that each can be replaced in one place.
@@ -81,7 +86,7 @@ const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("rusqlite", &["store-sqlite"]),
     ("sd-notify", &["belfry"]),
     ("smtp-proto", &["api"]),
-    ("tokio-postgres", &["brokers"]),
+    ("tokio-postgres", &["brokers", "store-postgres"]),
     ("tracing-subscriber", &["telemetry"]),
 ];
 
@@ -89,10 +94,6 @@ const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
 pub(super) fn find_disallowed_dependencies(file: &SourceFile) -> Vec<Finding> {
     let manifest: Table = file.text.parse().unwrap();
     let crate_name = short_name(manifest["package"]["name"].as_str().unwrap());
-    // The benchmarks assemble their own servers from any crate.
-    if crate_name == "benches" {
-        return Vec::new();
-    }
     let finding = |detail: String| Finding::new(Rule::Dependency, file, 1, detail);
     let test_crate_allowlist = lookup(TEST_CRATES, crate_name);
     let Some(allowed_crates) = lookup(PRODUCT_CRATES, crate_name).or(test_crate_allowlist) else {

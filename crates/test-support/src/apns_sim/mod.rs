@@ -86,7 +86,7 @@ pub struct ApnsSimOptions {
     pub early_goaway: Option<EarlyGoaway>,
     /// Whether the handshake rejects clients without a certificate from the simulator's CA.
     pub require_client_cert: bool,
-    /// Skips validation and records only the number of accepted pushes. For benchmarks.
+    /// Skips validation and records only the number of accepted pushes.
     pub count_only: bool,
 }
 

@@ -1,0 +1,147 @@
+//! BullMQ with fastify as its front end and undici or nodemailer as its sender, with the front end and the workers in
+//! separate processes.
+
+use std::num::NonZeroUsize;
+use std::ops::Range;
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+use std::{fmt, fs};
+
+use anyhow::{Context, Result};
+use tokio::process::Command;
+
+use super::run::{CpuTimes, RunResult, Sink, System, find_fastest, http_load, measure};
+use crate::child::{ChildServer, target_dir};
+use crate::http_load::HttpLoad;
+use crate::plan::BenchPlan;
+use crate::redis_server::{Persistence, RedisServer};
+use crate::webhook_sink::SIGNING_KEY;
+
+/// Connections to the mail server, summed over all workers.
+const SMTP_CONNECTIONS: usize = 32;
+
+/// The number of workers and of concurrent jobs per worker, written as `1x200`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tuning {
+    workers: usize,
+    concurrency: usize,
+}
+
+/// The configurations to try. A quick run without a remembered one uses the first.
+const TUNINGS: [Tuning; 5] = [
+    Tuning { workers: 1, concurrency: 200 },
+    Tuning { workers: 1, concurrency: 100 },
+    Tuning { workers: 1, concurrency: 50 },
+    Tuning { workers: 1, concurrency: 400 },
+    Tuning { workers: 2, concurrency: 100 },
+];
+
+impl fmt::Display for Tuning {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}x{}", self.workers, self.concurrency)
+    }
+}
+
+impl FromStr for Tuning {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        let count = |part: &str| part.parse().ok().map(NonZeroUsize::get);
+        text.split_once('x')
+            .and_then(|(workers, concurrency)| {
+                Some(Self { workers: count(workers)?, concurrency: count(concurrency)? })
+            })
+            .with_context(|| format!("expected WORKERSxCONCURRENCY, such as 1x200, found {text}"))
+    }
+}
+
+/// How BullMQ's configuration is chosen.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum TuningChoice {
+    /// The fastest that an earlier run found. If there is none, the same as [`Self::Tune`].
+    Remembered,
+    /// Tries each configuration, and remembers the fastest.
+    Tune,
+    Given(Tuning),
+}
+
+impl FromStr for TuningChoice {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        if text == "tune" { Ok(Self::Tune) } else { text.parse().map(Self::Given) }
+    }
+}
+
+/// Chooses the configuration. A trial of one sends `count` messages.
+pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -> Result<Tuning> {
+    let path = target_dir().join(match sink {
+        Sink::Webhook(_) => "bench/bullmq-webhook.txt",
+        Sink::Smtp(_) => "bench/bullmq-smtp.txt",
+    });
+    let remembered = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse::<Tuning>().ok());
+    match (plan.bullmq, remembered) {
+        (TuningChoice::Given(tuning), _) | (TuningChoice::Remembered, Some(tuning)) => Ok(tuning),
+        (TuningChoice::Remembered, None) if plan.is_quick => Ok(TUNINGS[0]),
+        (TuningChoice::Remembered | TuningChoice::Tune, _) => {
+            let fastest = find_fastest("BullMQ", &TUNINGS, async |tuning| run(sink, tuning, count).await).await?;
+            // The trials of a quick run are too short to rely on later.
+            if !plan.is_quick {
+                fs::write(path, fastest.to_string())?;
+            }
+            Ok(fastest)
+        }
+    }
+}
+
+struct BullMq {
+    /// The front end comes first.
+    servers: Vec<ChildServer>,
+    redis: RedisServer,
+}
+
+pub(super) async fn run(sink: &Sink, tuning: Tuning, count: usize) -> Result<RunResult> {
+    let redis = RedisServer::start(Persistence::EverySecond).await?;
+    let port = redis.port().to_string();
+    let mut servers = vec![ChildServer::start("bullmq-api", node_command("api.js").arg(&port)).await?];
+    for _ in 0..tuning.workers {
+        let mut worker = node_command("worker.js");
+        worker.arg(&port).arg(tuning.concurrency.to_string());
+        let smtp_connections = SMTP_CONNECTIONS.div_ceil(tuning.workers).to_string();
+        match sink {
+            Sink::Webhook(_) => worker.args(["http", sink.address()]).env("SIGNING_KEY", SIGNING_KEY),
+            Sink::Smtp(_) => worker.args(["smtp", sink.address(), &smtp_connections]),
+        };
+        servers.push(ChildServer::start("bullmq-worker", &mut worker).await?);
+    }
+    let mut bullmq = BullMq { servers, redis };
+    let result = measure(&mut bullmq, sink, count).await?;
+    for server in bullmq.servers {
+        server.stop().await?;
+    }
+    bullmq.redis.stop().await?;
+    Ok(result)
+}
+
+fn node_command(script: &str) -> Command {
+    let mut command = Command::new("node");
+    command.current_dir(target_dir().join("bench/node")).env("NODE_ENV", "production").arg(script);
+    command
+}
+
+impl System for BullMq {
+    type Messages = HttpLoad;
+
+    fn prepare(&self, sink: &Sink, numbers: Range<usize>) -> HttpLoad {
+        http_load(vec![self.servers[0].address.clone()], numbers, |number| sink.notification(number))
+    }
+
+    async fn submit(&mut self, load: &HttpLoad) -> Result<Instant> {
+        Ok(load.run().await?.started)
+    }
+
+    fn cpu_times(&self) -> Result<CpuTimes> {
+        let server = self.servers.iter().map(ChildServer::cpu_time).sum::<Result<_>>()?;
+        Ok(CpuTimes { server, redis: self.redis.cpu_time()?, postgres: Duration::ZERO })
+    }
+}

@@ -1,0 +1,54 @@
+//! The `belfry` binary under test, and which benchmarks it can run.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use crate::child::target_dir;
+use crate::email_api_sink::{EmailApiSink, RESEND};
+use crate::installation::Installation;
+use crate::stores::StoreKind;
+
+#[derive(Clone)]
+pub(crate) struct Program {
+    pub path: PathBuf,
+    /// Whether it was named with `--program`, and may therefore be an older version.
+    is_given: bool,
+}
+
+impl Program {
+    /// Finds the given binary or, by default, the release build of this checkout.
+    pub(crate) fn locate(given_path: Option<String>) -> Result<Self> {
+        let is_given = given_path.is_some();
+        let path = given_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
+        let path = path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))?;
+        Ok(Self { path, is_given })
+    }
+
+    /// Whether the program has the feature that a benchmark needs. An older version refuses to start with the feature's
+    /// configuration keys.
+    pub(crate) async fn can_run(&self, benchmark: &str) -> Result<bool> {
+        if !self.is_given {
+            return Ok(true);
+        }
+        match benchmark {
+            "history" | "history-memory" | "search" => self.starts_with("[history]\nmove_after = \"1m\"\n").await,
+            "templates" => self.starts_with("[templates]\nstored = []\n").await,
+            "workflows" => self.starts_with("[workflows]\n").await,
+            "email-api" => {
+                let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
+                self.starts_with(&sink.config()).await
+            }
+            _ => Ok(true),
+        }
+    }
+
+    async fn starts_with(&self, config: &str) -> Result<bool> {
+        if let Ok(installation) = Installation::start(self, StoreKind::Sqlite, config, &[]).await {
+            return installation.stop().await.map(|()| true);
+        }
+        // A program that does not start at all is an error, not a missing feature.
+        Installation::start(self, StoreKind::Sqlite, "", &[]).await?.stop().await.map(|()| false)
+    }
+}
