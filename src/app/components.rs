@@ -173,7 +173,9 @@ impl AppComponents {
     ) -> Result<(Engine, Option<FanOutWorker>), StoreError> {
         self.register_sinks(config).await;
         let engine = self.start_engine(config, receipt_receiver, intake).await?;
+        intake.attach_worker(engine.local_worker());
         self.start_mailbox_reader(intake);
+        self.start_history(config);
         self.tasks.spawn(
             "steering",
             Box::pin(self.policy_manager.clone().poll_overrides(engine.clone(), self.clock.clone())),
@@ -306,7 +308,7 @@ pub(super) async fn open_vault(config: &Config, stores: &Stores) -> Result<Arc<V
     Ok(Vault::new(stores.documents.clone(), Arc::new(SystemClock), config.encryption.keys(), &installation_secret))
 }
 
-fn generate_secret() -> [u8; 32] {
+pub(super) fn generate_secret() -> [u8; 32] {
     let mut secret = [0; 32];
     for chunk in secret.chunks_exact_mut(8) {
         chunk.copy_from_slice(&SystemRng.next_u64().to_be_bytes());

@@ -15,7 +15,7 @@ use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, Owner, WriteRe
 use belfry_core::ports::provider::{CallContext, UpstreamService};
 use belfry_domain::admission::{AdmissionVerdict, check_still_wanted};
 use belfry_domain::caps::Cap;
-use belfry_domain::delivery::{DeferReason, ParkReason};
+use belfry_domain::delivery::{DeferReason, ParkReason, State};
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{ChannelKind, Class, Delivery, DeliveryEvent, Lane, Outcome, Reason, ReasonCode, UnixMs};
 use futures::FutureExt;
@@ -30,7 +30,7 @@ use crate::leases::{HeldLease, LeaseGuard};
 use crate::permits::ClaimPermit;
 use crate::rate_limiter::RatePermit;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult, SharedState};
-use crate::{EngineState, services, suppressions};
+use crate::{EngineState, SoloAttemptGuard, services, suppressions};
 
 /// How long to defer a delivery whose class or provider is not, or no longer, configured.
 const UNCONFIGURED_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(30);
@@ -40,9 +40,30 @@ const VERSION_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(
 /// Retry delay when suppressions and preferences cannot be read.
 const CONSENT_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 
+/// Starts an attempt in a task of its own.
+pub(super) fn spawn(
+    engine: &SharedState,
+    claim: (Box<Claim>, ConsentLookup),
+    lease_guard: LeaseGuard,
+    permits: (ClaimPermit, Option<RatePermit>),
+    solo_guard: Option<SoloAttemptGuard>,
+) {
+    let telemetry = engine.deps.telemetry.clone();
+    // Not an async block, which would reserve space for the attempt's future twice.
+    let task = AssertUnwindSafe(run(engine.clone(), claim, lease_guard, permits)).catch_unwind().map(move |result| {
+        // A panic outside the provider call cannot leave a sent message unrecorded. The lease expires, and a message
+        // that panics every time is parked as poison.
+        if result.is_err() {
+            telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
+        }
+        drop(solo_guard);
+    });
+    engine.deps.tasks.spawn("attempt", Box::pin(task));
+}
+
 /// Runs one attempt to completion. The permit is released when the call ends, and the lease guard once the outcome is
 /// recorded.
-pub(super) async fn run(
+async fn run(
     engine: SharedState,
     (claim, consent): (Box<Claim>, ConsentLookup),
     lease_guard: LeaseGuard,
@@ -134,6 +155,11 @@ async fn record_outcome(
 ) -> Option<Arc<Delivery>> {
     let pending_bounce = suppressions::detect_bounce(engine, &claimed.delivery, &event);
     let SettleResult::Done(settled_delivery) = engine.settle(claimed, event).await else { return None };
+    if matches!(settled_delivery.state, State::Accepted | State::Delivered)
+        && let Some(counter) = engine.deps.telemetry.outcome_counter()
+    {
+        counter.record_sent(&settled_delivery, &claim.notification, engine.deps.clock.now());
+    }
     if let Some(template) = claim.notification.template.as_ref().filter(|_| !settled_delivery.state.is_waiting()) {
         engine.deps.telemetry.record(&TelemetryEvent::TemplateUsed {
             template: template.name.clone(),

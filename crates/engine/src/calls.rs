@@ -12,6 +12,9 @@ use crate::permits::available_permits;
 
 /// How much of a provider's call time is covered by prefetched claims. Must be longer than a claim takes.
 const PREFETCH_WINDOW: Duration = Duration::from_millis(10);
+/// How much more of a provider's call time is covered by claims made at accept. Their permits are taken before the
+/// store call, so this must be longer than an accept and a consent lookup take on a busy node.
+const ACCEPT_WINDOW: Duration = Duration::from_millis(40);
 const MAX_PREFETCH: u16 = 256;
 
 const PRIORITY_COUNT: usize = Priority::ALL.len();
@@ -183,12 +186,19 @@ impl CallLimiter {
     /// [`PREFETCH_WINDOW`]. A prefetched claim waits no longer than that, so prefetching barely shortens the time in
     /// which a delivery can be cancelled.
     pub(super) fn claim_limit(&self, provider: &str, concurrency: u16) -> u16 {
+        self.claim_and_accept_limits(provider, concurrency).0
+    }
+
+    /// Returns [`Self::claim_limit`], and how many claims made at accept may be held besides: the calls that the
+    /// provider will finish within [`ACCEPT_WINDOW`].
+    pub(super) fn claim_and_accept_limits(&self, provider: &str, concurrency: u16) -> (u16, u16) {
         let average_us = self.lock().get(provider).map_or(0, |semaphore| semaphore.average_call_us);
-        let window_us = u64::from(concurrency) * u64::try_from(PREFETCH_WINDOW.as_micros()).unwrap_or(0);
-        // No average exists until the provider has answered once.
-        let prefetch_count = window_us.checked_div(average_us).unwrap_or(1);
-        let prefetch_count = u16::try_from(prefetch_count).unwrap_or(u16::MAX).clamp(1, MAX_PREFETCH);
-        concurrency.saturating_add(prefetch_count)
+        let calls_within = |window: Duration| {
+            let window_us = u64::from(concurrency) * u64::try_from(window.as_micros()).unwrap_or(0);
+            // No average exists until the provider has answered once.
+            u16::try_from(window_us.checked_div(average_us).unwrap_or(0)).unwrap_or(u16::MAX).min(MAX_PREFETCH)
+        };
+        (concurrency.saturating_add(calls_within(PREFETCH_WINDOW).max(1)), calls_within(ACCEPT_WINDOW))
     }
 }
 
@@ -249,12 +259,14 @@ mod tests {
     #[test]
     fn prefetch_matches_the_calls_that_finish_soon() {
         let limiter = CallLimiter::default();
-        assert_eq!(limiter.claim_limit("main", 8), 9);
-        for (call_us, expected) in [(200, 264), (500, 168), (20_000, 12), (100_000, 9), (5_000_000, 9)] {
+        assert_eq!(limiter.claim_and_accept_limits("main", 8), (9, 0));
+        for (call_us, expected) in
+            [(200, (264, 256)), (500, (168, 256)), (20_000, (12, 16)), (100_000, (9, 3)), (5_000_000, (9, 0))]
+        {
             let limiter = CallLimiter::default();
             limiter.lock().entry("main".into()).or_default();
             limiter.record_duration("main", Duration::from_micros(call_us));
-            assert_eq!(limiter.claim_limit("main", 8), expected, "{call_us} µs");
+            assert_eq!(limiter.claim_and_accept_limits("main", 8), expected, "{call_us} µs");
         }
     }
 }

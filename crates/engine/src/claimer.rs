@@ -1,15 +1,15 @@
 //! Claims due deliveries in every lane that has a free permit and a closed circuit, and starts an attempt for each
 //! claim. One store call covers all lanes.
 
-use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::deliveries::{ClaimBatch, ClaimRequest, DueUrgency, MAX_BATCH_ITEMS};
+use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, DueUrgency, MAX_BATCH_ITEMS};
+use belfry_domain::pause::Pause;
 use belfry_domain::{Lane, Priority};
-use futures::FutureExt;
+use futures::future::OptionFuture;
 
 use crate::batcher::BATCH_LINGER;
 use crate::health::CallAllowance;
@@ -31,10 +31,10 @@ pub(super) async fn run(engine: SharedState) {
         }
         // Subscribe before reading any state, so that no change in between is missed.
         let permit_freed = engine.permits.permit_freed();
-        let (lanes, recheck_at) = claimable_lanes(&engine);
+        let ClaimableLanes { lanes, recheck_at, awaits_permit } = claimable_lanes(&engine);
         if lanes.is_empty() {
             drop(claim_guard);
-            wait_for_work(&engine, permit_freed, recheck_at, false).await;
+            wait_for_work(&engine, Some(permit_freed), recheck_at, false).await;
             continue;
         }
         let is_solo = !got_claims
@@ -53,7 +53,8 @@ pub(super) async fn run(engine: SharedState) {
                 }
                 if started_count == 0 && !is_solo {
                     let wake_at = next_due.map_or(recheck_at, |wake_at| wake_at.min(recheck_at));
-                    wait_for_work(&engine, permit_freed, wake_at, true).await;
+                    // Otherwise every delivery that was claimed at accept would be followed by an empty claim request.
+                    wait_for_work(&engine, awaits_permit.then_some(permit_freed), wake_at, true).await;
                 }
             }
             Err(error) => {
@@ -76,7 +77,7 @@ async fn linger(engine: &SharedState) {
             urgency = engine.deps.deliveries.wait_for_due() => if urgency == DueUrgency::Ordinary { continue },
         }
         let _claim_guard = engine.permits.begin_claim();
-        let (mut lanes, _) = claimable_lanes(engine);
+        let mut lanes = claimable_lanes(engine).lanes;
         lanes.retain(|(lane, _)| lane.priority == Priority::High);
         // A store failure is reported by the next claim across all lanes.
         if engine.is_draining() || (!lanes.is_empty() && claim_and_start(engine, &lanes, false).await.is_err()) {
@@ -85,15 +86,24 @@ async fn linger(engine: &SharedState) {
     }
 }
 
-/// Returns the lanes that have free permits and a closed circuit, with their claim limits, and the latest time to check
-/// again.
-fn claimable_lanes(engine: &SharedState) -> (Vec<(Lane, u16)>, MonotonicTime) {
+struct ClaimableLanes {
+    /// The lanes that have free permits and a closed circuit, with their claim limits.
+    lanes: Vec<(Lane, u16)>,
+    /// The latest time to check again.
+    recheck_at: MonotonicTime,
+    /// Whether a lane was left out that a freed permit may make claimable.
+    awaits_permit: bool,
+}
+
+fn claimable_lanes(engine: &SharedState) -> ClaimableLanes {
     let policy = engine.policy();
     let now = engine.deps.clock.monotonic();
     let mut recheck_at = now + engine.settings.poll_interval;
-    let mut lanes = Vec::new();
+    let (mut lanes, mut awaits_permit) = (Vec::new(), false);
     // Claim nothing until the pauses are loaded: a restart while the store hangs must not send paused messages.
-    let Some(pauses) = engine.deps.pauses.snapshot() else { return (lanes, recheck_at) };
+    let Some(pauses) = engine.deps.pauses.snapshot() else {
+        return ClaimableLanes { lanes, recheck_at, awaits_permit };
+    };
     for (provider_name, provider) in &policy.providers {
         let allowance = engine.rate_limiter.allowance(provider_name, provider.pace.as_ref(), now);
         recheck_at = allowance.recheck_at.map_or(recheck_at, |rate_recheck_at| recheck_at.min(rate_recheck_at));
@@ -107,12 +117,11 @@ fn claimable_lanes(engine: &SharedState) -> (Vec<(Lane, u16)>, MonotonicTime) {
             }
             CallAllowance::Trial => {
                 let is_busy = provider_lanes(provider_name).any(|lane| engine.permits.held_in_lane(&lane) > 0);
+                awaits_permit |= is_busy;
                 // Allow one trial call, from whichever lane has work, highest priority first.
-                if !is_busy {
-                    for lane in provider_lanes(provider_name) {
-                        let trial_limit = allowance.for_priority(lane.priority).min(1);
-                        lanes.push((lane, trial_limit));
-                    }
+                for lane in provider_lanes(provider_name).filter(|_| !is_busy) {
+                    let trial_limit = allowance.for_priority(lane.priority).min(1);
+                    lanes.push((lane, trial_limit));
                 }
                 continue;
             }
@@ -132,13 +141,37 @@ fn claimable_lanes(engine: &SharedState) -> (Vec<(Lane, u16)>, MonotonicTime) {
     if engine.permits.is_backed_up() {
         lanes.clear();
     }
-    let wall_now = engine.deps.clock.now();
+    without_blocked_lanes(engine, pauses.rules(), ClaimableLanes { lanes, recheck_at, awaits_permit })
+}
+
+/// Removes the lanes that are paused or have no free permit.
+fn without_blocked_lanes(engine: &SharedState, pauses: &[Pause], claimable: ClaimableLanes) -> ClaimableLanes {
+    let ClaimableLanes { mut lanes, mut recheck_at, mut awaits_permit } = claimable;
+    let (policy, now, wall_now) = (engine.policy(), engine.deps.clock.monotonic(), engine.deps.clock.now());
     lanes.retain(|(lane, claim_limit)| {
-        *claim_limit > 0 && !pauses::is_lane_paused(&policy, pauses.rules(), lane, wall_now)
+        let is_paused = pauses::is_lane_paused(&policy, pauses, lane, wall_now);
+        let is_claimable = *claim_limit > 0 && !is_paused;
+        if !is_claimable {
+            engine.permits.set_backlog(lane, !is_paused);
+            awaits_permit |= !is_paused;
+        }
+        is_claimable
     });
-    recheck_at = pauses::time_until_next_end(pauses.rules(), wall_now)
+    recheck_at = pauses::time_until_next_end(pauses, wall_now)
         .map_or(recheck_at, |time_until_end| recheck_at.min(now + time_until_end));
-    (lanes, recheck_at)
+    ClaimableLanes { lanes, recheck_at, awaits_permit }
+}
+
+/// Records which lanes may have more work due than the claim request could take.
+fn record_backlogs(engine: &SharedState, lanes: &[(Lane, u16)], claims: &[Claim]) {
+    for (lane, limit) in lanes {
+        let provider_claims = claims.iter().filter(|claim| claim.delivery.lane.provider == lane.provider);
+        let lane_count = provider_claims.clone().filter(|claim| claim.delivery.lane.priority == lane.priority).count();
+        let provider_lanes = lanes.iter().filter(|(other_lane, _)| other_lane.provider == lane.provider);
+        let provider_limit = provider_lanes.map(|(_, limit)| usize::from(*limit)).max().unwrap_or(0);
+        let has_backlog = lane_count >= usize::from(*limit) || provider_claims.count() >= provider_limit;
+        engine.permits.set_backlog(lane, has_backlog);
+    }
 }
 
 /// Claims deliveries and starts their attempts. Returns the number started and the next due time on the monotonic
@@ -163,7 +196,10 @@ async fn claim_and_start(
     };
     let ClaimBatch { claims, next_due } = response;
     let started_count = claims.len();
-    let consent_lookup = consent::load_for_claims(engine, &claims);
+    if !is_solo {
+        record_backlogs(engine, lanes, &claims);
+    }
+    let consent_lookup = consent::load_for_claims(engine, claims.iter());
     for claim in claims {
         let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
         let permit = engine.permits.acquire(&claim.delivery.lane);
@@ -172,19 +208,13 @@ async fn claim_and_start(
             engine.solo_running.store(true, Ordering::SeqCst);
             SoloAttemptGuard(engine.clone())
         });
-        let attempt =
-            attempt::run(engine.clone(), (Box::new(claim), consent_lookup.clone()), lease_guard, (permit, rate_permit));
-        let telemetry = engine.deps.telemetry.clone();
-        // Not an async block, which would reserve space for the attempt's future twice.
-        let task = AssertUnwindSafe(attempt).catch_unwind().map(move |result| {
-            // A panic outside the provider call cannot leave a sent message unrecorded. The lease expires, and a
-            // message that panics every time is parked as poison.
-            if result.is_err() {
-                telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
-            }
-            drop(solo_guard);
-        });
-        engine.deps.tasks.spawn("attempt", Box::pin(task));
+        attempt::spawn(
+            engine,
+            (Box::new(claim), consent_lookup.clone()),
+            lease_guard,
+            (permit, rate_permit),
+            solo_guard,
+        );
     }
     let now = engine.deps.clock.now();
     Ok((started_count, next_due.map(|due_at| engine.deps.clock.monotonic() + due_at.since(now))))
@@ -193,7 +223,7 @@ async fn claim_and_start(
 /// Waits until there may be work: a wake-up, a freed permit, a circuit change, the next due time or the poll interval.
 async fn wait_for_work(
     engine: &SharedState,
-    permit_freed: tokio::sync::futures::OwnedNotified,
+    permit_freed: Option<tokio::sync::futures::OwnedNotified>,
     deadline: MonotonicTime,
     watch_store: bool,
 ) {
@@ -207,7 +237,7 @@ async fn wait_for_work(
     tokio::select! {
         biased;
         () = engine.wake_claimer.notified() => {}
-        () = permit_freed => {}
+        Some(()) = OptionFuture::from(permit_freed) => {}
         () = due_changed => {}
         () = engine.deps.clock.sleep_until(deadline) => engine.solo_may_be_due.store(true, Ordering::Relaxed),
     }

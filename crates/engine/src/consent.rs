@@ -33,9 +33,9 @@ impl BatchConsent {
 /// One shared consent lookup for a whole claim batch, started by the first attempt that awaits it.
 pub(super) type ConsentLookup = futures::future::Shared<BoxFuture<'static, Arc<BatchConsent>>>;
 
-pub(super) fn load_for_claims(engine: &SharedState, claims: &[Claim]) -> ConsentLookup {
+pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<Item = &'a Claim>) -> ConsentLookup {
     let policy = engine.policy();
-    let queries = claims.iter().filter_map(|claim| {
+    let queries = claims.filter_map(|claim| {
         let is_required = policy.classes.get(&claim.delivery.class).is_some_and(|class| class.required);
         let phone_hashes = || engine.deps.renderer.phone_hashes(claim.inputs.as_deref().unwrap_or_default());
         let query =

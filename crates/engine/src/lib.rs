@@ -2,6 +2,7 @@
 //! abandoned by other workers. State transitions are decided by [`belfry_domain::step`], not here. Depends on the
 //! ports, the domain and content, but not on any store, provider or HTTP code.
 
+mod accept_offers;
 mod admission;
 mod attempt;
 mod batcher;
@@ -27,6 +28,7 @@ mod receipts;
 mod refusals;
 mod render;
 mod renewer;
+mod resume;
 mod sender_stop;
 mod services;
 mod settle;
@@ -34,13 +36,14 @@ mod suppressions;
 mod sweeper;
 mod token_restore;
 mod tokens;
+mod unanswered_offers;
 mod unknown_outcomes;
 
 pub use self::pauses::is_lane_paused;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -51,6 +54,7 @@ use belfry_core::policy::sender_refusals::SenderRefusal;
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
+use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{BoxFuture, Clock, MonotonicTime, Rng, TaskSpawner};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
@@ -175,6 +179,8 @@ pub(crate) struct EngineState {
     settings: EngineSettings,
     leases: leases::LeaseTable,
     permits: permits::Permits,
+    accept_offers: accept_offers::AcceptOffers,
+    unanswered_offers: unanswered_offers::UnansweredOffers,
     rate_limiter: rate_limiter::SendRateLimiter,
     call_slots: calls::CallLimiter,
     /// Limits how many attempts may be writing their at-most-once mark or cap reservations before their call.
@@ -227,9 +233,13 @@ impl Engine {
     ) -> Self {
         let (settler, settle_loops) = settle::Settler::new(deps.clone());
         let (cap_writer, cap_loops) = caps::CapWriter::new(&deps);
+        let worker_name = roles.work.then_some(settings.worker_name.as_str());
+        let accept_offers = accept_offers::AcceptOffers::new(worker_name, deps.rng.next_u64());
         let state = Arc::new(EngineState {
             leases: leases::LeaseTable::new(deps.clock.clone()),
             permits: permits::Permits::default(),
+            accept_offers,
+            unanswered_offers: unanswered_offers::UnansweredOffers::default(),
             rate_limiter: rate_limiter::SendRateLimiter::default(),
             call_slots: calls::CallLimiter::default(),
             pre_call_slots: calls::CallLimiter::default(),
@@ -257,6 +267,9 @@ impl Engine {
             state.start_worker_tasks(settle_loops, receipts);
             cap_loops.start(&state);
         }
+        if roles.sweep {
+            state.spawn_supervised("resume", resume::run);
+        }
         match roles {
             EngineRoles { sweep: true, purge: true, .. } => state.spawn_supervised("sweeper", sweeper::run::<true>),
             EngineRoles { sweep: true, .. } => state.spawn_supervised("sweeper", sweeper::run::<false>),
@@ -265,6 +278,13 @@ impl Engine {
             EngineRoles { .. } => {}
         }
         Self { state }
+    }
+
+    /// Returns the handle through which this node's accept path lets the engine claim new deliveries. An engine
+    /// without the `work` role claims none.
+    #[must_use]
+    pub fn local_worker(&self) -> Weak<dyn LocalWorker> {
+        Arc::<EngineState>::downgrade(&self.state)
     }
 
     /// Stops claiming, waits up to `grace` for in-flight calls, then aborts them. Calls that were already committed
@@ -279,6 +299,12 @@ impl Engine {
         if !state.wait_until_idle(deadline).await {
             state.abort_calls.send_replace(true);
             state.wait_until_idle(deadline + settle_grace).await;
+        }
+        // Claims that cannot be released in time expire with their leases.
+        tokio::select! {
+            biased;
+            _ = unanswered_offers::release_stored(state) => {}
+            () = clock.sleep_until((clock.monotonic() + settle_grace).min(deadline + settle_grace)) => {}
         }
         rate_limiter::release_shares(state).await;
     }
@@ -333,6 +359,8 @@ impl EngineState {
         });
         self.spawn_supervised("pacer", rate_limiter::run);
         self.spawn_supervised("claimer", claimer::run);
+        self.spawn_supervised("accepted claims", accept_offers::start_attempts);
+        self.spawn_supervised("unanswered offers", unanswered_offers::run);
         self.spawn_supervised("renewer", renewer::run);
         self.spawn_supervised("sparing", token_restore::run);
         let receiver = Arc::new(tokio::sync::Mutex::new(receipts));

@@ -1,8 +1,11 @@
 //! Limits how many claims a node holds, per provider and priority. Waiting deliveries hold no claim, so claims are only
 //! requested for lanes with a free permit. Some permits are always reserved for high priority.
+//!
+//! Claims made at accept have a pool of their own, so that they neither starve the claimer nor wait for it. When that
+//! pool is used up, they borrow from the claimer's while it has no request in flight.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_domain::{Lane, Priority};
@@ -12,15 +15,44 @@ use tokio::sync::futures::OwnedNotified;
 /// Claiming stops when this many outcomes are waiting to be written.
 const MAX_PENDING_SETTLES: usize = 512;
 
-/// Number of claims held for one provider, by priority.
-type ClaimCounts = Arc<[AtomicU16; Priority::ALL.len()]>;
+/// A pool with fewer permits cannot be divided among the priorities.
+const MIN_POOL_SIZE: u16 = 3;
+
+#[derive(Clone, Copy)]
+enum Pool {
+    Claimer,
+    Accept,
+}
+
+/// The permits of one provider's lanes.
+#[derive(Default)]
+struct ProviderPermits {
+    /// Number of permits in use, by pool and priority.
+    in_use: [[AtomicU16; Priority::ALL.len()]; 2],
+    /// By priority: whether the claimer last had too few permits to take everything that may be due.
+    has_backlog: [AtomicBool; Priority::ALL.len()],
+}
+
+impl ProviderPermits {
+    fn counter(&self, pool: Pool, priority: Priority) -> &AtomicU16 {
+        &self.in_use[pool as usize][priority as usize]
+    }
+
+    fn available(&self, pool: Pool, priority: Priority, pool_size: u16) -> u16 {
+        available_permits(priority, pool_size, |level| self.counter(pool, level).load(Ordering::SeqCst))
+    }
+
+    fn has_backlog_at_or_above(&self, priority: Priority) -> bool {
+        Priority::ALL.iter().any(|level| *level <= priority && self.has_backlog[*level as usize].load(Ordering::SeqCst))
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Permits(Arc<PermitState>);
 
 #[derive(Default)]
 struct PermitState {
-    claim_counts: Mutex<BTreeMap<String, ClaimCounts>>,
+    providers: Mutex<BTreeMap<String, Arc<ProviderPermits>>>,
     /// Claim requests in flight. They may still return work that has not started.
     claim_request_count: AtomicUsize,
     /// Outcomes that are being written.
@@ -58,14 +90,15 @@ impl Drop for SettleGuard {
 
 /// A claim's permit, held until its call ends. Released on drop, however the task ends.
 pub(super) struct ClaimPermit {
-    claim_counts: ClaimCounts,
+    provider: Arc<ProviderPermits>,
+    pool: Pool,
     priority: Priority,
     state: Arc<PermitState>,
 }
 
 impl Drop for ClaimPermit {
     fn drop(&mut self) {
-        let previous_count = self.claim_counts[self.priority as usize].fetch_sub(1, Ordering::SeqCst);
+        let previous_count = self.provider.counter(self.pool, self.priority).fetch_sub(1, Ordering::SeqCst);
         self.state.permit_freed.notify_waiters();
         if previous_count == 1 {
             self.state.work_ended.notify_waiters();
@@ -87,8 +120,7 @@ fn reserved_above(priority: Priority, concurrency: u16) -> u16 {
 /// them. High priority may take its reserve even if the others exceed their share, which happens when one claim request
 /// covers several of their lanes.
 pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: impl Fn(Priority) -> u16) -> u16 {
-    // With fewer than three permits, the reserves would leave one lane with none.
-    let concurrency = concurrency.max(3);
+    let concurrency = concurrency.max(MIN_POOL_SIZE);
     let remaining_at = |level: Priority| {
         let in_use_at_or_below: u16 = Priority::ALL
             .iter()
@@ -106,17 +138,21 @@ pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: im
 }
 
 impl Permits {
-    fn lock_claim_counts(&self) -> MutexGuard<'_, BTreeMap<String, ClaimCounts>> {
-        self.0.claim_counts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_providers(&self) -> MutexGuard<'_, BTreeMap<String, Arc<ProviderPermits>>> {
+        self.0.providers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn held_count(&self, provider: &str, priority: Priority) -> u16 {
-        self.lock_claim_counts().get(provider).map_or(0, |counts| counts[priority as usize].load(Ordering::SeqCst))
+    fn provider(&self, name: &str) -> Arc<ProviderPermits> {
+        crate::with_entry(&mut self.lock_providers(), name, |permits| permits.clone())
     }
 
-    /// Returns how many more claims a lane may hold.
+    /// Returns how many more claims the claimer may hold in a lane.
     pub(super) fn available(&self, lane: &Lane, concurrency: u16) -> u16 {
-        available_permits(lane.priority, concurrency, |priority| self.held_count(&lane.provider, priority))
+        self.provider(&lane.provider).available(Pool::Claimer, lane.priority, concurrency)
+    }
+
+    pub(super) fn set_backlog(&self, lane: &Lane, has_backlog: bool) {
+        self.provider(&lane.provider).has_backlog[lane.priority as usize].store(has_backlog, Ordering::SeqCst);
     }
 
     /// Returns a guard to hold while settling. Take it before releasing the claim's permit, so that the engine never
@@ -131,11 +167,38 @@ impl Permits {
         self.0.pending_settle_count.load(Ordering::SeqCst) >= MAX_PENDING_SETTLES
     }
 
+    /// Takes a permit for a claim that the claimer has made.
     pub(super) fn acquire(&self, lane: &Lane) -> ClaimPermit {
-        let claim_counts =
-            crate::with_entry(&mut self.lock_claim_counts(), &lane.provider, |claim_counts| claim_counts.clone());
-        claim_counts[lane.priority as usize].fetch_add(1, Ordering::SeqCst);
-        ClaimPermit { claim_counts, priority: lane.priority, state: self.0.clone() }
+        self.take(self.provider(&lane.provider), Pool::Claimer, lane.priority)
+    }
+
+    /// Takes a permit for a claim at accept, unless queued deliveries of the same or a higher priority are waiting for
+    /// one. `claim_limit` and `accept_limit` are the sizes of the two pools.
+    pub(super) fn try_acquire_for_offer(
+        &self,
+        lane: &Lane,
+        claim_limit: u16,
+        accept_limit: u16,
+    ) -> Option<ClaimPermit> {
+        // Under the lock, so that other offers, and a claim request that begins now, see this permit as taken.
+        crate::with_entry(&mut self.lock_providers(), &lane.provider, |permits| {
+            let has_room = |pool, pool_size| permits.available(pool, lane.priority, pool_size) > 0;
+            let pool = if permits.has_backlog_at_or_above(lane.priority) {
+                return None;
+            } else if accept_limit >= MIN_POOL_SIZE && has_room(Pool::Accept, accept_limit) {
+                Pool::Accept
+            } else if self.0.claim_request_count.load(Ordering::SeqCst) == 0 && has_room(Pool::Claimer, claim_limit) {
+                Pool::Claimer
+            } else {
+                return None;
+            };
+            Some(self.take(permits.clone(), pool, lane.priority))
+        })
+    }
+
+    fn take(&self, provider: Arc<ProviderPermits>, pool: Pool, priority: Priority) -> ClaimPermit {
+        provider.counter(pool, priority).fetch_add(1, Ordering::SeqCst);
+        ClaimPermit { provider, pool, priority, state: self.0.clone() }
     }
 
     /// Returns a guard to hold during a claim request. Take it before checking for a drain: a claim that arrived after
@@ -153,14 +216,18 @@ impl Permits {
 
     /// Returns the number of claims held in one lane.
     pub(super) fn held_in_lane(&self, lane: &Lane) -> u16 {
-        self.held_count(&lane.provider, lane.priority)
+        let permits = self.provider(&lane.provider);
+        [Pool::Claimer, Pool::Accept]
+            .map(|pool| permits.counter(pool, lane.priority).load(Ordering::SeqCst))
+            .iter()
+            .sum()
     }
 
     pub(super) fn in_flight(&self) -> usize {
-        let by_provider = self.lock_claim_counts();
+        let by_provider = self.lock_providers();
         by_provider
             .values()
-            .flat_map(|counts| counts.iter())
+            .flat_map(|permits| permits.in_use.iter().flatten())
             .map(|count| usize::from(count.load(Ordering::SeqCst)))
             .sum()
     }
@@ -213,6 +280,42 @@ mod tests {
         assert_eq!([&high_lane, &normal_lane, &low_lane].map(|lane| permits.available(lane, 8)), [2, 0, 0]);
         let _urgent: Vec<_> = (0..2).map(|_| permits.acquire(&high_lane)).collect();
         assert_eq!(permits.available(&high_lane, 8), 0);
+    }
+
+    fn take_all_offers(permits: &Permits, lane: &Lane, accept_limit: u16) -> Vec<ClaimPermit> {
+        std::iter::from_fn(|| permits.try_acquire_for_offer(lane, 8, accept_limit)).collect()
+    }
+
+    #[test]
+    fn offers_use_their_own_pool_first_and_never_the_high_priority_reserve() {
+        let [high_lane, normal_lane] = [Priority::High, Priority::Normal].map(|priority| Lane::new("main", priority));
+        let permits = Permits::default();
+        let _first_offer = permits.try_acquire_for_offer(&normal_lane, 8, 16).unwrap();
+        assert_eq!(permits.available(&normal_lane, 8), 6);
+        let _other_offers = take_all_offers(&permits, &normal_lane, 16);
+        assert_eq!((permits.in_flight(), permits.held_in_lane(&normal_lane)), (12 + 6, 12 + 6));
+        assert_eq!([&high_lane, &normal_lane].map(|lane| permits.available(lane, 8)), [2, 0]);
+    }
+
+    #[test]
+    fn offers_do_not_borrow_permits_that_a_claim_request_may_need() {
+        let (permits, lane) = (Permits::default(), Lane::new("main", Priority::Normal));
+        let claim_request = permits.begin_claim();
+        assert_eq!(take_all_offers(&permits, &lane, 16).len(), 12);
+        assert_eq!(take_all_offers(&permits, &lane, 0).len(), 0);
+        drop(claim_request);
+        assert_eq!(take_all_offers(&permits, &lane, 0).len(), 6);
+    }
+
+    #[test]
+    fn a_backlog_stops_offers_at_its_priority_and_below() {
+        let permits = Permits::default();
+        let lanes = [Priority::High, Priority::Normal, Priority::Low].map(|priority| Lane::new("main", priority));
+        let may_offer = || lanes.each_ref().map(|lane| permits.try_acquire_for_offer(lane, 8, 16).is_some());
+        permits.set_backlog(&lanes[1], true);
+        assert_eq!(may_offer(), [true, false, false]);
+        permits.set_backlog(&lanes[1], false);
+        assert_eq!(may_offer(), [true; 3]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::paces::{SHARE_LEASE, ShareRequest};
 use belfry_domain::pace::TokenBucket;
 use belfry_domain::warm_up::EffectivePace;
-use belfry_domain::{Pace, PacePlan, Priority, UnixMs};
+use belfry_domain::{Lane, Pace, PacePlan, Priority, UnixMs};
 
 use crate::settle::SharedState;
 
@@ -165,6 +165,18 @@ impl SendRateLimiter {
     pub(super) fn reserve(&self, provider: &str) -> Option<RatePermit> {
         lock_shares(&self.shares).get_mut(provider)?.bucket.as_mut()?.reserve();
         Some(RatePermit { shares: self.shares.clone(), provider: provider.to_owned(), is_consumed: false })
+    }
+
+    /// Reserves capacity for one claim in `lane`, if [`Self::allowance`] has any for it.
+    pub(super) fn try_reserve(&self, lane: &Lane, plan: &PacePlan, now: MonotonicTime) -> Option<RatePermit> {
+        let mut shares = lock_shares(&self.shares);
+        let share = shares.get_mut(&lane.provider).filter(|share| share.plan == *plan && now < share.expires_at)?;
+        let bucket = share.bucket.as_mut()?;
+        if RateAllowance::from_bucket(bucket, now).for_priority(lane.priority) == 0 {
+            return None;
+        }
+        bucket.reserve();
+        Some(RatePermit { shares: self.shares.clone(), provider: lane.provider.clone(), is_consumed: false })
     }
 
     /// Applies the current rate limits of `policy`. Returns events for limits that were added, removed or changed,

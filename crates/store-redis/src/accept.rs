@@ -4,13 +4,15 @@
 use std::sync::Weak;
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, MAX_BATCH_ITEMS, NewNotification};
 use belfry_core::ports::support::DuplicateRequest;
 use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{Lane, NotificationId, UnixMs};
+use belfry_domain::{NotificationId, UnixMs};
 use redis::Value;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::accept_claims::{Claimant, OFFERED_SIDE, WaitingDelivery};
 use crate::client::WaitFor;
 use crate::codec::{self, EncodedNotification, Result, corrupt};
 use crate::replies;
@@ -28,8 +30,9 @@ pub(super) struct AcceptItem {
     position: u64,
     /// The entry to record if the notification turns out to be a duplicate.
     duplicate_entry: String,
-    /// For each delivery that waits to be claimed: its lane, whether it must run solo, and its due time.
-    waiting_deliveries: Vec<(Lane, bool, UnixMs)>,
+    waiting_deliveries: Vec<WaitingDelivery>,
+    /// Set if the caller offers to claim any of the deliveries.
+    claimant: Option<Claimant>,
 }
 
 /// One caller's items for one shard.
@@ -43,6 +46,8 @@ pub(super) struct AcceptItemResult {
     outcome: AcceptResult,
     /// For a duplicate, the collapse groups of the original.
     collapse_groups: Vec<CollapseGroup>,
+    /// For a new notification, the deliveries that were queued or claimed.
+    waiting_deliveries: Vec<WaitingDelivery>,
 }
 
 /// The sending ends of the accept queues, one per shard.
@@ -79,30 +84,72 @@ fn batch_len(requests: &[ShardAcceptRequest]) -> usize {
     requests.iter().take_while(fits).count().max(1)
 }
 
+impl AcceptItem {
+    fn new(
+        new_notification: &NewNotification,
+        position: u64,
+        waiting_deliveries: Vec<WaitingDelivery>,
+        offer: Option<&ClaimOffer>,
+    ) -> Result<Self> {
+        let is_offered = waiting_deliveries.iter().any(|delivery| delivery.offer_position.is_some());
+        Ok(Self {
+            id: new_notification.notification.id,
+            encoded: EncodedNotification::new(new_notification)?,
+            position,
+            duplicate_entry: DuplicateRequest::encode_line(new_notification),
+            waiting_deliveries,
+            claimant: offer.filter(|_| is_offered).map(Claimant::new).transpose()?,
+        })
+    }
+
+    /// Moves the item's encoded values into the script's arguments.
+    fn move_into_args(&mut self, args: &mut Vec<Vec<u8>>) {
+        let EncodedNotification { notification, index_entries: entries, deliveries, attachments } =
+            std::mem::take(&mut self.encoded);
+        args.extend([decimal_arg(self.position), self.id.0.as_bytes().to_vec(), notification, entries]);
+        args.extend([std::mem::take(&mut self.duplicate_entry).into_bytes(), decimal_arg(deliveries.len() as u64)]);
+        args.push(self.claimant.as_mut().map(|claimant| std::mem::take(&mut claimant.script_arg)).unwrap_or_default());
+        for mut delivery in deliveries {
+            let is_offered = |waiting: &WaitingDelivery| waiting.offer_position.is_some() && waiting.id == delivery.id;
+            if self.waiting_deliveries.iter().any(is_offered) {
+                delivery.lane[0] = OFFERED_SIDE;
+            }
+            args.extend([
+                delivery.id.0.as_bytes().to_vec(),
+                delivery.value,
+                delivery.lane,
+                delivery.tenant,
+                signed_arg(delivery.due_at.0),
+            ]);
+        }
+        args.extend(attachments.iter().map(|attachment| attachment.content.to_vec()));
+    }
+}
+
 impl RedisStore {
-    /// Stores a batch of notifications and returns the results in input order.
+    /// Stores a batch of notifications and returns the results in input order, with the claims granted on `offer`.
     ///
     /// # Errors
     /// [`StoreError`]. Part of the batch may have been stored anyway; repeating the call finds it.
-    pub(super) async fn accept_all(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
-        let positions = self.allocate_positions(batch.len() as u64)..;
+    pub(super) async fn accept_all(
+        &self,
+        batch: Vec<NewNotification>,
+        offer: Option<&ClaimOffer>,
+    ) -> Result<AcceptedBatch> {
+        let (positions, now) = (self.allocate_positions(batch.len() as u64).., self.clock.now());
         let mut by_shard: Vec<(u16, Vec<usize>, Vec<AcceptItem>)> = Vec::new();
         let mut groups_per_notification = Vec::with_capacity(batch.len());
-        // Drop each notification while it is still in the CPU cache, rather than after the round trip.
-        for (position, (index, new_notification)) in positions.zip(batch.into_iter().enumerate()) {
-            let id = new_notification.notification.id;
-            let waiting = new_notification.deliveries.iter().filter(|delivery| delivery.state.is_waiting());
-            let waiting =
-                waiting.map(|delivery| (delivery.lane.clone(), delivery.must_run_alone(), delivery.due_at)).collect();
-            let item = AcceptItem {
-                id,
-                encoded: EncodedNotification::new(&new_notification)?,
-                position,
-                duplicate_entry: DuplicateRequest::encode_line(&new_notification),
-                waiting_deliveries: waiting,
-            };
-            groups_per_notification.push((new_notification.collapse_groups, new_notification.notification.dedup_until));
-            let shard = self.key_names.shard_of(&id.0);
+        let mut offered_batch = Vec::with_capacity(offer.map_or(0, |_| batch.len()));
+        for (position, (index, mut new_notification)) in positions.zip(batch.into_iter().enumerate()) {
+            let waiting_deliveries = WaitingDelivery::list(&new_notification, index, offer, now);
+            let item = AcceptItem::new(&new_notification, position, waiting_deliveries, offer)?;
+            let groups = std::mem::take(&mut new_notification.collapse_groups);
+            groups_per_notification.push((groups, new_notification.notification.dedup_until));
+            // Without an offer, drop each notification while it is still in the CPU cache.
+            if offer.is_some() {
+                offered_batch.push(new_notification);
+            }
+            let shard = self.key_names.shard_of(&item.id.0);
             match by_shard.iter_mut().find(|(queued_shard, ..)| *queued_shard == shard) {
                 Some((_, indexes, items)) => {
                     indexes.push(index);
@@ -121,23 +168,19 @@ impl RedisStore {
         let mut results: Vec<(usize, AcceptItemResult)> =
             input_indexes.into_iter().zip(shard_results.into_iter().flatten()).collect();
         results.sort_by_key(|(index, _)| *index);
-        let mut groups_to_raise = Vec::new();
-        for ((_, result), (requested_groups, remembered_until)) in results.iter().zip(groups_per_notification) {
-            match &result.outcome {
-                AcceptResult::Created => groups_to_raise
-                    .extend(requested_groups.into_iter().flatten().map(|group| (group, remembered_until))),
-                AcceptResult::Duplicate(record) => {
-                    let remembered_until = record.notification.dedup_until;
-                    groups_to_raise
-                        .extend(result.collapse_groups.iter().map(|group| (group.clone(), remembered_until)));
-                }
-                AcceptResult::Tombstoned(_) => {}
-            }
-        }
         // Raise collapse versions after storing the records. A caller that crashes in between retries the accept, and
         // duplicates reach this step too.
-        self.raise_collapse_versions(groups_to_raise).await?;
-        Ok(results.into_iter().map(|(_, result)| result.outcome).collect())
+        self.raise_collapse_versions(groups_to_raise(&results, groups_per_notification)).await?;
+        let claims = offer.map_or_else(Vec::new, |offer| {
+            let mut fences = vec![None; offer.deliveries.len()];
+            for delivery in results.iter().flat_map(|(_, result)| &result.waiting_deliveries) {
+                if let Some(position) = delivery.offer_position {
+                    fences[position] = delivery.fence;
+                }
+            }
+            offer.build_claims(offered_batch, &fences)
+        });
+        Ok(AcceptedBatch { results: results.into_iter().map(|(_, result)| result.outcome).collect(), claims })
     }
 
     async fn enqueue_accept(&self, shard: u16, items: Vec<AcceptItem>) -> Result<Vec<AcceptItemResult>> {
@@ -173,25 +216,11 @@ impl RedisStore {
         shard: u16,
         requests: &mut [ShardAcceptRequest],
     ) -> Result<Vec<Result<AcceptItemResult>>> {
-        let mut args = Vec::with_capacity(requests.iter().map(|request| request.items.len() * 11).sum::<usize>() + 1);
-        args.push(decimal_arg(0_u32));
-        for item in requests.iter_mut().flat_map(|request| &mut request.items) {
-            let EncodedNotification { notification, index_entries: entries, deliveries, attachments } =
-                std::mem::take(&mut item.encoded);
-            args.extend([decimal_arg(item.position), item.id.0.as_bytes().to_vec(), notification, entries]);
-            args.extend([std::mem::take(&mut item.duplicate_entry).into_bytes(), decimal_arg(deliveries.len() as u64)]);
-            for delivery in deliveries {
-                args.extend([
-                    delivery.id.0.as_bytes().to_vec(),
-                    delivery.value,
-                    delivery.lane,
-                    delivery.tenant,
-                    signed_arg(delivery.due_at.0),
-                ]);
-            }
-            args.extend(attachments.iter().map(|attachment| attachment.content.to_vec()));
-        }
-        let items: Vec<&AcceptItem> = requests.iter().flat_map(|request| &request.items).collect();
+        let mut items: Vec<&mut AcceptItem> = requests.iter_mut().flat_map(|request| &mut request.items).collect();
+        self.withdraw_offers_behind_backlog(shard, items.iter_mut().flat_map(|item| &mut item.waiting_deliveries));
+        let mut args = Vec::with_capacity(items.len() * 12 + 2);
+        args.extend([decimal_arg(0_u32), signed_arg(self.clock.now().0)]);
+        items.iter_mut().for_each(|item| item.move_into_args(&mut args));
         let keys = items.iter().map(|item| self.key_names.notification(item.id)).collect();
         let call = ShardCall { shard, script: &self.scripts.accept, keys, args, wait_for: WaitFor::Durable };
         let reply = self.run_on_shard(call).await;
@@ -199,32 +228,72 @@ impl RedisStore {
             // The reply was lost, so the items may have been stored.
             self.wake_shard(shard);
         }
-        let reply = reply?;
-        let recent_writes = &self.shards[usize::from(shard)].recent_writes;
-        recent_writes.record_accepts(self.clock.now(), items.iter().map(|item| item.id));
-        let [position, item_replies] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
+        self.process_accept_reply(shard, items, reply?)
+    }
+
+    /// Returns each item's result, records the granted claims and announces the queued deliveries.
+    fn process_accept_reply(
+        &self,
+        shard: u16,
+        items: Vec<&mut AcceptItem>,
+        reply: Vec<Value>,
+    ) -> Result<Vec<Result<AcceptItemResult>>> {
+        let now = self.clock.now();
+        self.shards[usize::from(shard)].recent_writes.record_accepts(now, items.iter().map(|item| item.id));
+        let [position, item_replies, claims] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
         self.observe_position(u64::try_from(replies::parse_i64(&position)?).unwrap_or(0));
         let item_replies = replies::into_list(item_replies)?;
         if item_replies.len() != items.len() {
             return Err(corrupt("a script reply"));
         }
-        let results: Vec<Result<AcceptItemResult>> =
-            items.iter().zip(item_replies).map(|(item, reply)| parse_accept_reply(item.id, reply)).collect();
-        let is_new = |result: &Result<AcceptItemResult>| {
-            matches!(result, Ok(AcceptItemResult { outcome: AcceptResult::Created, .. }))
-        };
-        let created_deliveries = items
-            .iter()
-            .zip(&results)
-            .filter(|(_, result)| is_new(result))
-            .flat_map(|(item, _)| &item.waiting_deliveries);
-        self.notify_enqueued(shard, created_deliveries.map(|(lane, solo, due_at)| (lane, *solo, *due_at)));
+        let mut claims = codec::read_claim_fences(&replies::into_bytes(claims)?)?.into_iter().peekable();
+        let mut results = Vec::with_capacity(items.len());
+        for (item, reply) in items.into_iter().zip(item_replies) {
+            let mut result = parse_accept_reply(item.id, reply);
+            if let Ok(AcceptItemResult { outcome: AcceptResult::Created, waiting_deliveries, .. }) = &mut result {
+                *waiting_deliveries = std::mem::take(&mut item.waiting_deliveries);
+                for delivery in waiting_deliveries {
+                    if let Some(claimant) = &item.claimant
+                        && let Some((_, fence)) = claims.next_if(|(id, _)| *id == delivery.id)
+                    {
+                        self.record_granted_claim((shard, now), claimant, delivery, fence);
+                    }
+                }
+            }
+            results.push(result);
+        }
+        let created = results.iter().flatten().flat_map(|result| &result.waiting_deliveries);
+        let queued = created.filter(|delivery| delivery.fence.is_none());
+        self.notify_enqueued(shard, queued.map(|delivery| (&delivery.lane, delivery.must_run_alone, delivery.due_at)));
         Ok(results)
     }
 }
 
+/// Returns the collapse groups of the new notifications and of the duplicates' originals, each with the time until
+/// which it is needed. `requested_groups` has the same order as `results`.
+fn groups_to_raise(
+    results: &[(usize, AcceptItemResult)],
+    requested_groups: Vec<(Vec<Option<CollapseGroup>>, UnixMs)>,
+) -> Vec<(CollapseGroup, UnixMs)> {
+    let mut groups = Vec::new();
+    for ((_, result), (requested_groups, remembered_until)) in results.iter().zip(requested_groups) {
+        match &result.outcome {
+            AcceptResult::Created => {
+                groups.extend(requested_groups.into_iter().flatten().map(|group| (group, remembered_until)));
+            }
+            AcceptResult::Duplicate(record) => {
+                let remembered_until = record.notification.dedup_until;
+                groups.extend(result.collapse_groups.iter().map(|group| (group.clone(), remembered_until)));
+            }
+            AcceptResult::Tombstoned(_) => {}
+        }
+    }
+    groups
+}
+
 fn parse_accept_reply(id: NotificationId, reply: Value) -> Result<AcceptItemResult> {
-    let without_groups = |outcome| AcceptItemResult { outcome, collapse_groups: Vec::new() };
+    let without_groups =
+        |outcome| AcceptItemResult { outcome, collapse_groups: Vec::new(), waiting_deliveries: Vec::new() };
     match reply {
         Value::Int(_) => Ok(without_groups(AcceptResult::Created)),
         Value::BulkString(tombstone) => {
@@ -232,7 +301,10 @@ fn parse_accept_reply(id: NotificationId, reply: Value) -> Result<AcceptItemResu
         }
         Value::Array(values) => {
             let (record, groups) = read_record(values)?.ok_or_else(|| corrupt("a record"))?;
-            Ok(AcceptItemResult { outcome: AcceptResult::Duplicate(Box::new(record)), collapse_groups: groups })
+            Ok(AcceptItemResult {
+                collapse_groups: groups,
+                ..without_groups(AcceptResult::Duplicate(Box::new(record)))
+            })
         }
         _ => Err(corrupt("a script reply")),
     }

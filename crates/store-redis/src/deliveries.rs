@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
+use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
     NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
@@ -18,7 +19,12 @@ use crate::store::RedisStore;
 impl DeliveryStore for RedisStore {
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
         self.ensure_clock_in_sync()?;
-        self.accept_all(batch).await
+        Ok(self.accept_all(batch, None).await?.results)
+    }
+
+    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
+        self.ensure_clock_in_sync()?;
+        self.accept_all(batch, Some(&offer)).await
     }
 
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch> {

@@ -5,6 +5,7 @@
 //! record's body.
 
 mod accept;
+mod accept_claims;
 mod admin;
 mod api_keys;
 mod broadcasts;
@@ -19,6 +20,7 @@ mod digests;
 mod documents;
 mod due;
 mod health;
+mod history;
 mod hold;
 mod installation;
 mod journal;

@@ -95,6 +95,9 @@ pub struct Shard {
     /// Number of consecutive calls that got no reply.
     consecutive_failures: AtomicUsize,
     due_cache: Mutex<LaneDueCache>,
+    /// Each non-empty lane's earliest due time at its last poll. Unlike `due_cache`, new deliveries do not invalidate
+    /// it, so it stays current while a lane is busy.
+    polled_due_times: Mutex<HashMap<Lane, UnixMs>>,
     /// Claim requests that got no reply but may have succeeded anyway.
     unconfirmed_claims: Mutex<VecDeque<UnconfirmedClaim>>,
     /// Whether another node is preferred for this shard, so that this node only claims work that has waited long.
@@ -242,6 +245,23 @@ impl Shard {
         self.due_cache.lock().unwrap_or_else(PoisonError::into_inner).version
     }
 
+    /// Whether the lane's last poll left a delivery that this node could have claimed by `due_by`.
+    #[must_use]
+    pub fn had_work_due_by(&self, lane: &Lane, due_by: UnixMs) -> bool {
+        let polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
+        polled_due_times.get(lane).is_some_and(|due_at| due_at.plus(self.claim_delay()) <= due_by)
+    }
+
+    fn record_polled_due_times(&self, due_states: &[((Lane, bool), LaneDueState)]) {
+        let mut polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
+        for ((lane, _), due_state) in due_states.iter().filter(|((_, alone), _)| !alone) {
+            match due_state {
+                LaneDueState::DueAt(at) => polled_due_times.insert(lane.clone(), *at),
+                LaneDueState::Empty | LaneDueState::Unknown => polled_due_times.remove(lane),
+            };
+        }
+    }
+
     /// Caches the result of a poll, unless the cache was invalidated after `version` was read.
     pub fn cache_due_states(
         &self,
@@ -249,6 +269,7 @@ impl Shard {
         polled_at: MonotonicTime,
         due_states: Vec<((Lane, bool), LaneDueState)>,
     ) {
+        self.record_polled_due_times(&due_states);
         let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
         if due_cache.version != version {
             return;

@@ -1,13 +1,28 @@
 //! Accepts notifications. The record doubles as the idempotency key table, so a duplicate is detected by its id alone.
 
 use crate::errors::DbError;
+use belfry_core::ports::claim_at_accept::ClaimOffer;
 use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, DueUrgency, NewNotification, Owner};
-use belfry_domain::Delivery;
+use belfry_domain::delivery::StateName;
+use belfry_domain::{Delivery, UnixMs};
 use rusqlite::params;
 
 use crate::database::{Result, SqliteCore};
 use crate::rows::{self, DeliveryColumns, Rollup, address_key, bounded_ms, delivery_key, notification_key, signed};
 use crate::{schema, sql};
+
+/// The fence of a delivery's first claim.
+const FIRST_FENCE: u64 = 1;
+
+/// A claim offer while its batch is being written.
+struct OfferProgress<'a> {
+    offer: &'a ClaimOffer,
+    now: UnixMs,
+    /// Index of the notification that is being written.
+    notification_index: usize,
+    /// For each offered delivery, its fence once it is claimed.
+    fences: Vec<Option<u64>>,
+}
 
 /// The columns that position a delivery's row: its key, its notification's delivery count and its collapse group.
 struct DeliveryRowPosition {
@@ -18,6 +33,7 @@ struct DeliveryRowPosition {
 
 /// A new notification with its rows already serialized. Serializing happens before the writer thread is involved,
 /// because all writes wait for that thread.
+#[derive(Clone)]
 pub struct NewNotificationRows {
     input: NewNotification,
     notification_json: String,
@@ -31,6 +47,10 @@ impl NewNotificationRows {
         let delivery_jsons = input.deliveries.iter().map(rows::to_json).collect::<Result<_>>()?;
         Ok(Self { notification_json: rows::to_json(&input.notification)?, delivery_jsons, input })
     }
+
+    pub fn into_input(self) -> NewNotification {
+        self.input
+    }
 }
 
 impl SqliteCore {
@@ -39,10 +59,38 @@ impl SqliteCore {
     /// # Errors
     /// [`DbError`]; nothing in the batch is stored.
     pub fn accept(&mut self, batch: &[NewNotificationRows]) -> Result<Vec<AcceptResult>> {
-        batch.iter().map(|notification_rows| self.accept_one(notification_rows)).collect()
+        batch.iter().map(|notification_rows| self.accept_one(notification_rows, None)).collect()
     }
 
-    fn accept_one(&mut self, notification_rows: &NewNotificationRows) -> Result<AcceptResult> {
+    /// Like [`Self::accept`], but claims the offered deliveries that may skip the queue. Also returns the fence of
+    /// each offered delivery that was claimed.
+    ///
+    /// # Errors
+    /// As [`Self::accept`].
+    pub fn accept_and_claim(
+        &mut self,
+        now: UnixMs,
+        batch: &[NewNotificationRows],
+        offer: &ClaimOffer,
+    ) -> Result<(Vec<AcceptResult>, Vec<Option<u64>>)> {
+        let fences = vec![None; offer.deliveries.len()];
+        if self.reads().hold_cutoff_ms()?.is_some() {
+            return Ok((self.accept(batch)?, fences));
+        }
+        let mut progress = OfferProgress { offer, now, notification_index: 0, fences };
+        let mut results = Vec::with_capacity(batch.len());
+        for notification_rows in batch {
+            results.push(self.accept_one(notification_rows, Some(&mut progress))?);
+            progress.notification_index += 1;
+        }
+        Ok((results, progress.fences))
+    }
+
+    fn accept_one(
+        &mut self,
+        notification_rows: &NewNotificationRows,
+        offer: Option<&mut OfferProgress<'_>>,
+    ) -> Result<AcceptResult> {
         let input = &notification_rows.input;
         let id = input.notification.id;
         if let Some(seq) = self.reads().notification_seq(id)? {
@@ -60,11 +108,15 @@ impl SqliteCore {
         if let Some(tombstone) = self.reads().tombstone(id)? {
             return Ok(AcceptResult::Tombstoned(tombstone));
         }
-        self.insert_notification(notification_rows)?;
+        self.insert_notification(notification_rows, offer)?;
         Ok(AcceptResult::Created)
     }
 
-    fn insert_notification(&mut self, notification_rows: &NewNotificationRows) -> Result<()> {
+    fn insert_notification(
+        &mut self,
+        notification_rows: &NewNotificationRows,
+        mut offer: Option<&mut OfferProgress<'_>>,
+    ) -> Result<()> {
         let input = &notification_rows.input;
         let notification = &input.notification;
         let sibling_count = i64::try_from(input.deliveries.len()).unwrap_or(i64::MAX);
@@ -103,11 +155,46 @@ impl SqliteCore {
                 sibling_count,
                 collapse_group_id: group,
             };
-            self.add_delivery(&position, delivery, delivery_json)?;
+            let is_claimed = match offer.as_deref_mut() {
+                Some(progress) => self.grant_claim(progress, input, index as usize, position.seq)?,
+                None => false,
+            };
+            self.add_delivery(&position, delivery, delivery_json, is_claimed)?;
         }
         let template_version = notification.template.as_ref().map(|template_version| template_version.version.as_str());
         self.conn.prepare_cached(sql::ADD_INPUTS)?.execute(params![seq, template_version, input.inputs])?;
         self.attach(seq, &input.attachments)
+    }
+
+    /// Adds a claim on the delivery that is about to be stored as `seq`, if it is offered and nothing else is due in
+    /// its lane. Returns whether it did.
+    fn grant_claim(
+        &mut self,
+        progress: &mut OfferProgress<'_>,
+        input: &NewNotification,
+        delivery_index: usize,
+        seq: i64,
+    ) -> Result<bool> {
+        let (offer, now, delivery) = (progress.offer, progress.now, &input.deliveries[delivery_index]);
+        let position = offer.position(progress.notification_index, delivery_index);
+        let Some(position) = position.filter(|_| input.may_claim_at_accept(delivery, now)) else { return Ok(false) };
+        let lane_id = self.intern_lane(&delivery.lane)?;
+        if self.reads().next_due_at(lane_id, false, i64::MIN)?.is_some_and(|due_at| due_at <= now.0) {
+            return Ok(false);
+        }
+        let lease_ms = rows::lease_ms(delivery);
+        self.conn.prepare_cached(sql::ADD_CLAIM)?.execute(params![
+            delivery_key(&delivery.id),
+            seq,
+            signed(FIRST_FENCE),
+            signed(offer.nonce),
+            &*offer.worker,
+            now.0.saturating_add(lease_ms),
+            lease_ms,
+            false,
+        ])?;
+        progress.fences[position] = Some(FIRST_FENCE);
+        Ok(true)
     }
 
     /// Upserts a collapse group and returns its row id. The row holds the newest version seen, and is retained as long
@@ -117,9 +204,19 @@ impl SqliteCore {
         Ok(statement.query_row(params![group.group, group.version, retain_until], |row| row.get(0))?)
     }
 
-    fn add_delivery(&mut self, position: &DeliveryRowPosition, delivery: &Delivery, delivery_json: &str) -> Result<()> {
+    fn add_delivery(
+        &mut self,
+        position: &DeliveryRowPosition,
+        delivery: &Delivery,
+        delivery_json: &str,
+        is_claimed: bool,
+    ) -> Result<()> {
         let lane_id = self.intern_lane(&delivery.lane)?;
-        let columns = DeliveryColumns::from_delivery(delivery);
+        let mut columns = DeliveryColumns::from_delivery(delivery);
+        if is_claimed {
+            // As in any claim, only columns change. The body and the journal show the delivery as it was created.
+            (columns.state, columns.due_at) = (StateName::Sending, None);
+        }
         self.conn.prepare_cached(sql::ADD_DELIVERY)?.execute(params![
             position.seq,
             delivery_key(&delivery.id),
@@ -132,11 +229,12 @@ impl SqliteCore {
             columns.state.name(),
             columns.alone,
             columns.due_at,
-            signed(delivery.rev),
+            signed(delivery.rev + u64::from(is_claimed)),
             delivery.marked_attempted,
             columns.ended_at,
             columns.receipt_until,
             delivery_json,
+            signed(if is_claimed { FIRST_FENCE } else { 0 }),
         ])?;
         self.journal_change(position.seq, None, delivery)?;
         self.adjust_state_count(lane_id, columns.state, 1);

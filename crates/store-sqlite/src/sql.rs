@@ -19,16 +19,19 @@ statements! {
     NOTIFICATION_BY_ID = "SELECT seq FROM notifications WHERE id = ?1";
     INCREMENT_DUPLICATE_COUNT = "UPDATE notifications SET repeats = repeats + 1 WHERE seq = ?1";
     TOMBSTONE_BY_ID = "SELECT fingerprint, state, remembered_until FROM tombstones WHERE id = ?1";
-    ADD_NOTIFICATION = "INSERT INTO notifications (id, owner, class, state, reference, grp, remembered_until,
+    // The key is NULL, and so follows the highest stored one, unless a record with a higher key has moved away.
+    ADD_NOTIFICATION = "INSERT INTO notifications (seq, id, owner, class, state, reference, grp, remembered_until,
         keep_content_ms, ended_at, hold_until, content_due, recipient, body, event, trace)
-        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)";
+        VALUES ((SELECT value + 1 FROM meta WHERE key = 'seq_floor'
+            AND value > coalesce((SELECT max(seq) FROM notifications), 0)),
+            ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)";
     ADD_DUPLICATE = "INSERT OR REPLACE INTO repeats (notification, nth, line) VALUES (?1, ?2, ?3)";
     TRIM_DUPLICATES = "DELETE FROM repeats WHERE notification = ?1 AND nth <= ?2";
     DROP_DUPLICATES = "DELETE FROM repeats WHERE notification = ?1";
     DUPLICATES = "SELECT line FROM repeats WHERE notification = ?1 ORDER BY nth";
     ADD_DELIVERY = "INSERT INTO deliveries (seq, id, siblings, collapse, lane, tenant, address, lease_ms, state, alone,
-        due_at, rev, spent, ended_at, receipt_until, body)
-        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)";
+        due_at, rev, spent, ended_at, receipt_until, body, fence)
+        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
     ADD_INPUTS = "INSERT INTO inputs (seq, template, body)
         VALUES (?1, (SELECT id FROM templates WHERE version = ?2), ?3)";
     UPSERT_COLLAPSE_GROUP = "INSERT INTO collapse_groups (grp, newest, kept_until) VALUES (?1, ?2, ?3)
@@ -160,6 +163,36 @@ statements! {
     EXPIRED_TEMPLATES = "SELECT id FROM templates t WHERE kept_at <= ?1 AND session < ?2
         AND NOT EXISTS (SELECT 1 FROM inputs i WHERE i.template = t.id) ORDER BY kept_at LIMIT ?3";
     DROP_TEMPLATE = "DELETE FROM templates WHERE id = ?1";
+
+    // Moving to the history store and back.
+    QUEUE_MOVE = "INSERT OR REPLACE INTO move_queue (seq, changed_at) VALUES (?1, ?2)";
+    UNQUEUE_MOVE = "DELETE FROM move_queue WHERE seq = ?1";
+    LEASE_MOVE = "UPDATE move_queue SET lease_until = ?2 WHERE seq = ?1";
+    DUE_MOVES = "SELECT seq FROM move_queue WHERE changed_at <= ?1 AND lease_until IS NULL
+        ORDER BY changed_at LIMIT ?2";
+    EXPIRED_MOVE_LEASES = "SELECT seq FROM move_queue WHERE lease_until <= ?1 ORDER BY lease_until LIMIT ?2";
+    SCAN_FOR_MOVES = "SELECT n.seq, n.state, q.seq IS NOT NULL FROM notifications n
+        LEFT JOIN move_queue q ON q.seq = n.seq WHERE n.seq > ?1 ORDER BY n.seq LIMIT ?2";
+    DUPLICATE_COUNT = "SELECT repeats FROM notifications WHERE seq = ?1";
+    REVS_OF = "SELECT state, rev FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
+    CONTENT_BYTES = "SELECT coalesce((SELECT length(body) FROM inputs WHERE seq = ?1), 0)
+        + coalesce(sum(length(a.content)), 0)
+        FROM attached h JOIN attachments a ON a.id = h.attachment WHERE h.holder = ?1";
+    KEEP_TEMPLATE_OF = "UPDATE templates SET kept_at = ?2
+        WHERE id = (SELECT template FROM inputs WHERE seq = ?1) AND kept_at < ?2";
+    MOVED_REVISION = "SELECT revision FROM moved_revisions WHERE id = ?1";
+    ADD_MOVED_REVISION = "INSERT OR REPLACE INTO moved_revisions (id, revision) VALUES (?1, ?2)";
+    DROP_TOMBSTONE_BY_ID = "DELETE FROM tombstones WHERE id = ?1";
+    NEXT_NOTIFICATION_SEQ = "SELECT 1 + max(coalesce((SELECT max(seq) FROM notifications), 0),
+        coalesce((SELECT value FROM meta WHERE key = 'seq_floor'), 0))";
+    RESTORE_NOTIFICATION = "INSERT INTO notifications (seq, id, owner, class, state, reference, grp, remembered_until,
+        keep_content_ms, repeats, ended_at, hold_until, content_due, recipient, body, event, trace)
+        VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
+    // Every claim raises the rev as well as the fence, so no earlier fence is higher than the rev.
+    RESTORE_DELIVERY = "INSERT INTO deliveries (seq, id, siblings, collapse, lane, tenant, address, lease_ms, state,
+        alone, due_at, rev, fence, spent, ended_at, receipt_until, body, provider_ref)
+        VALUES (?1, ?2, ?3, (SELECT id FROM collapse_groups WHERE grp = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?12,
+            ?13, ?14, ?15, ?16, ?17)";
 
     // API keys, installation, outbox.
     ADD_KEY = "INSERT INTO api_keys (id, hash, created_at, body) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (id) DO NOTHING";
@@ -366,6 +399,9 @@ statements! {
     NEXT_SLOT = "SELECT due_at FROM gather_slots WHERE due_at > ?1 ORDER BY due_at LIMIT 1";
     SLOT_ITEMS = "SELECT item FROM gathered WHERE grp = ?1 AND until = ?2 LIMIT ?3";
 }
+
+/// Scans an index of all notifications, so it is only for progress reports while history keeps them few.
+pub const COUNT_NOTIFICATIONS: &str = "SELECT count(*) FROM notifications";
 
 /// Run when the database is opened. The previous process's claims are known to be dead, because its lock was released.
 pub const EXPIRE_ALL_LEASES: &str = "UPDATE claims SET lease_until = min(lease_until, ?1), lease_ms = 0";

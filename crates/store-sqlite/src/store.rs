@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyPage, ApiKeyStore};
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
+use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MAX_BATCH_ITEMS,
     MarkAttemptedRequest, NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult,
@@ -82,6 +83,17 @@ impl<S: SqliteExecutor> DeliveryStore for EmbeddedStore<S> {
     async fn accept(&self, batch: Vec<NewNotification>) -> StoreResult<Vec<AcceptResult>> {
         let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
         self.executor.write(OnDisk, move |db, _| db.accept(&batch)).await
+    }
+
+    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> StoreResult<AcceptedBatch> {
+        let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
+        let request = Arc::new((batch, offer));
+        let shared = request.clone();
+        let (results, fences) =
+            self.executor.write(OnDisk, move |db, now| db.accept_and_claim(now, &shared.0, &shared.1)).await?;
+        let (batch, offer) = Arc::unwrap_or_clone(request);
+        let claims = offer.build_claims(batch.into_iter().map(NewNotificationRows::into_input), &fences);
+        Ok(AcceptedBatch { results, claims })
     }
 
     async fn claim(&self, request: ClaimRequest) -> StoreResult<ClaimBatch> {

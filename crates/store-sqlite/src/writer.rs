@@ -78,7 +78,9 @@ where
     }
 
     fn finish(self: Box<Self>, commit_result: Result<()>) {
-        let Self { reply, result, .. } = *self;
+        let Self { operation, reply, result, .. } = *self;
+        // Dropped before the reply, so that the caller can take back data that it shared with the operation.
+        drop(operation);
         let response = match result {
             // The operation's own error is more informative than the transaction's.
             Some(Err(error)) => Err(error),

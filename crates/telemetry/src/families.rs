@@ -41,6 +41,7 @@ macro_rules! families {
 families! {
     plain intents: CounterFamily<1> = Family::default(), "intents_accepted", "New intents accepted and durably stored";
     plain planned_deliveries: CounterFamily<1> = Family::default(), "deliveries_planned", "Deliveries planned for new intents";
+    plain claimed_at_accept: Counter = Counter::default(), "deliveries_claimed_at_accept", "Deliveries that the accepting node claimed at once, without queueing them";
     plain digest_items: CounterFamily<1> = Family::default(), "items_gathered", "Notifications sent as part of a digest";
     plain duplicates: CounterFamily<1> = Family::default(), "repeats", "Duplicates detected, by hop";
     timed duplicate_age: HistogramFamily<1> = Family::new_with_constructor(age_histogram), "repeat_age", "Time between the original request and its duplicate", Unit::Seconds;

@@ -45,7 +45,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
                 "a notification was received and durably stored");
         }
         // Already covered by the log lines for the accept and the delivery's steps.
-        TelemetryEvent::TemplateUsed { .. } => {}
+        TelemetryEvent::TemplateUsed { .. } | TelemetryEvent::ClaimedAtAccept { .. } => {}
         TelemetryEvent::DigestCreated { notification, class, item_count: items, part } => {
             debug!(target: INTAKE_TARGET, fact = "digest_made", %notification, class, items, part, "a digest was created and durably stored");
         }

@@ -108,6 +108,9 @@ impl Metrics {
             TelemetryEvent::IntentAccepted { notification: _, class, delivery_count: deliveries } => {
                 self.count_accepted(class, *deliveries)
             }
+            TelemetryEvent::ClaimedAtAccept { count } => {
+                families.claimed_at_accept.inc_by(*count as u64);
+            }
             // Counted only on the dashboard: there are too many templates for a label.
             TelemetryEvent::TemplateUsed { .. } => {}
             TelemetryEvent::DigestCreated { notification: _, class, item_count: items, part: _ } => {

@@ -7,9 +7,11 @@ pub mod circuits;
 pub mod counters;
 mod events;
 pub mod flows;
+mod history;
 pub mod incidents;
 pub mod log_throttle;
 mod maintenance;
+pub mod outcomes;
 mod smtp_in;
 pub mod store_health;
 mod tracer;
@@ -27,12 +29,14 @@ use belfry_domain::warm_up::WarmUpDay;
 use belfry_domain::{BroadcastId, ChannelKind, DeliveryId, NotificationId, Pace, ReasonCode, UnixMs};
 
 use crate::observe::flows::{FlowEvent, FlowSide};
+use crate::observe::outcomes::OutcomeCounter;
 use crate::observe::store_health::StoreHealthEvent;
 use crate::ports::StoreError;
 use crate::ports::deliveries::QueueDepths;
 use crate::ports::provider::UpstreamService;
 
 pub use self::events::*;
+pub use self::history::HistoryEvent;
 pub use self::maintenance::MaintenanceEvent;
 pub use self::smtp_in::SmtpEvent;
 pub use self::tracer::{AcceptTrace, MonitoringEvent, Tracer};
@@ -45,6 +49,10 @@ pub enum TelemetryEvent {
         notification: NotificationId,
         class: String,
         delivery_count: usize,
+    },
+    /// New deliveries went straight to this node's worker, without waiting in the queue.
+    ClaimedAtAccept {
+        count: usize,
     },
     /// A templated message was requested (`state` is `None`), or the accept path or a worker moved one of its
     /// deliveries to `state`.
@@ -262,6 +270,11 @@ pub enum TelemetryEvent {
 /// Receives telemetry events. Implemented once for production (logs and metrics) and once for the simulation.
 pub trait TelemetrySink: Send + Sync + 'static {
     fn record(&self, event: &TelemetryEvent);
+
+    /// Returns the counter behind the dashboard's charts, or `None` if there is no dashboard.
+    fn outcome_counter(&self) -> Option<&OutcomeCounter> {
+        None
+    }
 
     /// Returns the tracer, or `None` if tracing is disabled.
     fn tracer(&self) -> Option<&dyn Tracer> {

@@ -10,6 +10,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
 
 use super::StoreError;
+use super::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use super::search::{SearchPage, SearchQuery};
 use crate::message::attachments::{AttachmentBlob, AttachmentId};
 
@@ -242,8 +243,27 @@ pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Ow
 
 #[async_trait]
 pub trait DeliveryStore: Send + Sync + 'static {
+    /// If this store includes a [history store](super::history), returns the live store alone.
+    fn live_store(&self) -> Option<&dyn DeliveryStore> {
+        None
+    }
+
     /// Stores new notifications; durable on return. A known id changes nothing except its duplicate count.
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError>;
+
+    /// Like [`Self::accept`], but stores offered deliveries as already claimed, exactly as [`Self::claim`] would leave
+    /// them. A claim is granted only if the notification is created by this call, the delivery qualifies
+    /// ([`NewNotification::may_claim_at_accept`]), no other delivery is due in its lane, and no hold or quiet period
+    /// after a failover is in effect. The other deliveries are queued.
+    ///
+    /// After an error, claims may exist that the worker has not heard of. It ends them by the offer's nonce.
+    async fn accept_and_claim(
+        &self,
+        batch: Vec<NewNotification>,
+        offer: ClaimOffer,
+    ) -> Result<AcceptedBatch, StoreError> {
+        Ok(offer.decline(self.accept(batch).await?))
+    }
 
     /// Moves due deliveries to `sending` under a fence higher than any before, except those under a hold
     /// ([`super::holds`]). A lane's sub-queues ([`Delivery::queue`]) are served in turn; within each, the longest
@@ -303,6 +323,11 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// Returns one page. It may be empty and still have a next cursor.
     async fn search(&self, query: SearchQuery) -> Result<SearchPage, StoreError>;
 
+    /// Like [`Self::search`], but also finds expired records that the store hides and has not deleted yet.
+    async fn search_including_expired(&self, query: SearchQuery) -> Result<SearchPage, StoreError> {
+        self.search(query).await
+    }
+
     /// Returns the newest stored SMS to a phone number of every owner that has one, in any order. Reads no records of
     /// other numbers, apart from those that [`Self::update_phone_index`] has yet to index.
     async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>, StoreError>;
@@ -327,6 +352,15 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// # Errors
     /// [`StoreError`] if no shard is available.
     async fn probe(&self) -> Result<Vec<String>, StoreError>;
+}
+
+impl dyn DeliveryStore {
+    /// Returns a view that has every unfinished record and may lack finished ones. Work that must continue while the
+    /// history store is down reads through it.
+    #[must_use]
+    pub fn without_history(&self) -> &dyn DeliveryStore {
+        self.live_store().unwrap_or(self)
+    }
 }
 
 /// Whether newly due work can wait for the next batch of claims. Only a hint: a wrong value loses nothing.

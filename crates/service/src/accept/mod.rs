@@ -30,6 +30,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{AcceptTrace, TelemetryEvent, TelemetrySink};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::{AcceptResult, DeliveryStore, NewNotification};
 use belfry_core::ports::digests::DigestStore;
@@ -81,6 +82,8 @@ pub struct Intake {
     stored_templates: Option<Arc<StoredTemplates>>,
     /// Weak, because the workflow service holds this intake.
     workflows: OnceLock<Weak<dyn Workflows>>,
+    /// Weak, because the worker's dependencies hold this intake.
+    worker: OnceLock<Weak<dyn LocalWorker>>,
 }
 
 /// A request that has been parsed and planned, or refused, but not yet accepted.
@@ -218,12 +221,18 @@ impl Intake {
             brands,
             stored_templates: None,
             workflows: OnceLock::new(),
+            worker: OnceLock::new(),
         }
     }
 
     /// Lets event routes and schedules trigger workflows. Only the first call has an effect.
     pub fn attach_workflows(&self, workflows: Weak<dyn Workflows>) {
         self.workflows.get_or_init(|| workflows);
+    }
+
+    /// Lets this node's worker claim deliveries as they are accepted. Only the first call has an effect.
+    pub fn attach_worker(&self, worker: Weak<dyn LocalWorker>) {
+        self.worker.get_or_init(|| worker);
     }
 
     /// # Errors
@@ -464,13 +473,20 @@ impl Intake {
         caller: &Caller,
         id: NotificationId,
     ) -> Result<Option<StoredIntent>, StoreError> {
-        if let Some(record) = self.deps.deliveries.read(&caller.owner(), id).await? {
+        let stored_record = self.deps.deliveries.read(&caller.owner(), id).await;
+        let read_error = stored_record.as_ref().err().cloned();
+        if let Ok(Some(record)) = stored_record {
             self.deps.deliveries.wait_until_durable().await?;
             return Ok(Some(StoredIntent::Record(Box::new(record))));
         }
         // The class, and its window, may no longer exist; the longest configured window is the best estimate.
         let window = (self.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
-        Ok(self.deps.deliveries.get_tombstone(id).await?.map(|tombstone| StoredIntent::Tombstone(tombstone, window)))
+        match (self.deps.deliveries.get_tombstone(id).await?, read_error) {
+            // While the history store is down, a moved record's tombstone still answers.
+            (Some(tombstone), _) => Ok(Some(StoredIntent::Tombstone(tombstone, window))),
+            (None, Some(error)) => Err(error),
+            (None, None) => Ok(None),
+        }
     }
 
     /// Passes the planned notifications to the store, which counts duplicates. Returns, for each id, the store's result
@@ -492,7 +508,7 @@ impl Intake {
             batch.iter().zip(events).map(|(new, events)| IntentSummary::new(new, events)).collect();
         let tracing =
             self.deps.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
-        let store_results = self.deps.deliveries.accept(batch).await?;
+        let store_results = self.store_batch(batch).await?;
         if let Some((tracer, trace)) = tracing {
             trace.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
         }
@@ -520,6 +536,19 @@ impl Intake {
             by_id.entry(id).or_insert(stored_intent);
         }
         Ok(by_id)
+    }
+
+    /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
+    async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        let store = &self.deps.deliveries;
+        let offered = match self.worker.get().and_then(Weak::upgrade) {
+            Some(worker) => worker.try_accept(store, batch),
+            None => Err(batch),
+        };
+        match offered {
+            Ok(pending_accept) => pending_accept.await,
+            Err(batch) => store.accept(batch).await,
+        }
     }
 
     fn build_accept_outcome(

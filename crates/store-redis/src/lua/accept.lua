@@ -1,17 +1,19 @@
--- Stores new notifications and detects duplicates.
--- KEYS[2..]: the notifications. ARGV[6]: 1 on a retry after a lost reply.
--- ARGV[7..], per item: a position above all earlier ones from this node, the id, the value after the ordinal, the index
--- terms, the line to record if it is a duplicate, and the number of deliveries. Then per delivery: id, value after the
--- position, lane prefixed with its side (empty if it is not waiting), tenant and due time. Then the attachment contents
--- that the inputs refer to.
--- Returns per item: DONE (created), a tombstone, or the existing record with its deliveries.
+-- Stores new notifications and detects duplicates. Deliveries that the node offers to send are stored as claimed.
+-- KEYS[2..]: the notifications. ARGV[6]: 1 on a retry after a lost reply. ARGV[7]: the node's time, for due times.
+-- ARGV[8..], per item: a position above all earlier ones from this node, the id, the value after the ordinal, the index
+-- terms, the line to record if it is a duplicate, the number of deliveries, and the offer (the nonce and the padded
+-- worker name, or empty). Then per delivery: id, value after the position, lane prefixed with its side (with 'o'
+-- instead of 'n' if it is offered; empty if it is not waiting), tenant and due time. Then the attachment contents that
+-- the inputs refer to.
+-- Returns per item: DONE (created), a tombstone, or the existing record with its deliveries. Then one string with each
+-- claim's id and fence, in the order of the arguments.
 local position = tonumber(shard_state[4] or '0')
 local ordinal = tonumber(shard_state[5] or '0')
 local first = ordinal
 local buckets = tombstone_buckets()
 local answers, live, created = {}, {}, {}
 local found = call('MGET', unpack(KEYS, 2))
-local at = 7
+local at = 8
 local MAX_DUPLICATE_LINES = 16
 
 -- Marks a completed epoch for compaction if most of its records are already gone.
@@ -48,17 +50,64 @@ local function create(key, given, nid, new_value, entries)
   return pos
 end
 
-local function create_delivery(pos, from)
-  local id, value, lane = ARGV[from], ARGV[from + 1], ARGV[from + 2]
-  local raw = pos .. value
-  write(root .. 'd' .. id, raw)
+local OFFERED, NONCE_LEN = byte('o'), ${token.NONCE.len}
+local due_by, fence_floor = tonumber(ARGV[7]), tonumber(shard_state[3] or '0')
+local now
+local claims = {}
+-- By lane: whether a new delivery may skip the queue. Nil until the lane is first checked.
+local lane_is_free = {}
+
+local function may_claim(lane)
+  if lane_is_free[lane] == nil then
+    now = now or clock()
+    local head = call('ZRANGE', root .. 't:n' .. lane, '0', '0', 'WITHSCORES')[2]
+    lane_is_free[lane] = not hold and quiet_until(now) <= now and not (head and tonumber(head) <= due_by)
+  end
+  return lane_is_free[lane]
+end
+
+-- Returns a new delivery's value as the claim script would leave it.
+local function claim(id, raw, offer)
+  local flags, ended, rev = unpack_struct(${delivery.FLAGS-FENCE.format}, raw, ${delivery.FLAGS})
+  local fence, lease_until = fence_floor + 1, now + read_u48(raw, ${delivery.LEASE_MS})
+  lease(id, lease_until)
+  claims[#claims + 1] = id .. pack(${delivery.FENCE.format}, fence)
+  return sub(raw, 1, ${delivery.STATE.offset})
+    .. pack(${delivery.STATE-WORKER.format}, ${state.sending}, flags, ended, rev + 1, fence, sub(offer, 1, NONCE_LEN),
+      lease_until, sub(offer, NONCE_LEN + 1))
+    .. sub(raw, ${delivery.LEASE_MS})
+end
+
+local function create_delivery(pos, from, offer)
+  local id, value, side_and_lane = ARGV[from], ARGV[from + 1], ARGV[from + 2]
+  local key, raw, lane = root .. 'd' .. id, pos .. value, sub(side_and_lane, 2)
   if sinks then
     journal(id .. sub(raw, ${delivery.STATE.range}) .. sub(raw, ${delivery.REV.range})
       .. pack(${journal_entry.CHANGED_AT.format}, 0))
   end
+  if byte(side_and_lane) == OFFERED then
+    if may_claim(lane) then
+      write(key, claim(id, raw, offer))
+      return count('s' .. lane, 1)
+    end
+    side_and_lane = 'n' .. lane
+  end
+  write(key, raw)
   if lane == '' then return count_state(byte(raw, ${delivery.STATE}), '', 1) end
-  enqueue(lane, ARGV[from + 3], queue_member(raw, id), tonumber(ARGV[from + 4]))
-  count('w' .. sub(lane, 2), 1)
+  local due = tonumber(ARGV[from + 4])
+  enqueue(side_and_lane, ARGV[from + 3], queue_member(raw, id), due)
+  count('w' .. lane, 1)
+  -- Later deliveries of this call must not overtake this one.
+  if due <= due_by then lane_is_free[lane] = false end
+end
+
+-- On a retry, reports the claim that the first attempt made on a delivery, if it still holds.
+local function recover_claim(id, offer)
+  local raw = read_head(root .. 'd' .. id)
+  if raw and byte(raw, ${delivery.STATE}) == ${state.sending}
+    and sub(raw, ${delivery.NONCE.range}) == sub(offer, 1, NONCE_LEN) then
+    claims[#claims + 1] = id .. sub(raw, ${delivery.FENCE.range})
+  end
 end
 
 -- Stores attachment contents. `from` is their index in ARGV.
@@ -104,10 +153,11 @@ for item = 2, #KEYS do
   local key, nid, new_value, deliveries = KEYS[item], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 5])
   local contents, first_content = attachment_digests(new_value,
     unpack_struct(${notification.INPUTS_LEN.format}, new_value, ${new_notification.INPUTS_LEN}))
-  local raw = created[key] or found[item - 1]
+  local raw, offer = created[key] or found[item - 1], ARGV[at + 6]
   if raw and not created[key] and is_own_retry(raw, new_value) then
     created[key] = raw
     answers[item - 1] = ${reply.DONE}
+    for i = 0, deliveries - 1 do recover_claim(ARGV[at + 7 + i * 5], offer) end
   elseif raw then
     answers[item - 1] = record_duplicate(key, raw, new_value, ARGV[at + 4])
   else
@@ -115,11 +165,11 @@ for item = 2, #KEYS do
     answers[item - 1] = tombstone or ${reply.DONE}
     if not tombstone then
       local pos = create(key, tonumber(ARGV[at]), nid, new_value, ARGV[at + 3])
-      for i = 0, deliveries - 1 do create_delivery(pos, at + 6 + i * 5) end
-      attach(nid, new_value, contents, first_content, at + 6 + deliveries * 5)
+      for i = 0, deliveries - 1 do create_delivery(pos, at + 7 + i * 5, offer) end
+      attach(nid, new_value, contents, first_content, at + 7 + deliveries * 5)
     end
   end
-  at = at + 6 + deliveries * 5 + contents
+  at = at + 7 + deliveries * 5 + contents
 end
 if ordinal > first then
   write(root .. 'pos', int(position))
@@ -128,4 +178,4 @@ if ordinal > first then
   store_phone_index_gap(gap_from, gap_to, ordinal)
   for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
 end
-return { finish(), position, answers }
+return { finish(), position, answers, table.concat(claims) }

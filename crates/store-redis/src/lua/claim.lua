@@ -170,11 +170,7 @@ local function claim_lane(lane, limit)
   return taken, several and last
 end
 
--- After a server restart or data loss, nothing is claimed until nodes have had time to replay the claims they hold.
-local MAX_QUIET_MS = 10000
-local quiet = tonumber(shard_state[8] or '0')
--- A quiet period is never set this far ahead, so the server's clock has stepped back.
-if quiet - now > MAX_QUIET_MS then quiet = 0 end
+local quiet = quiet_until(now)
 local repeated = is_retry == '1' and recover_claims()
 local at, lanes = 13, 0
 while ARGV[at] do

@@ -2,6 +2,9 @@
 -- processed, and `finish` writes them once.
 local queued, unqueued, leased, released, counted, listed, wake_suffix = {}, {}, {}, {}, {}, {}, false
 
+-- With history: the notifications that may be finished, each with the time of its last change.
+local changed = {}
+
 local function count(name, by)
   counted[name] = (counted[name] or 0) + by
 end
@@ -54,6 +57,15 @@ end
 local function lease(id, until_)
   leased[id] = until_
   released[id] = nil
+end
+
+-- After a server restart or data loss, nothing is claimed until nodes have had time to replay the claims they hold.
+-- Returns when that quiet period ends.
+local function quiet_until(now)
+  local MAX_QUIET_MS = 10000
+  local quiet = tonumber(shard_state[8] or '0')
+  -- A quiet period is never set this far ahead, so the server's clock has stepped back.
+  return quiet - now > MAX_QUIET_MS and 0 or quiet
 end
 
 local function release(id)
@@ -159,6 +171,7 @@ local function finish()
   end
   call_chunked('ZREM', root .. 'leases', names(released))
   add_scored(root .. 'leases', scored(leased))
+  if mover_seen_at then add_scored(root .. 'changed', scored(changed)) end
   for name, by in pairs(counted) do
     if by ~= 0 then call('HINCRBY', root .. 'counts', name, int(by)) end
   end

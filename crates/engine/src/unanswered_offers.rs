@@ -1,0 +1,125 @@
+//! Releases the claims of accepts that failed. After a timeout, a lost reply or a failed wait for durability, the store
+//! may have granted claims that no attempt will use. Left to expire, they would be delayed by a lease, count towards
+//! the poison threshold and be recorded as possibly sent.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use belfry_core::observe::TelemetryEvent;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{ClaimToken, MAX_BATCH_ITEMS};
+use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, State};
+use tokio::sync::Notify;
+
+use crate::EngineState;
+use crate::settle::{ClaimedDelivery, DeliverySnapshot, SharedState};
+
+/// No more offers are made while this many deliveries wait to be checked.
+const MAX_UNANSWERED: usize = 1024;
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a delivery must be missing from a fully available store before it counts as never stored. A server that
+/// was frozen may run the accept a moment after it responds again. A claim granted even later expires with its lease.
+const REQUIRED_CHECKS: u8 = 8;
+
+#[derive(Default)]
+pub(super) struct UnansweredOffers {
+    deliveries: Mutex<Vec<OfferedDelivery>>,
+    is_full: AtomicBool,
+    added: Notify,
+}
+
+#[derive(Clone, Copy)]
+struct OfferedDelivery {
+    id: DeliveryId,
+    nonce: u64,
+    check_count: u8,
+}
+
+impl UnansweredOffers {
+    fn lock(&self) -> MutexGuard<'_, Vec<OfferedDelivery>> {
+        self.deliveries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Vec<OfferedDelivery>)) {
+        let mut deliveries = self.lock();
+        change(&mut deliveries);
+        self.is_full.store(deliveries.len() >= MAX_UNANSWERED, Ordering::Relaxed);
+    }
+
+    pub(super) fn add(&self, nonce: u64, ids: impl Iterator<Item = DeliveryId>) {
+        self.update(|deliveries| deliveries.extend(ids.map(|id| OfferedDelivery { id, nonce, check_count: 0 })));
+        self.added.notify_one();
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.lock().is_empty()
+    }
+
+    /// Counts a check of every delivery, and forgets those that were never stored.
+    fn count_check(&self) {
+        self.update(|deliveries| {
+            deliveries.iter_mut().for_each(|offered| offered.check_count += 1);
+            deliveries.retain(|offered| offered.check_count < REQUIRED_CHECKS);
+        });
+    }
+}
+
+pub(super) async fn run(engine: SharedState) {
+    let unanswered = &engine.unanswered_offers;
+    loop {
+        if unanswered.is_empty() {
+            unanswered.added.notified().await;
+            continue;
+        }
+        match release_stored(&engine).await {
+            Ok(()) if unanswered.is_empty() => continue,
+            // Deliveries on an unreachable shard look as if they were missing.
+            Ok(()) => {
+                if engine.deps.deliveries.probe().await.is_ok_and(|unavailable| unavailable.is_empty()) {
+                    unanswered.count_check();
+                }
+            }
+            Err(error) => engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "claim", error }),
+        }
+        engine.sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// Looks up the offered deliveries and releases those that the offer claimed. One that is stored needs no further
+/// check, because an accept that arrives late is a duplicate.
+pub(super) async fn release_stored(engine: &EngineState) -> Result<(), StoreError> {
+    let offered_deliveries = engine.unanswered_offers.lock().clone();
+    for batch in offered_deliveries.chunks(MAX_BATCH_ITEMS) {
+        let deliveries = engine.deps.deliveries.load(batch.iter().map(|offered| offered.id).collect()).await?;
+        let mut releases = Vec::new();
+        for offered in batch {
+            if let Some(delivery) = deliveries.iter().find(|delivery| delivery.id == offered.id) {
+                releases.push(release(engine, delivery, offered.nonce));
+            }
+        }
+        futures::future::join_all(releases).await;
+    }
+    Ok(())
+}
+
+/// Returns the delivery to the queue if it is claimed under `nonce`. The store refuses the write for any other claim.
+async fn release(engine: &EngineState, delivery: &Delivery, nonce: u64) {
+    if let State::Sending { fence } = delivery.state {
+        let class = engine.class_of(delivery);
+        let claimed = ClaimedDelivery {
+            delivery: DeliverySnapshot::Claimed(delivery),
+            token: ClaimToken { fence, nonce },
+            class: &class,
+            provider: None,
+        };
+        engine.settle(claimed, DeliveryEvent::Released).await;
+    }
+    engine
+        .unanswered_offers
+        .update(|deliveries| deliveries.retain(|offered| (offered.id, offered.nonce) != (delivery.id, nonce)));
+}

@@ -1,0 +1,123 @@
+//! The part of claim at accept that the accept script cannot do: it withdraws offers that would overtake work in other
+//! shards, and remembers the granted claims for failover recovery.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::ports::claim_at_accept::ClaimOffer;
+use belfry_core::ports::deliveries::{ClaimToken, NewNotification};
+use belfry_domain::{DeliveryId, Lane, UnixMs};
+
+use crate::codec::{self, Result};
+use crate::store::RedisStore;
+
+/// How long a delivery may be overdue in one shard before new deliveries in the others queue up behind it. Shards are
+/// served in turn, so their order is approximate anyway. Without this margin, a busy node would always find some shard
+/// with a delivery that is about to be claimed.
+const CROSS_SHARD_TOLERANCE: Duration = Duration::from_millis(100);
+
+/// Replaces the side of an offered delivery's lane in the accept script's arguments.
+pub(super) const OFFERED_SIDE: u8 = b'o';
+
+/// A new delivery that is either claimed at accept or queued.
+pub(super) struct WaitingDelivery {
+    pub id: DeliveryId,
+    pub lane: Lane,
+    pub must_run_alone: bool,
+    pub due_at: UnixMs,
+    rev: u64,
+    /// The delivery's position in the claim offer, if it is offered.
+    pub offer_position: Option<usize>,
+    /// Set once the claim is granted.
+    pub fence: Option<u64>,
+}
+
+impl WaitingDelivery {
+    /// Lists the waiting deliveries of the notification at `index` in its batch.
+    pub(super) fn list(
+        new_notification: &NewNotification,
+        index: usize,
+        offer: Option<&ClaimOffer>,
+        now: UnixMs,
+    ) -> Vec<Self> {
+        let waiting =
+            new_notification.deliveries.iter().enumerate().filter(|(_, delivery)| delivery.state.is_waiting());
+        waiting
+            .map(|(delivery_index, delivery)| Self {
+                id: delivery.id,
+                lane: delivery.lane.clone(),
+                must_run_alone: delivery.must_run_alone(),
+                due_at: delivery.due_at,
+                rev: delivery.rev,
+                offer_position: offer
+                    .and_then(|offer| offer.position(index, delivery_index))
+                    .filter(|_| new_notification.may_claim_at_accept(delivery, now)),
+                fence: None,
+            })
+            .collect()
+    }
+}
+
+/// The worker and nonce of a claim offer.
+pub(super) struct Claimant {
+    worker: Arc<str>,
+    nonce: u64,
+    /// The offer as the accept script expects it.
+    pub script_arg: Vec<u8>,
+}
+
+impl Claimant {
+    pub(super) fn new(offer: &ClaimOffer) -> Result<Self> {
+        let script_arg = [&offer.nonce.to_be_bytes()[..], &codec::encode_worker_name(&offer.worker)?[..]].concat();
+        Ok(Self { worker: offer.worker.clone(), nonce: offer.nonce, script_arg })
+    }
+}
+
+impl RedisStore {
+    /// Withdraws the offers in lanes that this node knows to have overdue work in a shard other than `shard`.
+    pub(super) fn withdraw_offers_behind_backlog<'a>(
+        &self,
+        shard: u16,
+        deliveries: impl Iterator<Item = &'a mut WaitingDelivery>,
+    ) {
+        let (due_by, monotonic_now) = (self.clock.now().minus(CROSS_SHARD_TOLERANCE), self.clock.monotonic());
+        let has_backlog = |lane: &Lane| {
+            // An unreachable shard's work cannot be claimed, so nothing waits for it.
+            self.shards.iter().enumerate().any(|(index, other_shard)| {
+                index != usize::from(shard)
+                    && other_shard.had_work_due_by(lane, due_by)
+                    && !other_shard.is_paused(monotonic_now)
+            })
+        };
+        // Most deliveries are in the same lane as the one before.
+        let mut last_checked: Option<(&Lane, bool)> = None;
+        for WaitingDelivery { lane, offer_position, .. } in deliveries {
+            if offer_position.is_none() {
+                continue;
+            }
+            let lane: &Lane = lane;
+            let is_behind = match last_checked {
+                Some((checked_lane, is_behind)) if checked_lane == lane => is_behind,
+                _ => has_backlog(lane),
+            };
+            last_checked = Some((lane, is_behind));
+            if is_behind {
+                *offer_position = None;
+            }
+        }
+    }
+
+    /// Records that the accept script claimed `delivery`, so that the claim is replayed if the server loses it.
+    pub(super) fn record_granted_claim(
+        &self,
+        (shard, now): (u16, UnixMs),
+        claimant: &Claimant,
+        delivery: &mut WaitingDelivery,
+        fence: u64,
+    ) {
+        delivery.fence = Some(fence);
+        let token = ClaimToken { fence, nonce: claimant.nonce };
+        let recent_writes = &self.shards[usize::from(shard)].recent_writes;
+        recent_writes.record_claim(now, delivery.id, token, &claimant.worker, delivery.rev + 1);
+    }
+}
