@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
@@ -18,6 +19,7 @@ use belfry_domain::delivery::State;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
+use tokio::sync::Notify;
 
 use crate::Guard;
 use crate::lifecycle::{FaultPoint, NodeLifecycle};
@@ -36,6 +38,8 @@ pub struct FaultyStore {
     pub clock: Arc<dyn Clock>,
     /// The node's own tasks, so that pending writes are lost when the node is killed.
     pub tasks: Arc<SystemTasks>,
+    /// Notified when the node's worker has polled the queue.
+    pub queue_polled: Notify,
 }
 
 impl FaultyStore {
@@ -119,13 +123,28 @@ impl DeliveryStore for FaultyStore {
             return Ok(self.write_behind(batch));
         }
         let result = self.inner.accept(batch).await;
-        self.lifecycle.checkpoint(FaultPoint::Committed).await;
+        // The response gets through even if the node's worker has reached a later fault point meanwhile.
+        self.lifecycle.checkpoint_if_pending(FaultPoint::Committed).await;
+        result
+    }
+
+    async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
+        if self.disabled_guard == Some(Guard::DurableBeforeReply) {
+            return Ok(offer.decline(self.accept(batch).await?));
+        }
+        self.lifecycle.wait_until_running().await;
+        let result = self.inner.accept_and_claim(batch, offer).await;
+        self.lifecycle.checkpoint_if_pending(FaultPoint::Committed).await;
         result
     }
 
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch> {
         self.lifecycle.wait_until_running().await;
+        let is_solo = request.claim_alone;
         let claim_batch = self.inner.claim(request).await?;
+        if !is_solo {
+            self.queue_polled.notify_one();
+        }
         if !claim_batch.claims.is_empty() {
             self.lifecycle.checkpoint(FaultPoint::Claimed).await;
         }

@@ -52,6 +52,14 @@ impl NodeLifecycle {
         self.wait_until_running().await;
     }
 
+    /// Like [`Self::checkpoint`], but waits only if the pending fault is set for `point`.
+    pub async fn checkpoint_if_pending(&self, point: FaultPoint) {
+        let pending_fault = *self.pending_fault.lock().unwrap_or_else(PoisonError::into_inner);
+        if pending_fault.is_some_and(|(fault_point, _)| fault_point == point) {
+            self.checkpoint(point).await;
+        }
+    }
+
     /// Returns immediately if the node is running, on resume if it is suspended, and never if it was killed.
     pub async fn wait_until_running(&self) {
         let mut stop_receiver = self.stop_state.subscribe();

@@ -29,7 +29,7 @@ use belfry_service::events::consumer::Consumer;
 use belfry_service::receipts::ReceiptService;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use crate::faulty_store::FaultyStore;
 use crate::lifecycle::NodeLifecycle;
@@ -56,6 +56,7 @@ pub struct DrillNode {
     name: &'static str,
     pub lifecycle: Arc<NodeLifecycle>,
     tasks: Arc<SystemTasks>,
+    store: Arc<FaultyStore>,
     intake: Arc<Intake>,
     disabled_guard: Option<Guard>,
     engine_deps: EngineDeps,
@@ -81,6 +82,7 @@ impl DrillNode {
             disabled_guard: context.disabled_guard,
             clock: clock.clone(),
             tasks: tasks.clone(),
+            queue_polled: Notify::new(),
         });
         let provider = DrillProvider {
             mailbox: context.mailbox.clone(),
@@ -125,7 +127,7 @@ impl DrillNode {
         };
         let name = ["a", "b"][node_index];
         let (intake, disabled_guard) = (Arc::new(Intake::new(intake_deps, &[7; 32])), context.disabled_guard);
-        Self { name, lifecycle, tasks, intake, disabled_guard, engine_deps, engine: Mutex::default() }
+        Self { name, lifecycle, tasks, store, intake, disabled_guard, engine_deps, engine: Mutex::default() }
     }
 
     /// Starts the engine claiming deliveries; if `all_roles` is set, it also sweeps and purges.
@@ -139,7 +141,13 @@ impl DrillNode {
         // The receipt channel is unused: receipts arrive through the accept path.
         let (_, receipt_receiver) = mpsc::channel(1);
         let engine = Engine::start_with_roles(engine_roles, self.engine_deps.clone(), settings, receipt_receiver);
+        self.intake.attach_worker(engine.local_worker());
         *self.engine.lock().unwrap_or_else(PoisonError::into_inner) = Some(engine);
+    }
+
+    /// Waits until the engine has polled the queue. From then on, it claims the deliveries that this node accepts.
+    pub async fn wait_until_working(&self) {
+        self.store.queue_polled.notified().await;
     }
 
     /// Finishes the work in progress and claims nothing more.

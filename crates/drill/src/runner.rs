@@ -266,10 +266,19 @@ impl ScenarioRunner<'_> {
         deliveries.next().ok_or(DrillError::FaultNotReached("no notification was accepted"))
     }
 
-    /// Submits to the second node and waits until the first node has claimed the delivery and stopped.
+    /// Submits a notification and waits until the first node has claimed its delivery and stopped. The node claims it at
+    /// accept, unless it is to stop right after the claim: it would then never respond to the caller.
     async fn run_worker_until_fault(&mut self) -> Result<(), DrillError> {
-        self.submit(false, 0).await;
-        self.node_a.start_engine(false);
+        if self.scenario.fault == Fault::KilledBeforeCall {
+            self.submit(false, 0).await;
+            self.node_a.start_engine(false);
+        } else {
+            self.node_a.start_engine(false);
+            timeout(STEP_TIMEOUT, self.node_a.wait_until_working())
+                .await
+                .map_err(|_| DrillError::FaultNotReached("the worker never polled the queue"))?;
+            self.submit(true, 0).await;
+        }
         self.wait_for_fault("the worker never reached its fault point").await
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_core::ports::claim_at_accept::ClaimOffer;
 use belfry_core::ports::deliveries::{
     AcceptResult, Claim, ClaimBatch, ClaimRequest, CollapseGroup, MarkAttemptedRequest, NewNotification, Owner,
     ReclaimRequest, SettleRequest, WriteResult,
@@ -143,7 +144,7 @@ pub fn query_by_recipient(name: &str) -> SearchQuery {
 }
 
 /// A deliberately weak hash: names with the same first four bytes collide.
-fn weak_hash(name: &str) -> String {
+pub(crate) fn weak_hash(name: &str) -> String {
     format!("{:0<32}", hex(name.as_bytes().get(..4).unwrap_or_default()))
 }
 
@@ -177,6 +178,14 @@ pub fn claim_request(nonce: u64, limit: u16) -> ClaimRequest {
     ClaimRequest { worker: "w1".into(), nonce, lanes: vec![(main_lane(), limit)], claim_alone: false }
 }
 
+/// Offers to claim every delivery of `batch`.
+pub fn offer_all(nonce: u64, batch: &[NewNotification]) -> ClaimOffer {
+    let positions = batch.iter().enumerate().flat_map(|(notification_index, intent)| {
+        (0..intent.deliveries.len()).map(move |delivery_index| (notification_index, delivery_index))
+    });
+    ClaimOffer { worker: "w1".into(), nonce, deliveries: positions.collect() }
+}
+
 pub fn query_all(owner: Owner) -> SearchQuery {
     SearchQuery::for_owner(owner)
 }
@@ -184,13 +193,22 @@ pub fn query_all(owner: Owner) -> SearchQuery {
 /// Single-item wrappers of the store operations, for tests that are not about batching.
 impl Harness {
     pub async fn accept(&self, intent: NewNotification) -> AcceptResult {
-        let mut results = self.store.accept(vec![intent]).await.unwrap();
+        let mut results = self.records().accept(vec![intent]).await.unwrap();
         assert_eq!(results.len(), 1);
+        self.move_finished().await;
         results.remove(0)
     }
 
     pub async fn create(&self, intent: NewNotification) {
         assert!(matches!(self.accept(intent).await, AcceptResult::Created));
+    }
+
+    /// Accepts an intent with an offer to claim its deliveries, and returns the claims that were granted.
+    pub async fn accept_and_claim(&self, nonce: u64, intent: NewNotification) -> Vec<Claim> {
+        let batch = vec![intent];
+        let offer = offer_all(nonce, &batch);
+        let accepted = self.store.accept_and_claim(batch, offer).await.unwrap();
+        accepted.claims.into_iter().flatten().map(|claim| *claim).collect()
     }
 
     pub async fn claim_batch(&self, request: ClaimRequest) -> ClaimBatch {
@@ -205,12 +223,19 @@ impl Harness {
     }
 
     pub async fn settle(&self, claim: &Claim, next: &Delivery) -> WriteResult {
-        single_result(self.store.settle(vec![SettleRequest::new(next.clone(), claim.token)]).await.unwrap())
+        let result = self.settle_in_place(claim, next).await;
+        self.move_finished().await;
+        result
+    }
+
+    /// Settles without moving the record afterwards.
+    pub async fn settle_in_place(&self, claim: &Claim, next: &Delivery) -> WriteResult {
+        single_result(self.records().settle(vec![SettleRequest::new(next.clone(), claim.token)]).await.unwrap())
     }
 
     pub async fn mark_attempted(&self, claim: &Claim, rev: u64) -> WriteResult {
         single_result(
-            self.store
+            self.records()
                 .mark_attempted(vec![MarkAttemptedRequest { id: claim.delivery.id, token: claim.token, rev }])
                 .await
                 .unwrap(),
@@ -218,11 +243,15 @@ impl Harness {
     }
 
     pub async fn apply(&self, next: &Delivery) -> WriteResult {
-        single_result(self.store.apply(vec![next.clone()]).await.unwrap())
+        let result = single_result(self.records().apply(vec![next.clone()]).await.unwrap());
+        self.move_finished().await;
+        result
     }
 
     pub async fn reclaim(&self, reclaim: ReclaimRequest) -> WriteResult {
-        single_result(self.store.reclaim(vec![reclaim]).await.unwrap())
+        let result = single_result(self.records().reclaim(vec![reclaim]).await.unwrap());
+        self.move_finished().await;
+        result
     }
 
     pub async fn renew(&self, claim: &Claim) -> bool {
@@ -232,13 +261,13 @@ impl Harness {
     }
 
     pub async fn load_delivery(&self, delivery: &Delivery) -> Delivery {
-        let mut deliveries = self.store.load(vec![delivery.id]).await.unwrap();
+        let mut deliveries = self.records().load(vec![delivery.id]).await.unwrap();
         assert_eq!(deliveries.len(), 1);
         deliveries.remove(0)
     }
 
     pub async fn load_record(&self, key: &str) -> Option<NotificationRecord> {
-        self.store.read(&acme(), notification_id(key)).await.unwrap()
+        self.records().read(&acme(), notification_id(key)).await.unwrap()
     }
 
     /// Claims the only due delivery and ends it in the given state.

@@ -96,7 +96,12 @@ impl AcceptPath {
     }
 
     pub fn intake(&self) -> Intake {
-        Intake::new(self.intake_deps(), &[7; 32])
+        let intake = Intake::new(self.intake_deps(), &[7; 32]);
+        let observed = self.runtime.world.observations();
+        if let Some(worker) = observed.workers.get(&self.node).filter(|_| !observed.always_queues) {
+            intake.attach_worker(worker.clone());
+        }
+        intake
     }
 
     pub fn intake_deps(&self) -> IntakeDeps {

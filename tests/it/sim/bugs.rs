@@ -42,9 +42,13 @@ pub enum Bug {
     CancellationNotStored,
     /// Gives a throttle's reservation a new key on each attempt.
     ReservationPerAttempt,
+    /// Hands a delivery to the accepting node's worker, but also queues it.
+    ClaimedAndQueued,
+    /// Hands the delivery of a duplicate request to the accepting node's worker.
+    DuplicateIsClaimed,
 }
 
-pub const CORE_BUGS: [Bug; 8] = [
+pub const CORE_BUGS: [Bug; 10] = [
     Bug::NoFence,
     Bug::AckBeforeCommit,
     Bug::TimeoutIsNotSent,
@@ -53,6 +57,8 @@ pub const CORE_BUGS: [Bug; 8] = [
     Bug::ExpiredLeaseIsNotSent,
     Bug::KeyPerNode,
     Bug::ContentChangesOnRetry,
+    Bug::ClaimedAndQueued,
+    Bug::DuplicateIsClaimed,
 ];
 
 /// Bugs that only runs with caps can detect.

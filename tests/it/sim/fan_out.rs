@@ -15,7 +15,6 @@ use belfry_domain::broadcast::{
     Audience, Broadcast, BroadcastCounts, BroadcastPlan, BroadcastState, HaltReason, LocalSendTime, NewBroadcast, Rate,
 };
 use belfry_domain::{BroadcastId, ChannelKind, NotificationId};
-use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::broadcasts::fan_out::{self, FanOutWorker};
 use belfry_service::broadcasts::row::AudienceRow;
 use belfry_service::broadcasts::row_service::RowService;
@@ -76,8 +75,6 @@ impl BroadcastStore for FaultyStore {
 /// Starts a node's fan-out worker, as the server does.
 pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &SimRun) {
     let (runtime, policy) = (accept_path.runtime.clone(), accept_path.policy.clone());
-    let intake_policy = policy.clone();
-    let intake_deps = IntakeDeps { policy: Arc::new(move || intake_policy.clone()), ..accept_path.intake_deps() };
     let faulty_store = FaultyStore {
         node,
         inner: run.store.clone(),
@@ -89,7 +86,7 @@ pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &
         broadcasts: Arc::new(faulty_store),
         deliveries: accept_path.store.clone(),
         holds: run.store.clone(),
-        rows: RowService::new(&Arc::new(Intake::new(intake_deps, &[7; 32]))),
+        rows: RowService::new(&Arc::new(accept_path.intake())),
         clock: runtime.clone(),
         tasks: runtime.clone(),
         telemetry: runtime,

@@ -9,9 +9,11 @@ use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
+use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::DueUrgency;
 use belfry_core::ports::deliveries::*;
 use belfry_core::ports::digests::{DigestStore, DueSlot, DueSlots, JoinSlotRequest};
+use belfry_core::ports::due::{DueIndex, DueQuery};
 use belfry_core::ports::paces::{PaceStore, ShareRequest};
 use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
 use belfry_core::ports::schedules::{
@@ -22,13 +24,13 @@ use belfry_domain::caps::ReservationOutcome;
 use belfry_domain::delivery::State;
 use belfry_domain::digest::DigestSlot;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
-use belfry_domain::{Delivery, DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
+use belfry_domain::{Delivery, DeliveryId, Key, KeyKind, Notification, NotificationId, UnixMs, derive_key};
 use belfry_store_sqlite::InlineStore;
 
 use super::bugs::Bug;
 use super::executor::{NodeId, WORLD};
 use super::workflows::faults::{Point, WorkflowFaults};
-use super::world::{Failover, LEASE_DURATION, Phase, World};
+use super::world::{AcceptFault, Failover, LEASE_DURATION, Phase, World};
 
 pub struct FaultyStore {
     pub node: NodeId,
@@ -87,6 +89,19 @@ impl FaultyStore {
         derive_key(KeyKind::RunStep, &[key.as_bytes().as_slice(), &self.world.sim.next_random().to_be_bytes()])
     }
 
+    /// Injected bugs: reports claims that the store has not granted, on new deliveries or on duplicates.
+    async fn accept_with_false_claims(
+        &self,
+        batch: Vec<NewNotification>,
+        offer: ClaimOffer,
+    ) -> Result<AcceptedBatch, StoreError> {
+        let results = self.accept(batch.clone()).await?;
+        let claims_new_deliveries = self.bug == Some(Bug::ClaimedAndQueued);
+        let is_claimed = |index: usize| matches!(results[index], AcceptResult::Created) == claims_new_deliveries;
+        let fences: Vec<_> = offer.deliveries.iter().map(|(index, _)| is_claimed(*index).then_some(1)).collect();
+        Ok(AcceptedBatch { claims: offer.build_claims(batch, &fences), results })
+    }
+
     /// Injected bug: the last writer wins, whether or not it still holds the claim.
     async fn settle_without_fence(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>, StoreError> {
         let active_claims = self.inner.list_active_claims(1_000).await?;
@@ -142,6 +157,46 @@ impl DeliveryStore for FaultyStore {
             observed.phase = observed.phase.max(Some(Phase::Committed));
         }
         result
+    }
+
+    async fn accept_and_claim(
+        &self,
+        batch: Vec<NewNotification>,
+        offer: ClaimOffer,
+    ) -> Result<AcceptedBatch, StoreError> {
+        match self.bug {
+            Some(Bug::StepIdPerAttempt | Bug::AckBeforeCommit) => return Ok(offer.decline(self.accept(batch).await?)),
+            Some(Bug::ClaimedAndQueued | Bug::DuplicateIsClaimed) => {
+                return self.accept_with_false_claims(batch, offer).await;
+            }
+            _ => {}
+        }
+        if let Some(faults) = &self.workflow_faults {
+            faults.offered_notifications.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
+        }
+        let fault = self.world.observations().next_accept_fault.take();
+        if let Some(AcceptFault::AppliedLate(delay)) = fault {
+            let (inner, sim) = (self.inner.clone(), self.world.sim.clone());
+            let late_call = async move {
+                sim.sleep(delay).await;
+                drop(inner.accept_and_claim(batch, offer).await);
+            };
+            self.world.sim.spawn(WORLD, Box::pin(late_call));
+            return Err(StoreError::Unavailable("no response yet".into()));
+        }
+        self.with_faults(async {
+            let accepted = self.inner.accept_and_claim(batch, offer).await?;
+            let phase = if accepted.claims.iter().any(Option::is_some) { Phase::Claimed } else { Phase::Committed };
+            let previous_phase = self.world.observations().phase;
+            self.world.observations().phase = previous_phase.max(Some(phase));
+            match fault {
+                Some(AcceptFault::ReplyLost) => return Err(StoreError::Unavailable("reply lost".into())),
+                Some(AcceptFault::ReplyDelayed(delay)) => self.world.sim.sleep(delay).await,
+                Some(AcceptFault::AppliedLate(_)) | None => {}
+            }
+            Ok(accepted)
+        })
+        .await
     }
 
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch, StoreError> {
@@ -298,6 +353,13 @@ impl DeliveryStore for FaultyStore {
 
     async fn probe(&self) -> Result<Vec<String>, StoreError> {
         self.with_faults(self.inner.probe()).await
+    }
+}
+
+#[async_trait]
+impl DueIndex for FaultyStore {
+    async fn list_earliest_due(&self, query: DueQuery) -> Result<Vec<(Delivery, Notification)>, StoreError> {
+        self.with_faults(self.inner.list_earliest_due(query)).await
     }
 }
 

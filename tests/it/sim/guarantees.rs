@@ -39,6 +39,14 @@ fn plan(seed: u64, class: &'static str, crash_before_poll: Option<u64>) -> RunPl
     }
 }
 
+/// Creates a run in which the delivery is claimed at accept if the seed is even, and queued if it is odd.
+fn new_run(plan: RunPlan) -> SimRun {
+    let always_queues = plan.seed % 2 == 1;
+    let run = SimRun::new(plan);
+    run.world.observations().always_queues = always_queues;
+    run
+}
+
 #[derive(Default)]
 struct CrashOutcomes {
     received_counts: BTreeSet<usize>,
@@ -50,7 +58,7 @@ struct CrashOutcomes {
 fn sweep_crash_points(class: &'static str) -> BTreeMap<Phase, CrashOutcomes> {
     let mut outcomes_by_phase: BTreeMap<Phase, CrashOutcomes> = BTreeMap::new();
     for seed in 0..8 {
-        let crash_free_run = SimRun::new(plan(seed, class, None));
+        let crash_free_run = new_run(plan(seed, class, None));
         assert!(crash_free_run.run_to_completion());
         assert_eq!(
             crash_free_run.world.observations().received_messages.len(),
@@ -61,7 +69,7 @@ fn sweep_crash_points(class: &'static str) -> BTreeMap<Phase, CrashOutcomes> {
         for poll in 1..=poll_count {
             let plan = plan(seed, class, Some(poll));
             let intents = plan.intents.clone();
-            let run = SimRun::new(plan);
+            let run = new_run(plan);
             let finished = run.run_to_completion();
             let violations = invariants::violations(&run, &intents, finished);
             assert!(violations.is_empty(), "{class}, seed {seed}, crash before poll {poll}: {violations:#?}");

@@ -8,6 +8,7 @@ mod accept_path;
 mod account_errors;
 mod bugs;
 mod cap_limits;
+mod claim_at_accept;
 mod classes;
 mod digests;
 mod executor;

@@ -240,7 +240,8 @@ impl SimRun {
             poll_interval: Duration::from_secs(1),
             purge_interval: Duration::from_secs(3600),
         };
-        drop(Engine::start(deps, settings, receipt_rx));
+        let worker = Engine::start(deps, settings, receipt_rx).local_worker();
+        self.world.observations().workers.insert(node, worker);
         if self.rules.values().any(|rules| rules.digest.is_some()) {
             digests::start_digest_worker(node, self.accept_path(node, policy.clone()), self);
         }

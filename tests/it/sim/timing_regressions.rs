@@ -14,7 +14,7 @@ use super::render::RENDER_PANIC_MARKER;
 use super::scenario::{RunPlan, SimRun};
 use super::world::{Failover, LEASE_DURATION};
 
-fn intent(key: String, class: &'static str) -> Intent {
+pub(super) fn intent(key: String, class: &'static str) -> Intent {
     Intent {
         tenant: "acme",
         key,
@@ -27,7 +27,7 @@ fn intent(key: String, class: &'static str) -> Intent {
     }
 }
 
-fn plan(seed: u64, nodes: usize, intents: Vec<Intent>) -> RunPlan {
+pub(super) fn plan(seed: u64, nodes: usize, intents: Vec<Intent>) -> RunPlan {
     let (crashes, latency) = (BTreeMap::new(), Duration::ZERO);
     RunPlan {
         seed,
@@ -162,6 +162,8 @@ fn no_call_is_made_under_a_claim_lost_in_a_failover() {
         let intents: Vec<Intent> =
             ["receipt", "code"].into_iter().map(|class| intent(class.to_owned(), class)).collect();
         let run = SimRun::new(plan(seed, 2, intents.clone()));
+        // A claim made at accept is durable with the accept, so only claims from the queue wait.
+        run.world.observations().always_queues = true;
         run.world.observations().failover = Failover::Pending;
         let finished = run.run_to_completion();
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");

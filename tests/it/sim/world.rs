@@ -2,10 +2,11 @@
 //! and how far a delivery had got when a node crashed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{BoxFuture, Clock, MonotonicTime, Rng, TaskSpawner};
 use belfry_core::ports::deliveries::ClaimToken;
 use belfry_domain::pause::Pause;
@@ -89,6 +90,20 @@ pub struct Observations {
     /// Classes that only a forced pause stops.
     pub pause_exempt_classes: Vec<String>,
     pub failover: Failover,
+    /// Each node's engine, which claims deliveries at accept.
+    pub workers: BTreeMap<NodeId, Weak<dyn LocalWorker>>,
+    /// If set, nodes queue every delivery, as those without the worker role do.
+    pub always_queues: bool,
+    /// What happens to the reply to the next accept with a claim offer.
+    pub next_accept_fault: Option<AcceptFault>,
+}
+
+#[derive(Clone, Copy)]
+pub enum AcceptFault {
+    ReplyLost,
+    ReplyDelayed(Duration),
+    /// The call fails at once, and the store runs it after this delay.
+    AppliedLate(Duration),
 }
 
 /// A store failover in which the primary dies before its replica has received the latest claims.

@@ -8,6 +8,7 @@ use belfry_domain::State;
 use belfry_domain::delivery::StateName;
 use belfry_store_contract::fixture::{LEASE_MS, claim_request, ended, intent, notification_id, requeued};
 use belfry_store_contract::harness::{Harness, ManualClock};
+use belfry_store_contract::moves::restore_request;
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
@@ -63,7 +64,7 @@ impl RollbackFixture {
             listener.clone(),
             belfry_test_support::redis::unique_node_marker(),
         );
-        (Harness::with_store(store, &self.clock), listener)
+        (Harness::with_live_store(store, &self.clock), listener)
     }
 
     fn save_snapshot(&self) {
@@ -103,6 +104,27 @@ async fn a_lost_attempted_mark_is_restored_so_that_lease_expiry_means_unknown_an
     node.clock.step(LEASE_MS);
     let (other_node, _) = fixture.start_node();
     assert_eq!(other_node.store.list_active_claims(10).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn a_lost_attempted_mark_is_restored_for_a_claim_made_at_accept() {
+    let mut fixture = RollbackFixture::new();
+    let (node, _) = fixture.start_node();
+    let claim = node.accept_and_claim(1, intent(&node, "k")).await.remove(0);
+    fixture.save_snapshot();
+    assert_eq!(node.mark_attempted(&claim, claim.delivery.rev).await, WriteResult::Done);
+    fixture.roll_back();
+    assert!(node.load_delivery(&claim.delivery).await.marked_attempted);
+}
+
+#[tokio::test]
+async fn nothing_is_claimed_at_accept_during_the_quiet_period() {
+    let (fixture, node, lost_claim) = RollbackFixture::with_lost_attempt_mark().await;
+    assert!(node.accept_and_claim(2, intent(&node, "during")).await.is_empty());
+    fixture.clock.step(5_000);
+    node.claim_one(3).await;
+    let claim = node.accept_and_claim(4, intent(&node, "after")).await.remove(0);
+    assert!(claim.token.fence > lost_claim.token.fence);
 }
 
 #[tokio::test]
@@ -298,4 +320,38 @@ async fn a_restart_is_detected_without_info() {
     let events = events.0.lock().unwrap().clone();
     let [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] = &events[..] else { panic!("{events:?}") };
     assert_eq!(lost[..], [notification_id("lost")]);
+}
+
+#[tokio::test]
+async fn a_record_whose_settle_and_move_were_lost_is_not_sent_again_and_moves_again() {
+    let (mut fixture, node, _) = RollbackFixture::with_saved_intent("k").await;
+    node.claim_and_finish(1, State::Delivered).await;
+    let moved = node.move_all_finished().await;
+    fixture.roll_back();
+    assert_eq!(node.load_record("k").await.as_ref(), Some(&moved[0].record));
+    assert_eq!(node.move_all_finished().await, moved);
+}
+
+#[tokio::test]
+async fn replayed_writes_do_not_bring_back_a_moved_record_or_overwrite_a_restored_one() {
+    let (mut fixture, node, events) = RollbackFixture::with_saved_intent("k").await;
+    let failed = node.claim_and_finish(1, State::Failed).await;
+    let moved = node.move_all_finished().await.remove(0);
+    fixture.save_snapshot();
+    // This restore is lost, so the record is in the history store again.
+    assert!(node.try_restore(restore_request(&moved)).await);
+    fixture.roll_back();
+    assert_eq!(node.load_record("k").await, None);
+    let events = events.0.lock().unwrap().clone();
+    assert!(
+        matches!(&events[..], [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] if lost.is_empty()),
+        "{events:?}"
+    );
+
+    assert!(node.try_restore(restore_request(&moved)).await);
+    let resolved = ended(&node, &failed, State::Delivered);
+    assert_eq!(node.apply(&resolved).await, WriteResult::Done);
+    fixture.save_snapshot();
+    fixture.roll_back();
+    assert_eq!(node.load_delivery(&resolved).await, resolved);
 }

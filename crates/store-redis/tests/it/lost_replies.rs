@@ -144,6 +144,19 @@ async fn an_accept_whose_reply_is_lost_is_not_a_duplicate_of_itself() {
     assert!(!proxy.drop_next_reply.load(Ordering::SeqCst), "the proxy must have dropped the reply");
 }
 
+/// Otherwise the delivery would be neither queued nor sent until its lease expired.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
+    let server = RedisServer::start_default();
+    let (harness, _, proxy) = store_behind_proxy(&server);
+    harness.accept_and_claim(1, intent(&harness, "before")).await;
+    proxy.drop_next_reply.store(true, Ordering::SeqCst);
+    let claims = harness.accept_and_claim(2, intent(&harness, "new")).await;
+    assert!(!proxy.drop_next_reply.load(Ordering::SeqCst), "the proxy must have dropped the reply");
+    assert_eq!(claims.len(), 1);
+    assert!(harness.renew(&claims[0]).await);
+}
+
 /// Otherwise one call would hold two reservations, one of which is never released.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
