@@ -27,12 +27,13 @@ impl DuplicateRequest {
     #[must_use]
     pub fn encode_line(duplicate: &NewNotification) -> String {
         let notification = &duplicate.notification;
-        format!(
-            "{} {} {}",
-            notification.created_at.0,
-            duplicate.entry_point,
-            notification.requested_by.as_deref().unwrap_or_default()
-        )
+        format_line(notification.created_at, duplicate.entry_point, notification.requested_by.as_deref())
+    }
+
+    /// Encodes this request as a stored line.
+    #[must_use]
+    pub fn to_line(&self) -> String {
+        format_line(self.at, self.entry_point, self.requested_by.as_deref())
     }
 
     /// Parses a stored line. `None` for an entry point that only a newer version knows.
@@ -46,6 +47,10 @@ impl DuplicateRequest {
             requested_by: parts.next().filter(|requested_by| !requested_by.is_empty()).map(str::to_owned),
         })
     }
+}
+
+fn format_line(at: UnixMs, entry_point: EntryPoint, requested_by: Option<&str>) -> String {
+    format!("{} {entry_point} {}", at.0, requested_by.unwrap_or_default())
 }
 
 /// How full a cap's ledger is.

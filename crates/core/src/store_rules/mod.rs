@@ -1,5 +1,6 @@
 //! Pure rules that the SQLite and Redis stores share, so that both behave the same.
 
+pub mod collapse;
 pub mod devices;
 pub mod due;
 pub mod schedules;

@@ -76,6 +76,8 @@ impl SearchQuery {
     }
 }
 
-fn address_hash_at_accept(delivery: &Delivery) -> &str {
+/// Returns the address hash that a delivery was accepted with, even if its device's token has changed since.
+#[must_use]
+pub fn address_hash_at_accept(delivery: &Delivery) -> &str {
     delivery.original_address_hash.as_ref().unwrap_or(&delivery.address_hash)
 }

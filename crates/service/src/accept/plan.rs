@@ -3,18 +3,18 @@
 use belfry_core::message::hash_with_settings;
 use belfry_core::policy::Policy;
 use belfry_core::policy::routing::RouteSubject;
-use belfry_core::ports::deliveries::{CollapseGroup, NewNotification};
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::store_rules::collapse::collapse_groups_of;
 use belfry_domain::delivery::NewDelivery;
 use belfry_domain::device::DeviceApp;
 use belfry_domain::escalation::EscalationStage;
 use belfry_domain::message_id::MessageIdVersion;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, UnixMs, hex};
-use belfry_templates::inputs::DEVICE_SLOT_PREFIX;
+use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, UnixMs};
 
 use super::canonical::Secret;
-use super::submission::{AddressSlot, Submission, device_scope};
+use super::submission::{Submission, device_scope};
 use crate::request::address;
 use crate::request::caller::Caller;
 
@@ -83,12 +83,12 @@ pub fn plan(
     let message_id_version = message_id_version(&submission, context.policy);
     let recipient = submission.inputs.to.recipient.clone();
     let attachments = submission.inputs.detach_contents(&caller.owner());
-    NewNotification {
+    let mut planned = NewNotification {
         attachments,
         entry_point: arrival.via,
         recipient_hash: recipient.as_deref().map(|name| address::recipient_hash(secret, &caller.owner(), name)),
         deliveries,
-        collapse_groups: collapse_groups(&submission, &address_hashes, context),
+        collapse_groups: Vec::new(),
         inputs: serialize_inputs(&submission),
         notification: Notification {
             id,
@@ -119,7 +119,10 @@ pub fn plan(
             message_id_version,
             brand: submission.inputs.brand.map(|brand| brand.id),
         },
-    }
+    };
+    planned.collapse_groups =
+        collapse_groups_of(&planned.notification, &planned.deliveries, |parts| secret.hash(parts));
+    planned
 }
 
 /// Chooses how Message-IDs are derived. A notification without email gets the default, which takes no space in a store.
@@ -193,31 +196,4 @@ impl Submission {
 #[expect(clippy::expect_used, reason = "serializing plain data and parsed JSON cannot fail")]
 fn serialize_inputs(submission: &Submission) -> String {
     serde_json::to_string(&submission.inputs).expect("render inputs serialize to JSON")
-}
-
-/// Returns the collapse group of each slot.
-fn collapse_groups(
-    submission: &Submission,
-    address_hashes: &[String],
-    context: PlanContext<'_>,
-) -> Vec<Option<CollapseGroup>> {
-    let slots = submission.slots.iter().zip(address_hashes);
-    slots.map(|(slot, address_hash)| collapse_group(submission, slot, address_hash, context)).collect()
-}
-
-/// Returns the group within which versions are compared: one owner, collapse key, channel and address.
-fn collapse_group(
-    submission: &Submission,
-    slot: &AddressSlot,
-    address_hash: &str,
-    context: PlanContext<'_>,
-) -> Option<CollapseGroup> {
-    let collapse = submission.collapse.as_ref()?;
-    let version = collapse.version?;
-    let PlanContext { secret, caller, .. } = context;
-    // A stored device keeps its identity when its token changes.
-    let device_identity = format!("{}/{}", submission.inputs.to.recipient.as_deref().unwrap_or_default(), slot.name);
-    let address_hash = if slot.name.starts_with(DEVICE_SLOT_PREFIX) { device_identity.as_str() } else { address_hash };
-    let parts = ["collapse", &caller.tenant, &caller.environment, &collapse.key, slot.channel.name(), address_hash];
-    Some(CollapseGroup { group: hex(&secret.hash(&parts.map(str::as_bytes))[..16]), version })
 }
