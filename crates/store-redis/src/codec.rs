@@ -9,6 +9,7 @@ mod header;
 mod hex;
 mod index;
 pub(crate) mod layout;
+mod moved;
 mod notification;
 mod placeholders;
 pub mod reply;
@@ -35,6 +36,7 @@ pub use claim::{read_claim, read_claim_fences};
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
 pub use index::{IndexKind, encode_index_entry, index_hash, phone_term, phone_terms, provider_hash, state_hash};
+pub(crate) use moved::{attachment_digests, encode_restore_args, encode_tombstone, read_tombstone_state};
 pub(crate) use placeholders::expand_placeholders;
 
 pub type Result<T> = std::result::Result<T, StoreError>;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use belfry_core::ports::history::PositionedPage;
 use belfry_core::ports::search::{MAX_SCANNED_RECORDS, SearchPage, SearchQuery};
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Key, NotificationId};
@@ -33,6 +34,12 @@ impl RedisStore {
                 next_cursor: next,
             });
         }
+        let PositionedPage { records, next_cursor } = self.scan_index(query).await?;
+        Ok(SearchPage { records: records.into_iter().map(|(_, record)| record).collect(), next_cursor })
+    }
+
+    /// Runs a query that has no ids.
+    pub(super) async fn scan_index(&self, query: &SearchQuery) -> Result<PositionedPage> {
         let limit = usize::from(query.limit.clamp(1, 100));
         let (kind, hash) = choose_index(query);
         let mut scans: Vec<ShardScan> = (0..self.key_names.shard_count())
@@ -42,7 +49,7 @@ impl RedisStore {
                 resume_position: shard_resume_position(query.after, shard),
             })
             .collect();
-        let mut page = SearchPage::default();
+        let mut page = PositionedPage::default();
         let (mut scanned_count, mut too_old_count) = (0, 0);
         let mut last_position = None;
         while scanned_count < MAX_SCANNED_RECORDS {
@@ -67,7 +74,7 @@ impl RedisStore {
                 if !query.matches(&record) {
                     continue;
                 }
-                page.records.push(record);
+                page.records.push((*position, record));
                 if page.records.len() == limit {
                     let has_more = chunk.last().is_some_and(|(chunk_end, _)| chunk_end != position)
                         || scans.iter().any(|scan| !scan.buffered.is_empty() || scan.resume_position.is_some());
@@ -161,8 +168,12 @@ fn choose_index(query: &SearchQuery) -> (IndexKind, u64) {
     }
 }
 
-const fn global_position(shard_position: u64, shard: u16) -> u64 {
+pub(super) const fn global_position(shard_position: u64, shard: u16) -> u64 {
     shard_position << 8 | shard as u64
+}
+
+pub(super) const fn shard_position(global_position: u64) -> u64 {
+    global_position >> 8
 }
 
 /// Converts the global cursor `after` to the position from which one shard resumes.

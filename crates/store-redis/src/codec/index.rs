@@ -1,6 +1,7 @@
 //! Search index entries, in the format of `lua/record.lua`.
 
 use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::store_rules::search::address_hash_at_accept;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{ChannelKind, Delivery};
 
@@ -96,7 +97,7 @@ pub fn index_entries(new_notification: &NewNotification) -> (u64, Vec<u8>) {
     entries.extend(notification.event_id.as_deref().map(|value| entry_for(IndexKind::Event, value)));
     entries.extend(notification.trace_id().map(|value| entry_for(IndexKind::Trace, value)));
     for delivery in &new_notification.deliveries {
-        let entry = entry_for(IndexKind::Address, &delivery.address_hash);
+        let entry = entry_for(IndexKind::Address, address_hash_at_accept(delivery));
         if !entries.contains(&entry) {
             entries.push(entry);
         }

@@ -18,6 +18,8 @@ pub const INDEX_TERM_LEN: usize = index_entry::HASH.end();
 pub const STATE_HASH_MULTIPLIER: u64 = 2_654_435_761;
 /// First byte of stored inputs that begin with a count and that many attachment digests.
 pub const TAG_ATTACHMENTS: u8 = 2;
+/// The ordinal of every record that was restored from the history store.
+pub const RESTORED_ORDINAL: u64 = (1 << 40) - 1;
 
 /// The delivery must be claimed alone. Scripts rely on this being the lowest bit.
 pub const FLAG_CLAIM_ALONE: u8 = 1;
@@ -149,6 +151,8 @@ layouts! {
     claim_reply { DELIVERY: ID_LEN, FENCE: delivery::FENCE.len, }
     /// What remains of a purged notification. The fingerprint is truncated.
     tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, }
+    /// The tombstone of a record that is in the history store. Older nodes read it as an ordinary one.
+    moved_tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, REVISION: 6, }
     /// An entry of the search index.
     index_entry { KIND: 1, HASH: 6, POSITION: notification::POSITION.len, NOTIFICATION: ID_LEN, }
     /// A member of the index of phone numbers.
@@ -201,6 +205,7 @@ mod tests {
         ("token", 14, "FENCE=0 NONCE=6"),
         ("claim_reply", 18, "DELIVERY=0 FENCE=12"),
         ("tombstone", 23, "FINGERPRINT=0 STATE=16 REMEMBERED_UNTIL=17"),
+        ("moved_tombstone", 29, "FINGERPRINT=0 STATE=16 REMEMBERED_UNTIL=17 REVISION=23"),
         ("index_entry", 26, "KIND=0 HASH=1 POSITION=7 NOTIFICATION=14"),
         ("phone_entry", 31, "HASH=0 OWNER_HASH=6 POSITION=12 NOTIFICATION=19"),
         ("queue_member", 20, "POSITION=0 INDEX=7 DELIVERY=8"),

@@ -98,6 +98,7 @@ fn resolve_constant(name: &str) -> Option<String> {
         "TIME_DIGITS" => TIME_DIGITS.to_string(),
         "STATE_HASH_MULTIPLIER" => layout::STATE_HASH_MULTIPLIER.to_string(),
         "TAG_ATTACHMENTS" => layout::TAG_ATTACHMENTS.to_string(),
+        "RESTORED_ORDINAL" => layout::RESTORED_ORDINAL.to_string(),
         "FLAG_CLAIM_ALONE" => layout::FLAG_CLAIM_ALONE.to_string(),
         "FLAG_ATTEMPTED" => layout::FLAG_ATTEMPTED.to_string(),
         "FLAG_HELD_ALONE" => layout::FLAG_HELD_ALONE.to_string(),

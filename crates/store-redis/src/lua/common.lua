@@ -10,7 +10,7 @@ local byte, char = string.byte, string.char
 -- Reads the small values that many scripts need in one call. The last key never exists: while a slot is migrating, a
 -- missing key may already have moved, so the script fails here, before any write, instead of halfway.
 local shard_state = call('MGET', KEYS[1], root .. 'era', root .. 'floor', root .. 'pos', root .. 'ord',
-  root .. 'buckets', root .. 'hold', root .. 'quiet', root .. 'sinks', root .. 'never')
+  root .. 'buckets', root .. 'hold', root .. 'quiet', root .. 'sinks', root .. 'mover', root .. 'never')
 local seq, era = tonumber(shard_state[1] or '0'), shard_state[2] or ''
 if tonumber(ARGV[1]) > seq or (ARGV[2] ~= '?' and ARGV[2] ~= era) then
   -- This server has lost writes that another one acknowledged. Refuse reads and writes until this node has replayed
@@ -21,6 +21,9 @@ end
 -- After a restore from backup, deliveries due at or before this time are held. Usually unset.
 local hold = shard_state[7]
 local after_hold = hold and '(' .. hold or '-inf'
+
+-- When a node last looked for records to move to the history store. Unset without history.
+local mover_seen_at = shard_state[10]
 
 -- Returns the store's time. Few scripts need it.
 local function clock()

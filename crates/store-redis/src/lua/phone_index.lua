@@ -26,3 +26,13 @@ local function store_phone_index_gap(from, to, next_ordinal)
   call('HSET', root .. 'phonegap', 'from', int(from), 'to', int(to), 'seen', int(next_ordinal))
 end
 
+-- Removes the members of deleted records from the next part of the index of phone numbers, in rotation.
+local function sweep_phone_index(limit)
+  local after = call('HGET', root .. 'phonegap', 'swept') or ''
+  local members = call('ZRANGEBYLEX', root .. 'phones', '(' .. after, '+', 'LIMIT', 0, limit)
+  for _, member in ipairs(members) do
+    if not is_live_phone_entry(member) then call('ZREM', root .. 'phones', member) end
+  end
+  local swept = members[limit] or ''
+  if swept ~= after then call('HSET', root .. 'phonegap', 'swept', swept) end
+end

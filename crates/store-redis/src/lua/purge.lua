@@ -6,9 +6,10 @@
 local at = math.min(tonumber(ARGV[6]), clock())
 local ended_by = tonumber(ARGV[7]) - (tonumber(ARGV[6]) - at)
 local max_contents, max_records, max_tombstones = tonumber(ARGV[8]), tonumber(ARGV[9]), tonumber(ARGV[10])
-local contents, records, tombstones = 0, 0, 0
+local contents, records = 0, 0
 local turn, retained = tonumber(ARGV[11]), {}
-local MAX_SWEPT, MAX_ENTRIES, ROUNDS = 64, 2048, 8
+local MAX_SWEPT, ROUNDS = 64, 8
+local MOVER_TIMEOUT_MS = 3600000
 
 -- Pops the entries that ended by `by` from the front of a list. Entries that a node with a wrong clock dated in the
 -- future move to the back, so that they do not block the others.
@@ -41,53 +42,6 @@ local function current_record(entry)
   end
 end
 
--- Removes the entries of deleted records from an index key. Returns the number of entries it had.
-local function compact_index_key(key)
-  local text = call('GET', key)
-  if not text then return 0 end
-  local stay = {}
-  for from = 1, #text, ${index_entry.LEN} do
-    if call('EXISTS', root .. 'n' .. sub(text, from + ${index_entry.NOTIFICATION.offset},
-      from + ${index_entry.NOTIFICATION.last_offset})) == 1 then
-      stay[#stay + 1] = sub(text, from, from + ${index_entry.LEN} - 1)
-    end
-  end
-  if #stay == 0 then
-    call('DEL', key)
-  elseif #stay * ${index_entry.LEN} < #text then
-    call('SET', key, table.concat(stay))
-  end
-  return #text / ${index_entry.LEN}
-end
-
--- Incrementally compacts an epoch that a few long-lived records keep alive.
-local function compact_sparse_epoch()
-  local thin = call('HSCAN', root .. 'thin', 0, 'COUNT', 1)[2]
-  if not thin[1] then return end
-  local epoch, bucket, scanned = thin[1], tonumber(thin[2]), 0
-  if tonumber(call('HGET', root .. 'live', epoch) or '0') <= 0 then return drop_epoch(epoch) end
-  while bucket < BUCKETS and scanned < MAX_ENTRIES do
-    scanned = scanned + compact_index_key(root .. 'x' .. epoch .. ':' .. int(bucket))
-    bucket = bucket + 1
-  end
-  if bucket < BUCKETS then
-    call('HSET', root .. 'thin', epoch, bucket)
-  else
-    call('HDEL', root .. 'thin', epoch)
-  end
-end
-
--- Removes the members of deleted records from the next part of the index of phone numbers, in rotation.
-local function sweep_phone_index(limit)
-  local after = call('HGET', root .. 'phonegap', 'swept') or ''
-  local members = call('ZRANGEBYLEX', root .. 'phones', '(' .. after, '+', 'LIMIT', 0, limit)
-  for _, member in ipairs(members) do
-    if not is_live_phone_entry(member) then call('ZREM', root .. 'phones', member) end
-  end
-  local swept = members[limit] or ''
-  if swept ~= after then call('HSET', root .. 'phonegap', 'swept', swept) end
-end
-
 -- Returns whether the record still had inputs.
 local function drop_inputs(nid, raw)
   local inputs = inputs_len(raw)
@@ -102,7 +56,7 @@ end
 -- A retained record is held like a failed one: it comes up again when the hold ends, and does not block the list.
 local function expire_record(nid, raw)
   records = records + 1
-  if not turn then return tombstone_record(nid, raw, at) end
+  if not turn then return tombstone_record(nid, raw, (read_heads(raw)), at) end
   drop_inputs(nid, raw)
   call('SETRANGE', root .. 'n' .. nid, ${notification.HELD.offset}, '\1')
   call('ZADD', root .. 'holds', int(at + turn), nid)
@@ -146,25 +100,12 @@ if contents + records == 0 then
     call('HSET', root .. 'tombs', 'idle', int(at))
   end
 end
-local from = tonumber(call('HGET', root .. 'tombs', 'next') or '0')
-local swept = 0
-while tombstone_count > 0 and swept < math.min(buckets, max_swept) and tombstones < max_tombstones do
-  local bucket = root .. 'z' .. int(from % buckets)
-  local all, gone = call('HGETALL', bucket), {}
-  for i = 1, #all, 2 do
-    if read_u48(all[i + 1], ${tombstone.REMEMBERED_UNTIL}) <= at and tombstones < max_tombstones then
-      gone[#gone + 1] = all[i]
-      tombstones = tombstones + 1
-    end
-  end
-  call_chunked('HDEL', bucket, gone)
-  tombstone_count = tombstone_count - #gone
-  from = (from + 1) % buckets
-  swept = swept + 1
-end
-if records > 0 or swept > 0 then
-  call('HSET', root .. 'tombs', 'count', int(tombstone_count), 'next', int(from))
-  write(root .. 'buckets', int(buckets))
+local tombstones, swept = sweep_tombstones(at, max_swept, max_tombstones)
+if records > 0 or swept > 0 then save_tombstone_counts() end
+-- History has been turned off, so stop tracking changes. A later mover finds the finished records again.
+if mover_seen_at and at - tonumber(mover_seen_at) > MOVER_TIMEOUT_MS then
+  call('UNLINK', root .. 'mover', root .. 'changed', root .. 'moving', root .. 'movescan')
+  mover_seen_at = false
 end
 -- Delete collapse groups that no remembered notification belongs to.
 for _, group in ipairs(call('ZRANGEBYSCORE', root .. 'grouped', '-inf', int(at), 'LIMIT', 0, max_records)) do

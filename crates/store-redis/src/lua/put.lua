@@ -80,4 +80,8 @@ local function put(key, id, raw, update, lane, body, done)
   end
   roll_up(notification_of(raw), update,
     has_flag(flags, ${FLAG_HAS_PROVIDER_REF}) and not has_flag(old_flags, ${FLAG_HAS_PROVIDER_REF}))
+  if mover_seen_at and state > ${state.sending} then
+    local at = math.max(read_u48(update, ${update.CHANGED_AT}), read_u48(update, ${update.ENDED_AT}))
+    changed[notification_of(raw)] = at > 0 and at or read_u48(update, ${update.DUE_AT})
+  end
 end

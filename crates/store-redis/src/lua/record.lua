@@ -27,6 +27,12 @@ end
 
 -- `entry`: the index term, that is, the kind and the hash.
 local function index_entry(pos, ordinal, entry, nid)
+  if ordinal == ${RESTORED_ORDINAL} then
+    -- A record restored from the history store has no epoch. Its entries are members of one sorted set, and are also
+    -- listed per record so that they can be removed with it.
+    if call('ZADD', root .. 'restored', 0, entry .. pos .. nid) == 1 then call('APPEND', root .. 'i' .. nid, entry) end
+    return
+  end
   call('APPEND', index_key(ordinal, sub(entry, ${index_entry.KIND.range}), read_u48(entry, ${index_entry.HASH})),
     entry .. pos .. nid)
 end
@@ -46,6 +52,7 @@ local function schedule_expiry(raw, nid, ended, held)
     return
   elseif held == 1 then
     call('ZADD', root .. 'holds', int(read_u48(raw, ${notification.REMEMBERED_UNTIL})), nid)
+    if mover_seen_at then changed[nid] = ended end
   else
     local entry = pack(${expiry_entry.ENDED_AT.format}, ended) .. nid
     local keep, _, _, inputs =
@@ -60,8 +67,10 @@ local function tombstone_buckets()
   return tonumber(shard_state[6] or '1')
 end
 
+-- The largest power of two that does not exceed the number of buckets, which only grows.
+local half = 1
+
 local function tombstone_key(nid, buckets)
-  local half = 1
   while half * 2 <= buckets do half = half * 2 end
   local hash = unpack_struct('>I4', nid, 5)
   local bucket = hash % (half * 2)

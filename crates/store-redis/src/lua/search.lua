@@ -49,16 +49,35 @@ local function scan_epoch(epoch)
   return true
 end
 
-local epochs = call('ZREVRANGEBYSCORE', root .. 'epochs', '(' .. ARGV[7], '-inf', 'WITHSCORES', 'LIMIT', 0, 256)
-local whole = #epochs < 512
-for i = 1, #epochs, 2 do
-  if not scan_epoch(tonumber(epochs[i])) then
-    return { seq, found, next_ }
+-- Returns the position to continue from, or false at the end.
+local function scan_epochs()
+  local epochs = call('ZREVRANGEBYSCORE', root .. 'epochs', '(' .. ARGV[7], '-inf', 'WITHSCORES', 'LIMIT', 0, 256)
+  local is_complete = #epochs < 512
+  for i = 1, #epochs, 2 do
+    if not scan_epoch(tonumber(epochs[i])) then return next_ end
+    if scanned >= MAX_INDEX_KEYS and not (is_complete and i + 2 > #epochs) then return tonumber(epochs[i + 1]) end
   end
-  if scanned >= MAX_INDEX_KEYS then
-    whole = whole and i + 2 > #epochs
-    if not whole then return { seq, found, tonumber(epochs[i + 1]) } end
-  end
+  return not is_complete and tonumber(epochs[#epochs])
 end
-if whole then return { seq, found, false } end
-return { seq, found, tonumber(epochs[#epochs]) }
+
+-- Merges in the restored records from `before` down to `resume`. Returns the position to continue from.
+local function add_restored(resume)
+  local members = call('ZREVRANGEBYLEX', root .. 'restored',
+    '(' .. entry .. pack(${index_entry.POSITION.format}, before),
+    '[' .. entry .. pack(${index_entry.POSITION.format}, resume or 0), 'LIMIT', 0, limit + 1)
+  if #members == 0 then return resume end
+  -- The entry from before the record moved may still be in its epoch.
+  local is_found = {}
+  for _, one in ipairs(found) do is_found[one[1] .. int(one[2])] = true end
+  for _, member in ipairs(members) do
+    local nid = sub(member, ${index_entry.NOTIFICATION.range})
+    local pos = unpack_struct(${index_entry.POSITION.format}, member, ${index_entry.POSITION})
+    if not is_found[nid .. int(pos)] then found[#found + 1] = { nid, pos } end
+  end
+  table.sort(found, function(one, other) return one[2] > other[2] end)
+  if #found <= limit then return resume end
+  for i = #found, limit + 1, -1 do found[i] = nil end
+  return found[limit][2]
+end
+
+return { seq, found, add_restored(scan_epochs()) }

@@ -1,11 +1,10 @@
--- Deletes records and writes their tombstones.
+-- Deletes records and writes their tombstones. A script that changes tombstones must call `save_tombstone_counts`.
 local BUCKET_CAPACITY = 56
 local buckets = tombstone_buckets()
 local tombstone_count = tonumber(call('HGET', root .. 'tombs', 'count') or '0')
 
 -- Adds one bucket and moves about half of its sibling's tombstones into it.
 local function split()
-  local half = 1
   while half * 2 <= buckets do half = half * 2 end
   local from = root .. 'z' .. int(buckets - half)
   buckets = buckets + 1
@@ -20,25 +19,46 @@ local function split()
   call_chunked('HSET', root .. 'z' .. int(buckets - 1), move)
 end
 
-local function drop_epoch(epoch)
-  local texts = {}
-  for bucket = 0, BUCKETS - 1 do texts[bucket + 1] = root .. 'x' .. epoch .. ':' .. int(bucket) end
-  call('UNLINK', unpack(texts))
-  call('HDEL', root .. 'live', epoch)
-  call('HDEL', root .. 'thin', epoch)
-  call('ZREM', root .. 'epochs', epoch)
+local function put_tombstone(nid, value)
+  tombstone_count = tombstone_count + call('HSET', tombstone_key(nid, buckets), nid, value)
+  if tombstone_count > buckets * BUCKET_CAPACITY then split() end
 end
 
--- Decrements an epoch's record count.
-local function remove_from_epoch(ordinal)
-  local epoch = floor(ordinal / EPOCH)
-  local left = call('HINCRBY', root .. 'live', int(epoch), -1)
-  if floor(tonumber(shard_state[5]) / EPOCH) == epoch then return end
-  if left <= 0 then
-    drop_epoch(int(epoch))
-  elseif left == SPARSE_EPOCH or left == SPARSE_EPOCH / 8 or left == SPARSE_EPOCH / 64 then
-    call('HSET', root .. 'thin', int(epoch), 0)
+local function delete_tombstone(nid)
+  tombstone_count = tombstone_count - call('HDEL', tombstone_key(nid, buckets), nid)
+end
+
+-- Deletes the tombstones that have expired by `at` from the next buckets in rotation. Returns the number of tombstones
+-- deleted and of buckets read.
+local function sweep_tombstones(at, max_buckets, max_tombstones)
+  local from = tonumber(call('HGET', root .. 'tombs', 'next') or '0')
+  local deleted, swept = 0, 0
+  while tombstone_count > 0 and swept < math.min(buckets, max_buckets) and deleted < max_tombstones do
+    local bucket = root .. 'z' .. int(from % buckets)
+    local all, gone = call('HGETALL', bucket), {}
+    for i = 1, #all, 2 do
+      if unpack_struct('>I6', all[i + 1], ${tombstone.REMEMBERED_UNTIL}) <= at and deleted < max_tombstones then
+        gone[#gone + 1] = all[i]
+        deleted = deleted + 1
+      end
+    end
+    call_chunked('HDEL', bucket, gone)
+    tombstone_count = tombstone_count - #gone
+    from = (from + 1) % buckets
+    swept = swept + 1
   end
+  if swept > 0 then call('HSET', root .. 'tombs', 'next', int(from)) end
+  return deleted, swept
+end
+
+local function save_tombstone_counts()
+  call('HSET', root .. 'tombs', 'count', int(tombstone_count))
+  write(root .. 'buckets', int(buckets))
+end
+
+-- Returns the record's revision if this is the tombstone of a moved record.
+local function moved_revision(tombstone)
+  return tombstone and #tombstone >= ${moved_tombstone.LEN} and read_u48(tombstone, ${moved_tombstone.REVISION})
 end
 
 -- Releases a record's attachments, and deletes those that no other record uses.
@@ -51,27 +71,58 @@ local function detach(nid, raw, inputs)
   end
 end
 
--- `at`: now. The caller must write back `tombstone_count` and `buckets`.
-local function tombstone_record(nid, raw, at)
-  local state, remembered = byte(raw, ${notification.STATE}), read_u48(raw, ${notification.REMEMBERED_UNTIL})
-  if remembered > at then
-    call('HSET', tombstone_key(nid, buckets), nid,
-      sub(raw, ${notification.FINGERPRINT}, ${notification.FINGERPRINT.offset} + ${tombstone.FINGERPRINT.len})
-      .. pack(${tombstone.STATE-REMEMBERED_UNTIL.format}, state, remembered))
-    tombstone_count = tombstone_count + 1
-    if tombstone_count > buckets * BUCKET_CAPACITY then split() end
+local function unindex_restored(nid, raw)
+  local terms, suffix = call('GET', root .. 'i' .. nid) or '', sub(raw, ${notification.POSITION.range}) .. nid
+  local members = {}
+  for from = 1, #terms, ${INDEX_TERM_LEN} do
+    members[#members + 1] = sub(terms, from, from + ${INDEX_TERM_LEN} - 1) .. suffix
   end
-  for nth = 1, byte(raw, ${notification.DELIVERY_COUNT}) do
-    local id = delivery_id(raw, nth)
-    local one = read_head(root .. 'd' .. id)
+  call_chunked('ZREM', root .. 'restored', members)
+  call('DEL', root .. 'i' .. nid)
+end
+
+-- Deletes a record. `heads` is the result of `read_heads`. The caller updates the record's epoch.
+local function delete_record(nid, raw, heads)
+  local keys = { root .. 'n' .. nid, root .. 'r' .. nid }
+  for nth = 1, #heads do
+    local one, id = heads[nth], delivery_id(raw, nth)
+    keys[nth + 2] = root .. 'd' .. id
     if one then
-      count_state(byte(one, ${delivery.STATE}), lane_of(one), -1)
-      if byte(one, ${delivery.STATE}) == ${state.unknown} then call('ZREM', root .. 'unknown', id) end
-      if has_flag(byte(one, ${delivery.FLAGS}), ${FLAG_AWAITS_RECEIPT}) then call('ZREM', root .. 'receipts', id) end
-      call('DEL', root .. 'd' .. id)
+      local state, flags = byte(one, ${delivery.STATE}, ${delivery.FLAGS})
+      if state <= ${state.unknown} then count_state(state, lane_of(one), -1) end
+      if state == ${state.unknown} then call('ZREM', root .. 'unknown', id) end
+      if has_flag(flags, ${FLAG_AWAITS_RECEIPT}) then call('ZREM', root .. 'receipts', id) end
     end
   end
+  if byte(raw, ${notification.HELD}) == 1 then call('ZREM', root .. 'holds', nid) end
+  if ordinal_of(raw) == ${RESTORED_ORDINAL} then unindex_restored(nid, raw) end
   detach(nid, raw, inputs_len(raw))
-  call('DEL', root .. 'n' .. nid, root .. 'r' .. nid)
+  call('DEL', unpack(keys))
+end
+
+-- Returns the heads of a record's deliveries, with false for a missing one, and the sum of their revs. The sum is nil
+-- if a delivery is waiting or being sent.
+local function read_heads(raw)
+  local heads, revs, is_active = {}, 0, false
+  for nth = 1, byte(raw, ${notification.DELIVERY_COUNT}) do
+    local one = read_head(root .. 'd' .. delivery_id(raw, nth))
+    heads[nth] = one or false
+    if one then
+      is_active = is_active or byte(one, ${delivery.STATE}) <= ${state.sending}
+      revs = revs + read_u48(one, ${delivery.REV})
+    end
+  end
+  return heads, not is_active and revs or nil
+end
+
+-- Deletes a record, and leaves a tombstone if its deduplication window is still open at `at`.
+local function tombstone_record(nid, raw, heads, at)
+  local state, remembered = byte(raw, ${notification.STATE}), read_u48(raw, ${notification.REMEMBERED_UNTIL})
+  if remembered > at then
+    put_tombstone(nid,
+      sub(raw, ${notification.FINGERPRINT}, ${notification.FINGERPRINT.offset} + ${tombstone.FINGERPRINT.len})
+      .. pack(${tombstone.STATE-REMEMBERED_UNTIL.format}, state, remembered))
+  end
+  delete_record(nid, raw, heads)
   remove_from_epoch(ordinal_of(raw))
 end

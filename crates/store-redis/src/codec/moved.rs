@@ -1,0 +1,108 @@
+//! Encodes moved tombstones, and records that come back from the history store.
+
+use belfry_core::message::attachments::DIGEST_LEN;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::ports::history::{LiveState, MovedTombstone, RestoreRequest, WholeRecord};
+use belfry_core::ports::support::MAX_STORED_DUPLICATES;
+use belfry_domain::notification::{NotificationRecord, Tombstone};
+use belfry_domain::{Delivery, NotificationId};
+
+use super::header::HeaderWriter;
+use super::layout::{self, Field, RESTORED_ORDINAL, moved_tombstone};
+use super::{
+    EncodedNotification, HeaderReader, IndexKind, Result, corrupt, decode_hex, encode_index_entry, encode_time,
+    encode_u48, provider_hash, read_tombstone, receipt_deadline, state_code,
+};
+use crate::search::shard_position;
+use crate::store::{decimal_arg, signed_arg};
+
+/// Encodes an ordinary tombstone or, with a revision, a moved one.
+pub fn encode_tombstone(tombstone: &Tombstone, moved_revision: Option<u64>) -> Result<Vec<u8>> {
+    let fingerprint = decode_hex(&tombstone.fingerprint)
+        .filter(|bytes| bytes.len() == moved_tombstone::FINGERPRINT.len)
+        .ok_or_else(|| StoreError::Unavailable("a tombstone's fingerprint must be 32 hex digits".into()))?;
+    let mut value = HeaderWriter::<{ moved_tombstone::LEN }>::new();
+    value.set(moved_tombstone::FINGERPRINT, fingerprint);
+    value.set(moved_tombstone::STATE, [state_code(tombstone.state)]);
+    value.set(moved_tombstone::REMEMBERED_UNTIL, encode_time(Some(tombstone.dedup_until)));
+    let Some(revision) = moved_revision else { return Ok(value.0[..layout::tombstone::LEN].to_vec()) };
+    value.set(moved_tombstone::REVISION, encode_u48(revision));
+    Ok(value.0.to_vec())
+}
+
+/// Decodes a tombstone of either kind.
+pub fn read_tombstone_state(id: NotificationId, value: &[u8]) -> Result<LiveState> {
+    let tombstone = read_tombstone(id, value)?;
+    if value.len() < moved_tombstone::LEN {
+        return Ok(LiveState::Deleted(tombstone));
+    }
+    let revision = HeaderReader(value).read_u64(moved_tombstone::REVISION)?;
+    Ok(LiveState::Moved(MovedTombstone { tombstone, revision }))
+}
+
+/// Returns one item's arguments for `restore.lua`.
+pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
+    let RestoreRequest { whole, moved_revision, recipient_hash, collapse_groups } = request;
+    let WholeRecord { position, record, content, duplicates } = whole;
+    let (state, has_content) = (record.state(), content.is_some());
+    let NotificationRecord { notification, deliveries, duplicate_count } = record;
+    let (inputs, attachments) = content.map(|content| (content.inputs, content.attachments)).unwrap_or_default();
+    let entry_point = notification.entry_point;
+    let as_accepted =
+        NewNotification { notification, entry_point, deliveries, inputs, attachments, recipient_hash, collapse_groups };
+    let encoded = EncodedNotification::new(&as_accepted)?;
+
+    let position = low_bytes(shard_position(position), layout::notification::POSITION);
+    let ordinal = low_bytes(RESTORED_ORDINAL, layout::notification::ORDINAL);
+    let mut value = [position.as_slice(), &ordinal, &encoded.notification].concat();
+    set_number(&mut value, layout::notification::STATE, state_code(state).into())?;
+    set_number(&mut value, layout::notification::DUPLICATES, duplicate_count.into())?;
+    if !has_content {
+        let inputs_len = HeaderReader(&value).read_usize(layout::notification::INPUTS_LEN)?;
+        value.truncate(value.len() - inputs_len);
+        set_number(&mut value, layout::notification::INPUTS_LEN, 0)?;
+    }
+    let mut terms = encoded.index_entries;
+    terms.extend(as_accepted.deliveries.iter().filter_map(provider_term).flatten());
+    let duplicates = &duplicates[duplicates.len().saturating_sub(MAX_STORED_DUPLICATES)..];
+
+    let mut args = vec![decimal_arg(moved_revision), value, terms];
+    args.extend([duplicates.len(), encoded.attachments.len()].map(|count| decimal_arg(count as u64)));
+    args.extend(duplicates.iter().map(|duplicate| duplicate.to_line().into_bytes()));
+    for (delivery, encoded) in as_accepted.deliveries.iter().zip(encoded.deliveries) {
+        let receipt_until = receipt_deadline(delivery).map_or(0, |deadline| deadline.0);
+        args.extend([[position.as_slice(), &encoded.value].concat(), signed_arg(receipt_until)]);
+    }
+    for attachment in encoded.attachments {
+        args.extend([attachment.id.as_bytes().to_vec(), attachment.content.to_vec()]);
+    }
+    Ok(args)
+}
+
+fn provider_term(delivery: &Delivery) -> Option<[u8; layout::INDEX_TERM_LEN]> {
+    let provider_ref = delivery.provider_ref.as_deref()?;
+    Some(encode_index_entry(IndexKind::Provider, provider_hash(&delivery.tenant, provider_ref)))
+}
+
+/// Encodes a number in as many bytes as `field` has.
+fn low_bytes(number: u64, field: Field) -> Vec<u8> {
+    number.to_be_bytes()[8 - field.len..].to_vec()
+}
+
+fn set_number(value: &mut [u8], field: Field, number: u64) -> Result<()> {
+    let bytes = value.get_mut(field.offset..field.end()).ok_or_else(|| corrupt("a header"))?;
+    bytes.copy_from_slice(&low_bytes(number, field));
+    Ok(())
+}
+
+/// Returns the concatenated digests of the attachments in a notification's whole value.
+pub fn attachment_digests(value: &[u8]) -> Result<&[u8]> {
+    let inputs_len = HeaderReader(value).read_usize(layout::notification::INPUTS_LEN)?;
+    match &value[value.len().saturating_sub(inputs_len)..] {
+        [layout::TAG_ATTACHMENTS, count, rest @ ..] => {
+            rest.get(..usize::from(*count) * DIGEST_LEN).ok_or_else(|| corrupt("the attachment list"))
+        }
+        _ => Ok(&[]),
+    }
+}
