@@ -34,6 +34,8 @@ pub struct SqliteCore {
     pub(super) pending_wake: Option<DueUrgency>,
     /// Whether anything has been purged since the last vacuum.
     pub(super) needs_vacuum: bool,
+    /// Whether records are being moved to a history store in this session, so that changes must be tracked.
+    pub(super) has_mover: bool,
     /// Session number, incremented each time the database is opened.
     pub(super) session: i64,
 }
@@ -60,6 +62,7 @@ impl SqliteCore {
             deltas: CounterDeltas::default(),
             pending_wake: None,
             needs_vacuum: false,
+            has_mover: false,
             session: 0,
         };
         db.begin()?;

@@ -16,6 +16,7 @@ mod documents;
 mod due;
 mod errors;
 mod file;
+mod history;
 mod hold;
 mod inline;
 mod journal;

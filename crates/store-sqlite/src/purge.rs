@@ -161,18 +161,23 @@ impl SqliteCore {
                 record.remembered_until,
             ])?;
         }
+        self.delete_record(record.seq)
+    }
+
+    /// Deletes a record that has no waiting or sending delivery.
+    pub(super) fn delete_record(&mut self, seq: i64) -> Result<()> {
         let states: Vec<StateColumn> = self
             .conn
             .prepare_cached(sql::STATES_OF)?
-            .query_map([record.seq], |row| row.get(0))?
+            .query_map([seq], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         for state in states {
             // No delivery is waiting or sending, so no lane counter is affected.
             self.adjust_state_count(0, state.0, -1);
         }
-        self.delete_inputs(record.seq)?;
+        self.delete_inputs(seq)?;
         for sql in [sql::DROP_DUPLICATES, sql::DROP_DELIVERIES, sql::DROP_NOTIFICATION] {
-            self.conn.prepare_cached(sql)?.execute([record.seq])?;
+            self.conn.prepare_cached(sql)?.execute([seq])?;
         }
         Ok(())
     }

@@ -49,7 +49,7 @@ impl SqliteCore {
 }
 
 impl ReadQueries<'_> {
-    fn duplicates(&self, id: NotificationId) -> Result<Vec<DuplicateRequest>> {
+    pub(super) fn duplicates(&self, id: NotificationId) -> Result<Vec<DuplicateRequest>> {
         let Some(seq) = self.notification_seq(id)? else { return Ok(Vec::new()) };
         let mut statement = self.conn.prepare_cached(sql::DUPLICATES)?;
         let lines: Vec<String> = statement.query_map([seq], |row| row.get(0))?.collect::<rusqlite::Result<_>>()?;

@@ -20,7 +20,7 @@ pub const FULL_SCHEMA: &[&str] = &[
 
 /// Tables, with their indexes, that are created whenever they are missing. They need no layout version, because an
 /// older Belfry ignores them.
-pub const COMPATIBLE_TABLES: &[&str] = &[TOPICS, WORKFLOWS];
+pub const COMPATIBLE_TABLES: &[&str] = &[TOPICS, WORKFLOWS, HISTORY];
 
 /// Indexes that are created whenever they are missing. They need no layout version, because SQLite also maintains them
 /// for an older Belfry. A query uses them only if it repeats their expressions and their condition exactly.
@@ -452,6 +452,17 @@ CREATE TABLE IF NOT EXISTS workflow_counters (
   value INTEGER NOT NULL,
   PRIMARY KEY (grp, name)
 ) WITHOUT ROWID;
+";
+
+/// Records that may be ready to move to the history store, by their notification's seq, and the revision of each
+/// tombstone whose record has moved. Both are empty without history.
+const HISTORY: &str = "
+CREATE TABLE IF NOT EXISTS move_queue (seq INTEGER PRIMARY KEY, changed_at INTEGER NOT NULL, lease_until INTEGER);
+CREATE INDEX IF NOT EXISTS move_ages ON move_queue (changed_at) WHERE lease_until IS NULL;
+CREATE INDEX IF NOT EXISTS move_leases ON move_queue (lease_until) WHERE lease_until IS NOT NULL;
+CREATE TABLE IF NOT EXISTS moved_revisions (id BLOB PRIMARY KEY, revision INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TRIGGER IF NOT EXISTS drop_moved_revision AFTER DELETE ON tombstones
+  BEGIN DELETE FROM moved_revisions WHERE id = old.id; END;
 ";
 
 /// Layout 1 stored the lease duration and the attempted mark (`spent`) in the body; this moves them into columns. It

@@ -261,6 +261,7 @@ impl SqliteCore {
         self.adjust_state_count(row.lane_id, row.state, -1);
         self.adjust_state_count(lane_id, columns.state, 1);
         self.pending_wake = self.pending_wake.max(columns.due_at.map(|_| DueUrgency::from_lane(&next.lane)));
+        self.track_change(row.seq / schema::DELIVERY_SLOTS, next)?;
         self.update_rollup(row.seq, row.sibling_count, next)
     }
 
