@@ -16,6 +16,7 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::due::DueIndex;
+use belfry_core::ports::history::LiveRecordStore;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::journal::JournalStore;
@@ -68,9 +69,15 @@ impl Clock for ManualClock {
     }
 }
 
+/// The traits that a history store adds to.
+pub trait RecordStores: DeliveryStore + RetentionStore + SupportStore + JournalStore {}
+
+impl<S: DeliveryStore + RetentionStore + SupportStore + JournalStore> RecordStores for S {}
+
 /// All the store traits combined.
 pub trait AllStores:
-    DeliveryStore
+    RecordStores
+    + DeliveryStore
     + RetentionStore
     + CapStore
     + HoldStore
@@ -91,6 +98,7 @@ pub trait AllStores:
     + DigestStore
     + TopicStore
     + WorkflowStore
+    + LiveRecordStore
 {
 }
 
@@ -116,19 +124,21 @@ impl<S> AllStores for S where
         + DigestStore
         + TopicStore
         + WorkflowStore
+        + LiveRecordStore
 {
 }
 
 pub struct Harness {
     pub store: Arc<dyn AllStores>,
     pub clock: Arc<ManualClock>,
-    backend: BackendAccess,
+    pub(crate) backend: BackendAccess,
     _temp_dir: Option<TempDir>,
 }
 
 /// How to inspect the stored data directly, bypassing the store.
-enum BackendAccess {
+pub(crate) enum BackendAccess {
     Unavailable,
+    WithHistory(Box<crate::moved::HistoryParts>),
     File(PathBuf),
     Redis { url: String, prefix: String },
 }
@@ -147,7 +157,7 @@ impl Harness {
     /// accessed.
     pub fn delete_attachments(&self) -> bool {
         match &self.backend {
-            BackendAccess::Unavailable => return false,
+            BackendAccess::Unavailable | BackendAccess::WithHistory(_) => return false,
             BackendAccess::File(path) => {
                 let conn = rusqlite::Connection::open(path).unwrap();
                 conn.execute_batch("PRAGMA busy_timeout = 2000; DELETE FROM attachments").unwrap();
@@ -165,7 +175,7 @@ impl Harness {
     /// Returns the sorted sizes of all stored attachment contents, or `None` if the backend cannot be accessed.
     pub fn stored_attachment_sizes(&self) -> Option<Vec<usize>> {
         let mut sizes: Vec<usize> = match &self.backend {
-            BackendAccess::Unavailable => return None,
+            BackendAccess::Unavailable | BackendAccess::WithHistory(_) => return None,
             BackendAccess::File(path) => {
                 let conn = rusqlite::Connection::open(path).unwrap();
                 let mut statement = conn.prepare("SELECT length(content) FROM attachments").unwrap();
@@ -190,7 +200,7 @@ impl Harness {
     /// topics, or `None` if the backend cannot be accessed.
     pub fn stored_topic_recipients(&self) -> Option<BTreeSet<String>> {
         match &self.backend {
-            BackendAccess::Unavailable => None,
+            BackendAccess::Unavailable | BackendAccess::WithHistory(_) => None,
             BackendAccess::File(path) => {
                 let conn = rusqlite::Connection::open(path).unwrap();
                 let sql = "SELECT recipient FROM subscriptions UNION SELECT recipient FROM topic_mutes";

@@ -5,6 +5,8 @@
 pub mod failing;
 pub mod fixture;
 pub mod harness;
+pub mod live_records;
+pub mod moved;
 pub mod samples;
 #[cfg(test)]
 mod suites;

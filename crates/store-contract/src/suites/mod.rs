@@ -11,6 +11,8 @@ mod due;
 mod holds;
 mod installation;
 mod journal;
+mod live_records;
+mod moved_records;
 pub(crate) mod outbox_messages;
 mod pace_shares;
 pub(crate) mod pauses;
@@ -70,4 +72,17 @@ macro_rules! on_every_store_of_one_shard {
         }
     };
 }
-pub(crate) use {on_every_store, on_every_store_of_one_shard};
+
+/// Defines `run_with_history`, with which [`moved_records`] runs the named tests again. List the tests that finish a
+/// record, except those that count what a purge of the live store deletes.
+macro_rules! with_every_record_moved {
+    ($($name:ident),+ $(,)?) => {
+        pub(crate) async fn run_with_history(new_harness: &dyn Fn() -> crate::harness::Harness) {
+            $(
+                eprintln!("running {}", stringify!($name));
+                Box::pin($name(new_harness())).await;
+            )+
+        }
+    };
+}
+pub(crate) use {on_every_store, on_every_store_of_one_shard, with_every_record_moved};

@@ -8,7 +8,7 @@ use belfry_domain::State;
 use belfry_domain::delivery::StateName;
 use belfry_store_contract::fixture::{LEASE_MS, claim_request, ended, intent, notification_id, requeued};
 use belfry_store_contract::harness::{Harness, ManualClock};
-use belfry_store_contract::moves::restore_request;
+use belfry_store_contract::live_records::restore_request;
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
@@ -64,7 +64,7 @@ impl RollbackFixture {
             listener.clone(),
             belfry_test_support::redis::unique_node_marker(),
         );
-        (Harness::with_live_store(store, &self.clock), listener)
+        (Harness::with_store(store, &self.clock), listener)
     }
 
     fn save_snapshot(&self) {

@@ -12,6 +12,7 @@ mod failover_recovery;
 mod flushed;
 mod lost_replies;
 mod many_tenants;
+mod moved_records;
 mod out_of_memory;
 mod partial_outage;
 mod permissions;
