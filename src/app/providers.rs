@@ -75,6 +75,7 @@ impl ProviderFactory {
             links: config.link_policy(listen_address),
             login_code_rules: config.codes.rules(),
             inbox_origins: config.inbox_origins(),
+            cors_origins: config.http.cors_origins.clone(),
             integrations: config.integrations.to_settings(config.engine.legacy_email_format),
             regions: config.region.clone(),
             sources: config.source_rules(),

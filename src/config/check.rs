@@ -1,7 +1,9 @@
 //! Validation that goes beyond parsing single values: checks that the configuration is consistent as a whole.
 
+use belfry_admin::clients::TrustedProxies;
 use belfry_core::policy::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::ChannelKind;
 use belfry_provider_kit::setting::ConfigError;
@@ -21,6 +23,7 @@ pub(super) fn check(
     let mut validator = ConfigValidator { origin_of, known_problems, problems: Vec::new() };
     validator.check_listener(config);
     config.validate_maintenance().into_iter().for_each(|(key, message)| validator.report(&key, message));
+    config.history.validate().into_iter().for_each(|(key, message)| validator.report(&key, message));
     validator.check_http(&config.http);
     validator.check_nonzero_values(config);
     validator.check_log_level(&config.log.level);
@@ -108,6 +111,12 @@ impl ConfigValidator<'_> {
     fn check_http(&mut self, http: &HttpConfig) {
         if !(16..=1_048_576).contains(&http.body_memory_mib) {
             self.report("http.body_memory_mib", "must be from 16 to 1048576");
+        }
+        if !http.cors_origins.iter().all(|origin| is_origin_or_wildcard(origin)) {
+            self.report("http.cors_origins", INVALID_ORIGINS_MESSAGE);
+        }
+        if TrustedProxies::parse(&http.trusted_proxies).is_none() {
+            self.report("http.trusted_proxies", "each must be an IP address or a network such as \"10.1.0.0/16\"");
         }
         if http.public_url.as_deref().is_some_and(|url| !is_base_url(url)) {
             self.report("http.public_url", "expected a URL such as \"https://notify.example.com\"");

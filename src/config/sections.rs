@@ -33,6 +33,10 @@ pub struct HttpConfig {
     pub write_timeout: ConfigDuration,
     pub idle_timeout: ConfigDuration,
     pub max_connections: u32,
+    /// Origins of the web pages that may call the routes that accept a recipient's token.
+    pub cors_origins: Vec<String>,
+    /// Addresses and networks of the reverse proxies whose `X-Forwarded-For` header is believed.
+    pub trusted_proxies: Vec<String>,
     /// Rate limit per API key and node. Unlimited if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate_limit: Option<ApiRateLimitConfig>,

@@ -62,6 +62,15 @@ impl ChannelToggles {
         }
     }
 
+    /// Takes every setting that `changes` has. If that sets the whole push group, Expo follows it, as in [`Self::set`].
+    fn merge(&mut self, changes: &Self) {
+        if ChannelKind::DIRECT_PUSH.iter().all(|channel| changes.channels.contains_key(channel)) {
+            self.channels.remove(&ChannelKind::Expo);
+        }
+        self.all = changes.all.or(self.all);
+        self.channels.extend(&changes.channels);
+    }
+
     /// Whether any channel is explicitly turned off.
     #[must_use]
     pub fn disables_any(&self) -> bool {
@@ -70,6 +79,16 @@ impl ChannelToggles {
 }
 
 impl Preferences {
+    /// Returns these preferences with every setting that `changes` has. Other settings are kept.
+    #[must_use]
+    pub fn merged(mut self, changes: &Self) -> Self {
+        self.every.merge(&changes.every);
+        for (category, toggles) in &changes.categories {
+            self.categories.entry(category.clone()).or_default().merge(toggles);
+        }
+        self
+    }
+
     /// Whether the preferences allow the message. Required classes are always allowed.
     #[must_use]
     pub fn allows(&self, subject: &CallSubject, defaults: &ChannelToggles) -> bool {

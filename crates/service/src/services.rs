@@ -10,6 +10,7 @@ use crate::inbox::InboxService;
 use crate::integrations::IntegrationService;
 use crate::otp::OtpService;
 use crate::receipts::ReceiptService;
+use crate::recipients::tokens::RecipientTokens;
 use crate::webhook_endpoints::WebhookEndpointService;
 
 /// The services that share the dependencies of an [`Intake`].
@@ -21,6 +22,7 @@ pub struct Services {
     pub integrations: IntegrationService,
     pub otp: OtpService,
     pub receipts: ReceiptService,
+    pub recipient_tokens: RecipientTokens,
     pub webhook_endpoints: WebhookEndpointService,
 }
 
@@ -35,6 +37,7 @@ impl Services {
             integrations: IntegrationService::new(intake),
             otp: OtpService::new(intake),
             receipts: ReceiptService::new(intake),
+            recipient_tokens: RecipientTokens::new(intake),
             webhook_endpoints: WebhookEndpointService::new(intake),
         }
     }

@@ -6,6 +6,7 @@ mod pagination;
 mod pending_sends;
 mod regions;
 mod sending;
+mod tokens;
 mod webhook_signatures;
 mod workflows;
 

@@ -90,6 +90,7 @@ guides! {
     otp: "otp.md",
     preferences: "preferences.md",
     push: "push.md",
+    recipient_tokens: "recipient-tokens.md",
     recipients: "recipients.md",
     scheduling: "scheduling.md",
     sms: "sms.md",

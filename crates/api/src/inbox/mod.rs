@@ -3,16 +3,14 @@
 mod access;
 mod stream;
 
-use std::time::Duration;
-
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::inbox::InboxMessageContent;
 use belfry_core::ports::preferences::RecipientRef;
-use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::inbox::{InboxEntry, MAX_INBOX_MESSAGES, MessageState};
+use belfry_service::recipients::tokens::read_lifetime;
 use belfry_service::request::fields::{ObjectReader, Problems};
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
@@ -29,14 +27,12 @@ use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
 use crate::state::SharedApi;
 
-pub(super) use self::access::Cors;
 pub(super) use self::stream::InboxWatchers;
 
 pub(super) const LIST_ROUTE: &str = "/v1/inbox/{recipient}";
 pub(super) const STATE_ROUTE: &str = "/v1/inbox/{recipient}/state";
 pub(super) const STREAM_ROUTE: &str = "/v1/inbox/{recipient}/stream";
 pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor"];
-const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 const INVALID_STATE: &str = "must be unread, read or archived";
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
@@ -239,10 +235,10 @@ async fn clear(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Create a recipient token
+/// Create an inbox token
 ///
 /// For API keys only. With the token, a browser or app can read, stream and mark this one inbox until the token
-/// expires.
+/// expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 #[utoipa::path(
     post,
     path = "/v1/inbox/{recipient}/token",
@@ -250,7 +246,7 @@ async fn clear(
     operation_id = "inbox_token",
     params(("recipient" = String, Path, description = "Your ID for the recipient.")),
     request_body = Option<NewInboxToken>,
-    responses((status = 200, description = "The recipient token.", body = InboxToken), InboxProblems),
+    responses((status = 200, description = "The inbox token.", body = InboxToken), InboxProblems),
     security(("key" = []))
 )]
 async fn token(
@@ -259,17 +255,10 @@ async fn token(
     Id(recipient): Id<String>,
     request: Request,
 ) -> Result<Json<InboxToken>, Problem> {
-    let is_in_range = |duration: &ConfigDuration| {
-        (ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_600)).contains(duration)
-    };
-    let parse_lifetime = |text: &str| text.parse().ok().filter(is_in_range).ok_or("must be from 1s to 1h, such as 15m");
-    let lifetime = api
-        .parse_fields(request, &["lasts"], |object, problems| {
-            Some(object.parse_text("lasts", problems, parse_lifetime))
-        })
-        .await?;
-    let expires_at = api.deps.clock.now().plus(lifetime.map_or(DEFAULT_TOKEN_LIFETIME, |duration| duration.0));
+    let lifetime =
+        api.parse_fields(request, &["lasts"], |object, problems| Some(read_lifetime(object, problems))).await?;
+    let expires_at = api.deps.clock.now().plus(lifetime);
     let recipient_ref = RecipientRef { owner: auth.caller.owner(), recipient };
-    let token = api.services.inbox.create_token(&recipient_ref, expires_at);
+    let token = api.services.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at);
     Ok(Json(InboxToken { recipient: recipient_ref.recipient, token, expires_at: rfc3339(expires_at) }))
 }

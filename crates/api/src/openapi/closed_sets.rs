@@ -13,6 +13,7 @@ use belfry_domain::login_code::CodeVerdict;
 use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::suppression::SuppressionKind as DomainSuppressionKind;
 use belfry_domain::timeline::Resolution;
+use belfry_service::recipients::tokens;
 use belfry_service::suppressions::SETTABLE_KINDS;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
@@ -42,6 +43,10 @@ fn names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static s
     variants.iter().map(|variant| name(*variant)).collect()
 }
 
+closed_set!(
+    /// A part of a recipient's data that a token can read and change.
+    TokenScope = names(&tokens::TokenScope::ALL, tokens::TokenScope::name)
+);
 closed_set!(
     /// The states of a broadcast.
     BroadcastState = belfry_domain::broadcast::BroadcastState::NAMES.to_vec()

@@ -122,6 +122,7 @@ const STRICT_SCHEMAS: &[&str] = &[
     "NewNotification",
     "NewPause",
     "NewPreferencesLink",
+    "NewRecipientToken",
     "NewSchedule",
     "NewPreview",
     "NewSuppression",
@@ -157,9 +158,9 @@ const STRICT_SCHEMAS: &[&str] = &[
 /// Completes the generated document: adds shared responses and headers, and marks the strict schemas.
 pub fn finalize(document: &mut OpenApi) {
     for (path, path_item) in &mut document.paths.paths {
-        for operation in
-            [&mut path_item.get, &mut path_item.put, &mut path_item.post, &mut path_item.delete].into_iter().flatten()
-        {
+        let operations =
+            [&mut path_item.get, &mut path_item.put, &mut path_item.patch, &mut path_item.post, &mut path_item.delete];
+        for operation in operations.into_iter().flatten() {
             // An operation without an API key has no tenant, so it can never get the `misdirected` (wrong region)
             // error.
             if crate::request::regions::is_region_bound(path) && operation.responses.responses.contains_key("401") {

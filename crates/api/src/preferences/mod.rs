@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
-use belfry_core::crypto::links::LinkPayload;
+use axum::http::{HeaderMap, StatusCode, header};
+use belfry_core::crypto::links::{LinkPayload, LinkPolicy};
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::PreferenceRecord;
+use belfry_core::ports::preferences::{PreferenceRecord, SET_WITH_RECIPIENT_TOKEN};
 use belfry_domain::ChannelKind;
-use belfry_domain::preferences::ChannelToggles;
+use belfry_domain::preferences::{ChannelToggles, Preferences as Settings};
 use belfry_service::brands::UNKNOWN_BRAND;
 use belfry_service::preferences::{DEFAULT_LINK_TTL, EffectivePreference, LinkOptions, parse_link_request};
 use belfry_service::request::fields::FieldProblem;
@@ -21,16 +21,18 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use self::pages::translations::negotiated_title;
 use crate::openapi::{BodyProblems, NamedProblems, closed_sets};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
-use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
+use crate::request::auth::{Authorized, CanReadOrSend, CanSend, Permission};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
 use crate::state::{Api, SharedApi};
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
     OpenApiRouter::new()
-        .routes(routes!(put, read, remove))
+        .routes(routes!(put, update, get_preferences, remove))
         .routes(routes!(link))
         .routes(routes!(pages::open_link, pages::submit_link))
         .routes(routes!(pages::open_preferences, pages::save_preferences))
@@ -109,7 +111,8 @@ pub struct PreferencesView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
     pub changed_at: Option<String>,
-    /// The public name of the API key that made the change, or `page` if the recipient made it on the preferences page.
+    /// The public name of the API key that made the change, `page` if the recipient made it on the preferences page, or
+    /// `recipient` if they made it with their token. Not shown to the holder of a token.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub changed_by: Option<String>,
@@ -124,6 +127,8 @@ pub struct PreferencesView {
 #[schema(as = EffectivePreference)]
 pub struct EffectiveView {
     pub category: String,
+    /// The class's entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and `-`.
+    pub title: String,
     /// Whether the class cannot be turned off.
     pub required: bool,
     /// For each of the class's channels and of `channels_in_use`, whether the recipient's preferences allow its
@@ -160,8 +165,11 @@ impl Switches {
 }
 
 impl EffectiveView {
-    fn new(effective: EffectivePreference) -> Self {
+    fn new(effective: EffectivePreference, links: &LinkPolicy, accept_language: &str) -> Self {
+        let no_titles = BTreeMap::new();
+        let titles = links.pages.get(&effective.category).map_or(&no_titles, |page| &page.titles);
         Self {
+            title: negotiated_title(titles, &effective.category, accept_language),
             category: effective.category,
             required: effective.required,
             channels: ChannelSwitches::new(&effective.channels),
@@ -176,12 +184,15 @@ impl PreferencesView {
         owner: &Owner,
         recipient: String,
         stored: Option<PreferenceRecord>,
+        accept_language: &str,
     ) -> Result<Self, Problem> {
         let (changed_at, changed_by) =
             stored.as_ref().map(|stored| (rfc3339(stored.changed_at), stored.set_by.clone())).unzip();
         let preferences = stored.map(|stored| stored.preferences).unwrap_or_default();
         let effective = api.deps.preferences.effective_preferences(owner, &preferences, None);
         let effective = api.call_store("preferences", effective).await?;
+        let policy = (api.deps.policy)();
+        let to_view = |effective| EffectiveView::new(effective, &policy.links, accept_language);
         Ok(Self {
             recipient,
             every: Switches::new(&preferences.every),
@@ -192,8 +203,21 @@ impl PreferencesView {
                 .collect(),
             changed_at,
             changed_by,
-            effective: effective.into_iter().map(EffectiveView::new).collect(),
+            effective: effective.into_iter().map(to_view).collect(),
         })
+    }
+
+    /// Builds the view in the caller's language. A recipient is not told the names of API keys.
+    async fn for_caller<P: Permission>(
+        api: &Api,
+        (auth, headers): (&KeyOrToken<P, OwnPreferences>, &HeaderMap),
+        recipient: String,
+        stored: Option<PreferenceRecord>,
+    ) -> Result<Self, Problem> {
+        let accept_language = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+        let mut view = Self::load(api, &auth.owner, recipient, stored, accept_language.unwrap_or_default()).await?;
+        view.changed_by = view.changed_by.filter(|_| auth.key_id.is_some());
+        Ok(view)
     }
 }
 
@@ -201,7 +225,7 @@ impl PreferencesView {
 ///
 /// Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
 /// accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
-/// stored. Safe to repeat.
+/// stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 #[utoipa::path(
     put,
     path = "/v1/preferences/{id}",
@@ -218,23 +242,60 @@ impl PreferencesView {
 )]
 pub async fn put(
     State(api): State<SharedApi>,
-    auth: Authorized<CanSend>,
+    auth: KeyOrToken<CanSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<(StatusCode, Json<PreferencesView>), Problem> {
+    let (is_new, view) = save(&api, &auth, id, request, |_, requested| requested.clone()).await?;
+    Ok((if is_new { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
+}
+
+/// Change some of a recipient's preferences
+///
+/// Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
+/// overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
+#[utoipa::path(
+    patch,
+    path = "/v1/preferences/{id}",
+    tag = "preferences",
+    operation_id = "update_preferences",
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
+    request_body = Preferences,
+    responses((status = 200, description = "The preferences after the change.", body = PreferencesView), BodyProblems),
+    security(("key" = []))
+)]
+async fn update(
+    State(api): State<SharedApi>,
+    auth: KeyOrToken<CanSend, OwnPreferences>,
+    RecipientPath(id): RecipientPath,
+    request: Request,
+) -> Result<Json<PreferencesView>, Problem> {
+    let (_, view) = save(&api, &auth, id, request, Settings::merged).await?;
+    Ok(Json(view))
+}
+
+/// Stores what `combine` makes of the current and the requested preferences. Also returns whether none were stored.
+async fn save(
+    api: &Api,
+    auth: &KeyOrToken<CanSend, OwnPreferences>,
+    id: String,
+    request: Request,
+    combine: fn(Settings, &Settings) -> Settings,
+) -> Result<(bool, PreferencesView), Problem> {
+    let headers = request.headers().clone();
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let service = &api.deps.preferences;
-    let preferences = service.parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
-    let owner = auth.caller.owner();
-    let change_future = service.change((&owner, &id), &auth.key.id, |_| preferences.clone());
+    let requested = service.parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    let changed_by = auth.key_id.as_deref().unwrap_or(SET_WITH_RECIPIENT_TOKEN);
+    let change_future = service.change((&auth.owner, &id), changed_by, |current| combine(current, &requested));
     let saved = api.call_store("preferences", change_future).await?;
-    let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(PreferencesView::load(&api, &owner, id, Some(saved.value)).await?)))
+    Ok((saved.is_new, PreferencesView::for_caller(api, (auth, &headers), id, Some(saved.value)).await?))
 }
 
 /// Get a recipient's preferences
 ///
-/// Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+/// Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or the recipient's
+/// token with `preferences`.
 #[utoipa::path(
     get,
     path = "/v1/preferences/{id}",
@@ -244,6 +305,20 @@ pub async fn put(
     responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), NamedProblems),
     security(("key" = []))
 )]
+async fn get_preferences(
+    State(api): State<SharedApi>,
+    auth: KeyOrToken<CanReadOrSend, OwnPreferences>,
+    RecipientPath(id): RecipientPath,
+    headers: HeaderMap,
+) -> Result<Json<PreferencesView>, Problem> {
+    let stored = api.call_store("preferences", api.deps.preferences.get(&auth.owner, &id)).await?;
+    Ok(Json(PreferencesView::for_caller(&api, (&auth, &headers), id, stored).await?))
+}
+
+/// Returns a recipient's preferences for the dashboard, with titles in the default language.
+///
+/// # Errors
+/// 503 if the store is unavailable.
 pub async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
@@ -251,7 +326,7 @@ pub async fn read(
 ) -> Result<Json<PreferencesView>, Problem> {
     let owner = auth.caller.owner();
     let stored = api.call_store("preferences", api.deps.preferences.get(&owner, &id)).await?;
-    Ok(Json(PreferencesView::load(&api, &owner, id, stored).await?))
+    Ok(Json(PreferencesView::load(&api, &owner, id, stored, "").await?))
 }
 
 /// A link to a recipient's preferences page.

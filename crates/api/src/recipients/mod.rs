@@ -2,6 +2,7 @@
 //! caller.
 
 pub mod dead_tokens;
+pub mod token;
 
 use std::collections::BTreeMap;
 
@@ -34,6 +35,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         .routes(routes!(put, read, remove))
         .routes(routes!(register, get_device, remove_device))
         .routes(routes!(dead_tokens::list))
+        .routes(routes!(token::create_token))
 }
 
 /// A recipient's stored details, excluding devices.

@@ -8,5 +8,6 @@ pub mod headers;
 pub mod query;
 pub mod rate_limit;
 mod receive;
+pub mod recipient_auth;
 pub(crate) mod regions;
 pub mod upload;

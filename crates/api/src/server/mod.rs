@@ -1,12 +1,14 @@
 //! The HTTP listener. It has a custom accept loop because the default one waits forever on slow clients and has no
 //! shutdown. Every wait on a connection has a deadline.
 
+mod cors;
 pub mod drain;
 pub mod guarded_io;
 pub mod observe;
 pub mod startup;
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,6 +83,10 @@ impl SwappableRouter {
     }
 }
 
+/// The address of a connection's other end. Only sign-in requests carry it as an extension.
+#[derive(Clone, Copy)]
+pub(crate) struct PeerAddress(pub IpAddr);
+
 /// The outcome of a server shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShutdownReport {
@@ -116,8 +122,9 @@ impl Server {
                 () = self.drain.begun() => break,
                 Some(result) = connections.join_next() => self.report_panic(&result),
                 accept_result = listener.accept(), if has_capacity => match accept_result {
-                    Ok((stream, _)) => {
-                        connections.spawn(serve_connection(stream, router.clone(), self.limits, self.drain.clone()));
+                    Ok((stream, peer)) => {
+                        let (peer, drain) = (PeerAddress(peer.ip()), self.drain.clone());
+                        connections.spawn(serve_connection(stream, peer, router.clone(), self.limits, drain));
                     }
                     Err(error) if is_connection_error(&error) => {}
                     Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
@@ -147,7 +154,13 @@ fn is_connection_error(error: &io::Error) -> bool {
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
 }
 
-async fn serve_connection(stream: TcpStream, router: watch::Receiver<Router>, limits: ServerLimits, drain: Drain) {
+async fn serve_connection(
+    stream: TcpStream,
+    peer: PeerAddress,
+    router: watch::Receiver<Router>,
+    limits: ServerLimits,
+    drain: Drain,
+) {
     // Without `TCP_NODELAY`, small responses wait for the client's delayed ACK.
     if stream.set_nodelay(true).is_err() {
         return;
@@ -155,7 +168,10 @@ async fn serve_connection(stream: TcpStream, router: watch::Receiver<Router>, li
     let tracker = Arc::new(RequestTracker::default());
     let io = GuardedIo::new(stream, Arc::clone(&tracker), limits.header_timeout, limits.write_timeout);
     let shutdown_tracker = Arc::clone(&tracker);
-    let service = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        if request.uri().path() == "/admin/login" {
+            request.extensions_mut().insert(peer);
+        }
         let in_flight_guard = InFlightGuard::begin(&tracker);
         let current_router = router.borrow().clone();
         let response_future = TowerToHyperService::new(current_router).call(request);

@@ -11,6 +11,7 @@ use axum::response::Response;
 use belfry_core::observe::TelemetryEvent;
 use futures::FutureExt as _;
 
+use super::cors::Cors;
 use crate::notifications::lists;
 use crate::problem::{Code, Problem};
 use crate::recipients::dead_tokens;
@@ -42,7 +43,9 @@ pub const ROUTES: &[&str] = &[
     "/v1/recipients/{id}",
     "/v1/recipients/{id}/devices/{device}",
     "/v1/recipients/{id}/runs",
+    "/v1/recipients/{id}/token",
     "/v1/recipients/{id}/topics",
+    "/v1/recipients/{id}/topics/{topic}",
     "/v1/recipients/{id}/topics/{topic}/mute",
     "/v1/topics",
     "/v1/topics/{topic}",
@@ -148,7 +151,7 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     let is_api = uri.path().starts_with("/v1/");
     let limit_headers = RateLimitHeaders::default();
     request.extensions_mut().insert(limit_headers.clone());
-    let cors = inbox::Cors::from_request(&api, route, &request);
+    let cors = Cors::from_request(&api, route, &request);
     let mut response = match check_headers(&request, is_api && route != inbox::STREAM_ROUTE)
         .or_else(|| check_query_parameters(&request, route))
     {

@@ -6,7 +6,7 @@ pub mod view;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
-use belfry_workflows::topics::read_subscriber_changes;
+use belfry_workflows::topics::{has_topic, read_subscriber_changes};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -15,10 +15,11 @@ use self::view::{
     RecipientTopicList, SubscriberChanges, SubscriberList, SubscribersChanged, TopicList, TopicView, split_page,
 };
 use crate::openapi::{BodyProblems, ListProblems, NamedProblems, StoredProblems};
-use crate::problem::Problem;
+use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
 use crate::state::SharedApi;
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
@@ -28,6 +29,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
         .routes(routes!(update_subscribers, list_subscribers))
         .routes(routes!(list_recipient_topics))
         .routes(routes!(mute, unmute))
+        .routes(routes!(leave))
 }
 
 /// Add and remove subscribers
@@ -175,7 +177,8 @@ async fn list_subscribers(
 
 /// List a recipient's topics
 ///
-/// Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read` or `send`.
+/// Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read` or `send`, or
+/// the recipient's token with `topics`.
 #[utoipa::path(
     get,
     path = "/v1/recipients/{id}/topics",
@@ -197,11 +200,11 @@ async fn list_subscribers(
 )]
 async fn list_recipient_topics(
     State(api): State<SharedApi>,
-    auth: Authorized<CanReadOrSend>,
+    auth: KeyOrToken<CanReadOrSend, OwnTopics>,
     RecipientPath(id): RecipientPath,
     uri: Uri,
 ) -> Result<Json<RecipientTopicList>, Problem> {
-    let (owner, PageRequest { after, limit }) = (auth.caller.owner(), PageRequest::from_uri(&uri)?);
+    let (owner, PageRequest { after, limit }) = (auth.owner, PageRequest::from_uri(&uri)?);
     let call = api.deps.topics.list_recipient_topics(&owner, &id, after.as_deref(), limit);
     let (data, next_cursor) = split_page(api.call_store("list_recipient_topics", call).await?);
     Ok(Json(RecipientTopicList { data, has_more: next_cursor.is_some(), next_cursor }))
@@ -210,7 +213,7 @@ async fn list_recipient_topics(
 /// Mute a topic
 ///
 /// The recipient is no longer notified through this topic, even if they are subscribed again later. They do not have to
-/// be a subscriber. Idempotent.
+/// be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in their list.
 #[utoipa::path(
     put,
     path = "/v1/recipients/{id}/topics/{topic}/mute",
@@ -220,22 +223,26 @@ async fn list_recipient_topics(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
         ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
     ),
-    responses((status = 204, description = "The topic is muted."), NamedProblems),
+    responses((status = 204, description = "The topic is muted."), StoredProblems),
     security(("key" = []))
 )]
 async fn mute(
     State(api): State<SharedApi>,
-    auth: Authorized<CanSend>,
-    path: RecipientTopicPath,
+    auth: KeyOrToken<CanSend, OwnTopics>,
+    RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
-    let owner = auth.caller.owner();
-    api.call_store("mute_topic", api.deps.topics.set_topic_muted(&owner, &path.recipient, &path.topic, true)).await?;
+    let (store, owner) = (&*api.deps.topics, &auth.owner);
+    // Otherwise the holder of a token could store mutes without limit.
+    if auth.key_id.is_none() && !api.call_store("mute_topic", has_topic(store, owner, &recipient, &topic)).await? {
+        return Err(Problem::new(Code::NotFound, "The recipient does not subscribe to this topic."));
+    }
+    api.call_store("mute_topic", store.set_topic_muted(owner, &recipient, &topic, true)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Unmute a topic
 ///
-/// Does not subscribe the recipient. Idempotent.
+/// Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
 #[utoipa::path(
     delete,
     path = "/v1/recipients/{id}/topics/{topic}/mute",
@@ -250,11 +257,35 @@ async fn mute(
 )]
 async fn unmute(
     State(api): State<SharedApi>,
-    auth: Authorized<CanSend>,
-    path: RecipientTopicPath,
+    auth: KeyOrToken<CanSend, OwnTopics>,
+    RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
-    let owner = auth.caller.owner();
-    api.call_store("unmute_topic", api.deps.topics.set_topic_muted(&owner, &path.recipient, &path.topic, false))
-        .await?;
+    api.call_store("unmute_topic", api.deps.topics.set_topic_muted(&auth.owner, &recipient, &topic, false)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Leave a topic
+///
+/// Unsubscribes the recipient and keeps their mute, if any. Idempotent. Also accepts the recipient's token with
+/// `topics`; only an API key can subscribe them again.
+#[utoipa::path(
+    delete,
+    path = "/v1/recipients/{id}/topics/{topic}",
+    tag = "topics",
+    operation_id = "leave_topic",
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
+    ),
+    responses((status = 204, description = "The recipient is not subscribed."), NamedProblems),
+    security(("key" = []))
+)]
+async fn leave(
+    State(api): State<SharedApi>,
+    auth: KeyOrToken<CanSend, OwnTopics>,
+    RecipientTopicPath { recipient, topic }: RecipientTopicPath,
+) -> Result<StatusCode, Problem> {
+    let changes = belfry_core::ports::topics::SubscriberChanges { add: Vec::new(), remove: vec![recipient] };
+    api.call_store("update_subscribers", api.deps.topics.update_subscribers(&auth.owner, &topic, &changes)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

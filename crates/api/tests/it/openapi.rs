@@ -53,6 +53,7 @@ fn request_schemas_list_exactly_the_fields_that_are_parsed() {
         ("Search", belfry_api::notifications::lists::SEARCH_FIELDS),
         ("NewSchedule", belfry_service::schedules::SCHEDULE_MEMBERS),
         ("SubscriberChanges", belfry_workflows::topics::SUBSCRIBER_CHANGE_MEMBERS),
+        ("NewRecipientToken", belfry_service::recipients::tokens::TOKEN_REQUEST_MEMBERS),
         ("NewTrigger", belfry_workflows::triggers::TRIGGER_MEMBERS),
         ("MissedRuns", belfry_service::schedules::MISSED_MEMBERS),
         ("LocalSendAt", belfry_service::accept::send_window::LOCAL_TIME_MEMBERS),

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use belfry_admin::Admin;
 use belfry_api::api_keys::secret;
 use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::server::{Server, ServerLimits, ShutdownReport};
@@ -12,7 +13,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
-use belfry_core::policy::OUTBOX_PROVIDER;
+use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore, SettleRequest, WriteResult};
@@ -44,6 +45,8 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
+use crate::test_dashboard::admin_node;
+
 pub use belfry_test_support::policy::DAY;
 
 /// Timeout for anything that should happen immediately.
@@ -71,6 +74,7 @@ pub struct TestApp {
     pub api_key: String,
     pub client: reqwest::Client,
     pub server: JoinHandle<ShutdownReport>,
+    pub admin: Option<Arc<Admin>>,
 }
 
 /// Settings that a test can override in the [`TestApp`].
@@ -86,6 +90,9 @@ pub struct TestAppOptions {
     pub rate_limit: CurrentRateLimit,
     /// Whether the clock moves only when the test advances it.
     pub frozen_clock: bool,
+    /// Whether the dashboard's routes are served too.
+    pub dashboard: bool,
+    pub policy: Policy,
 }
 
 impl Default for TestAppOptions {
@@ -101,6 +108,8 @@ impl Default for TestAppOptions {
             circuits: Arc::new(Vec::new),
             rate_limit: Arc::new(|| None),
             frozen_clock: false,
+            dashboard: false,
+            policy: policy(),
         }
     }
 }
@@ -121,7 +130,7 @@ fn intake_deps(
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
 ) -> IntakeDeps {
-    let policy = Arc::new(policy());
+    let policy = Arc::new(options.policy.clone());
     IntakeDeps {
         vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         deliveries: options.deliveries.clone().unwrap_or_else(|| store.clone()),
@@ -233,6 +242,7 @@ impl TestApp {
         let store = InlineStore::open(clock.clone());
         let telemetry = Arc::new(RecordingTelemetry::default());
         let server_limits = options.server_limits;
+        let admin = options.dashboard.then(|| admin_node(store.clone(), clock.clone(), "node-1", 0));
         let deps = api_deps(options, &store, &clock, &telemetry);
         let (intake, drain, simulated_failures) =
             (deps.intake.clone(), deps.drain.clone(), deps.simulated_failures.clone());
@@ -240,7 +250,11 @@ impl TestApp {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let server = Server { limits: server_limits, drain: drain.clone(), telemetry: telemetry.clone() };
-        let server = tokio::spawn(async move { server.serve(listener, belfry_api::router(deps)).await });
+        let router = match admin.clone() {
+            Some(admin) => belfry_api::router_with_dashboard(deps, admin),
+            None => belfry_api::router(deps),
+        };
+        let server = tokio::spawn(async move { server.serve(listener, router).await });
         let client = reqwest::Client::builder().no_proxy().build().unwrap();
         let app = Self {
             addr,
@@ -254,6 +268,7 @@ impl TestApp {
             api_key: String::new(),
             client,
             server,
+            admin,
         };
         let key = app.create_api_key("acme", "live", "main", ALL_PERMISSIONS).await;
         Self { api_key: key, ..app }
@@ -277,6 +292,10 @@ impl TestApp {
     pub fn request(&self, method: Method, path: &str) -> TestRequest<'_> {
         let builder = self.client.request(method, format!("http://{}{path}", self.addr)).bearer_auth(&self.api_key);
         TestRequest { builder, _app: self }
+    }
+
+    pub fn anonymous_request(&self, method: Method, path: &str) -> TestRequest<'_> {
+        TestRequest { builder: self.client.request(method, format!("http://{}{path}", self.addr)), _app: self }
     }
 
     pub async fn get(&self, path: &str) -> TestResponse {

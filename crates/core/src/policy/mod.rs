@@ -58,6 +58,8 @@ pub struct Policy {
     pub sources: BTreeMap<String, event_routes::SourceRules>,
     /// Origins that may read inboxes (CORS); `*` allows any.
     pub inbox_origins: Vec<String>,
+    /// Origins that may call every route that accepts a recipient's token (CORS); `*` allows any.
+    pub cors_origins: Vec<String>,
     pub integrations: integrations::IntegrationSettings,
     pub regions: regions::Regions,
     /// How long a record is retained after it ends.

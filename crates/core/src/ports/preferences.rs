@@ -31,13 +31,15 @@ impl RecipientRef {
 pub struct PreferenceRecord {
     pub preferences: Preferences,
     pub changed_at: UnixMs,
-    /// Who set them: the public id of an API key, or [`SET_ON_PREFERENCES_PAGE`].
+    /// Who set them: the public id of an API key, [`SET_ON_PREFERENCES_PAGE`] or [`SET_WITH_RECIPIENT_TOKEN`].
     #[serde(rename = "by")]
     pub set_by: String,
 }
 
 /// The `set_by` value when recipients set their own preferences on the preferences page.
 pub const SET_ON_PREFERENCES_PAGE: &str = "page";
+/// The `set_by` of a change that a recipient made with their own token.
+pub const SET_WITH_RECIPIENT_TOKEN: &str = "recipient";
 
 /// The result of reading one recipient's preferences.
 pub type PreferenceLookup = Result<Option<PreferenceRecord>, StoreError>;

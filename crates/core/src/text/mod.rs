@@ -3,6 +3,7 @@
 mod bom;
 pub mod column_name;
 pub mod file;
+pub mod origin;
 pub mod recipient_id;
 pub mod schedule_name;
 pub mod suggestions;

@@ -15,6 +15,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
 use belfry_domain::inbox::Inbox;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Outcome, Reason, ReasonCode};
@@ -44,17 +45,9 @@ impl Default for InboxConfig {
 impl InboxConfig {
     #[must_use]
     pub fn config_errors(&self) -> Vec<ConfigError> {
-        let is_host = |host: &str| {
-            !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte))
-        };
-        let is_origin =
-            |origin: &String| origin == "*" || origin.split_once("://").is_some_and(|(_, host)| is_host(host));
         let mut errors = Vec::new();
-        if !self.origins.iter().all(is_origin) {
-            errors.push(config_error(
-                "origins",
-                "each must be \"*\", or an origin such as \"https://app.example.com\", without a path",
-            ));
+        if !self.origins.iter().all(|origin| is_origin_or_wildcard(origin)) {
+            errors.push(config_error("origins", INVALID_ORIGINS_MESSAGE));
         }
         if !(ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_650 * SECS_PER_DAY)).contains(&self.retention) {
             errors.push(config_error("retention", "must be from 1s to 3650d"));

@@ -6,26 +6,19 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::inbox::InboxMessageContent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
-use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::inbox::{Inbox, InboxEntry, MessageState};
 use belfry_domain::timeline::ReceiptKind;
-use belfry_domain::{DeliveryEvent, Key, KeyKind, UnixMs, derive_key};
+use belfry_domain::{DeliveryEvent, Key};
 
 use crate::accept::Intake;
 use crate::deliveries::DeliveryService;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// Prefix that distinguishes an inbox token from an API key.
-pub const INBOX_TOKEN_PREFIX: &str = "inb_";
-
-fn token_key(recipient: &str) -> Key {
-    derive_key(KeyKind::Document, &[b"inbox token", recipient.as_bytes()])
-}
-
-/// Reads and updates in-app inboxes, and issues their access tokens.
+/// Reads and updates in-app inboxes.
 #[derive(Clone)]
 pub struct InboxService {
     delivery_service: DeliveryService,
@@ -44,25 +37,6 @@ impl InboxService {
             vault: intake.deps.vault.clone(),
             clock: intake.deps.clock.clone(),
         }
-    }
-
-    /// Creates a token for one inbox, valid on any node. Tokens are not stored, so they cannot be revoked before they
-    /// expire.
-    #[must_use]
-    pub fn create_token(&self, RecipientRef { owner, recipient }: &RecipientRef, until: UnixMs) -> String {
-        format!(
-            "{INBOX_TOKEN_PREFIX}{}",
-            self.vault.seal_token(token_key(recipient), &(&owner.tenant, &owner.environment, until))
-        )
-    }
-
-    /// Returns the recipient's owner and the token's expiry, if `token` currently grants access to this recipient's
-    /// inbox.
-    #[must_use]
-    pub fn verify_token(&self, token: &str, recipient: &str) -> Option<(Owner, UnixMs)> {
-        let (tenant, environment, until) =
-            self.vault.open_token(token_key(recipient), token.strip_prefix(INBOX_TOKEN_PREFIX)?)?;
-        (self.clock.now() < until).then_some((Owner { tenant, environment }, until))
     }
 
     pub async fn load(&self, recipient: &RecipientRef) -> Result<Inbox> {

@@ -1,6 +1,8 @@
 //! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
 //! hash that deliveries to them use.
 
+pub mod tokens;
+
 use std::sync::Arc;
 
 use belfry_core::ports::StoreError;

@@ -1,15 +1,42 @@
-//! Validation of changes to a topic's subscribers. [`belfry_core::ports::topics`] describes how topics are stored.
+//! Validation of changes to a topic's subscribers and mutes. [`belfry_core::ports::topics`] describes how topics are
+//! stored.
 
 use std::collections::BTreeSet;
 
 use belfry_core::policy::regions::Regions;
-use belfry_core::ports::topics::{MAX_SUBSCRIBER_CHANGES, SubscriberChanges};
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::topics::{MAX_SUBSCRIBER_CHANGES, MAX_TOPIC_PAGE_SIZE, SubscriberChanges, TopicStore};
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
 use belfry_service::request::json::Node;
 
 /// The members of a request that changes a topic's subscribers.
 pub const SUBSCRIBER_CHANGE_MEMBERS: &[&str] = &["add", "remove"];
+
+/// Whether the recipient subscribes to the topic or has muted it.
+///
+/// # Errors
+/// [`StoreError`] if the recipient's topics cannot be read.
+pub async fn has_topic(
+    store: &dyn TopicStore,
+    owner: &Owner,
+    recipient: &str,
+    topic: &str,
+) -> Result<bool, StoreError> {
+    // The list is in byte order, so the search can start after the name without its last character.
+    let mut after = topic.get(..topic.len().saturating_sub(1)).filter(|prefix| !prefix.is_empty()).map(str::to_owned);
+    loop {
+        let page = store.list_recipient_topics(owner, recipient, after.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
+        if page.items.iter().any(|item| item.topic == topic) {
+            return Ok(true);
+        }
+        after = page.next_cursor.filter(|cursor| cursor.as_str() < topic);
+        if after.is_none() {
+            return Ok(false);
+        }
+    }
+}
 
 /// Parses a request that changes a topic's subscribers. An id that is repeated within a list counts once.
 ///

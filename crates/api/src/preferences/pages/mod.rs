@@ -4,7 +4,7 @@
 mod form;
 mod html;
 mod topics;
-mod translations;
+pub(super) mod translations;
 mod view;
 
 use axum::extract::{Path, Request, State};

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use belfry_core::message::locale::is_language_tag;
 use belfry_service::preferences::pages::ChannelGroup;
 
 type TranslationTable = BTreeMap<String, BTreeMap<String, String>>;
@@ -116,6 +117,14 @@ pub fn localized_title(
     let fallback =
         titles.get(translations.language).or_else(|| titles.get(DEFAULT_LANGUAGE)).or_else(|| titles.values().next());
     fallback.cloned().unwrap_or_else(|| class_name.replace(['_', '-'], " "))
+}
+
+/// Returns a class's display title for an `Accept-Language` header. The first language listed may be one that only the
+/// titles have, and the pages lack.
+#[must_use]
+pub fn negotiated_title(titles: &BTreeMap<String, String>, class_name: &str, accept_language: &str) -> String {
+    let first_tag = accept_language.split([',', ';']).next().map(str::trim).filter(|tag| is_language_tag(tag));
+    localized_title(titles, class_name, first_tag, Translations::select(None, accept_language))
 }
 
 #[cfg(test)]

@@ -1,0 +1,58 @@
+//! Tokens with which a browser or app reaches one recipient's own data.
+
+use std::fmt;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use reqwest::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{Client, Error, Request};
+
+/// A part of a recipient's data that a token can read and change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum TokenScope {
+    Inbox,
+    Preferences,
+    Topics,
+}
+
+/// A recipient's token. It serializes to the JSON that the React package and `inbox.js` expect from your backend.
+#[derive(Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RecipientToken {
+    pub recipient: String,
+    pub token: String,
+    pub can: Vec<TokenScope>,
+    pub expires_at: Timestamp,
+}
+
+impl fmt::Debug for RecipientToken {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = formatter.debug_struct("RecipientToken");
+        fields.field("can", &self.can).field("expires_at", &self.expires_at).finish_non_exhaustive()
+    }
+}
+
+impl Client {
+    /// Creates a token for one recipient. `lifetime` is from one second to one hour, and defaults to 15 minutes.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn recipient_token(
+        &self,
+        recipient: &str,
+        can: &[TokenScope],
+        lifetime: Option<Duration>,
+    ) -> Result<RecipientToken, Error> {
+        let mut body = json!({ "can": can });
+        if let Some(lifetime) = lifetime {
+            body["lasts"] = format!("{}s", lifetime.as_secs()).into();
+        }
+        let request = Request::new(Method::POST, &["recipients", recipient, "token"]).repeatable();
+        self.call(&request.json(&body)).await?.json()
+    }
+}

@@ -1,0 +1,79 @@
+//! Authentication on the routes that accept a recipient's own token as well as an API key.
+
+use std::marker::PhantomData;
+
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::http::request::Parts;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
+use belfry_domain::UnixMs;
+use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenScope, is_recipient_token};
+
+use super::auth::{Authorized, Permission, bearer_token};
+use super::rate_limit::RateLimitHeaders;
+use crate::problem::{Code, Problem};
+use crate::state::SharedApi;
+
+/// A token scope as a type, so that a handler's signature states what it requires.
+pub trait Scope: Send + Sync + 'static {
+    const SCOPE: TokenScope;
+}
+
+pub struct OwnInbox;
+pub struct OwnPreferences;
+pub struct OwnTopics;
+
+impl Scope for OwnInbox {
+    const SCOPE: TokenScope = TokenScope::Inbox;
+}
+
+impl Scope for OwnPreferences {
+    const SCOPE: TokenScope = TokenScope::Preferences;
+}
+
+impl Scope for OwnTopics {
+    const SCOPE: TokenScope = TokenScope::Topics;
+}
+
+/// An API key with permission `P`, or a token with scope `S` of the recipient whom the route's first path parameter
+/// names. Issuing a token requires `send`, so `P` must be a permission that `send` grants.
+pub struct KeyOrToken<P, S> {
+    pub owner: Owner,
+    /// The public id of the API key, or `None` for a recipient's token.
+    pub key_id: Option<String>,
+    /// When a stream has to end. Also applies to API keys, because a key may have been revoked meanwhile.
+    pub expires_at: UnixMs,
+    requirements: PhantomData<(P, S)>,
+}
+
+impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
+        let Some(token) = bearer_token(parts).filter(|token| is_recipient_token(token)).map(str::to_owned) else {
+            let auth = Authorized::<P>::from_request_parts(parts, api).await?;
+            let (owner, expires_at) = (auth.caller.owner(), api.deps.clock.now().plus(DEFAULT_TOKEN_LIFETIME));
+            return Ok(Self { owner, key_id: Some(auth.key.id), expires_at, requirements: PhantomData });
+        };
+        let invalid_token =
+            || Problem::new(Code::Unauthenticated, "The token has expired or does not belong to this recipient.");
+        let parameters = RawPathParams::from_request_parts(parts, api).await.map_err(|_| invalid_token())?;
+        let (_, recipient) = parameters.iter().next().ok_or_else(invalid_token)?;
+        let grant = api.services.recipient_tokens.verify(&token, recipient).ok_or_else(invalid_token)?;
+        // All of a recipient's tokens share one rate limit.
+        let subject = RecipientRef { owner: grant.owner.clone(), recipient: recipient.to_owned() }.inbox_key();
+        let limit_headers = parts.extensions.get::<RateLimitHeaders>().cloned().unwrap_or_default();
+        api.charge_rate_limit(&subject.to_string(), &limit_headers, 1)?;
+        if !grant.scopes.contains(&S::SCOPE) {
+            let detail = format!("The token was not created with `{}` in `can`.", S::SCOPE.name());
+            return Err(Problem::new(Code::Forbidden, detail));
+        }
+        // An inbox stays readable where its messages are. Settings stored in another region would have no effect.
+        if S::SCOPE != TokenScope::Inbox
+            && let Some(home) = (api.deps.policy)().regions.intent_home(&grant.owner.tenant, Some(recipient))
+        {
+            return Err(Problem::misdirected(home));
+        }
+        Ok(Self { owner: grant.owner, key_id: None, expires_at: grant.expires_at, requirements: PhantomData })
+    }
+}

@@ -1,0 +1,48 @@
+//! CORS (Fetch standard, 3.2) for the routes that accept a recipient's token. No other route is open to web pages.
+
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderValue, header};
+
+use crate::inbox::{LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE};
+use crate::state::Api;
+
+/// A request from an allowed origin.
+pub(super) struct Cors {
+    origin: HeaderValue,
+    methods: &'static str,
+}
+
+impl Cors {
+    pub fn from_request(api: &Api, route: &str, request: &Request) -> Option<Self> {
+        let origin = request.headers().get(header::ORIGIN)?;
+        let is_inbox_route = [LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE].contains(&route);
+        let methods = match route {
+            _ if is_inbox_route => "GET, PUT",
+            "/v1/preferences/{id}" => "GET, PUT, PATCH",
+            "/v1/recipients/{id}/topics" => "GET",
+            "/v1/recipients/{id}/topics/{topic}" => "DELETE",
+            "/v1/recipients/{id}/topics/{topic}/mute" => "PUT, DELETE",
+            _ => return None,
+        };
+        let policy = (api.deps.policy)();
+        let is_listed = |origins: &[String]| {
+            origins.iter().any(|allowed| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin.as_bytes()))
+        };
+        let is_allowed = is_listed(&policy.cors_origins) || (is_inbox_route && is_listed(&policy.inbox_origins));
+        is_allowed.then(|| Self { origin: origin.clone(), methods })
+    }
+
+    /// Writes the CORS headers. Error responses need them too, so that a page can see that its token has expired.
+    pub fn write_headers(self, headers: &mut HeaderMap) {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, self.origin);
+        for (name, value) in [
+            (header::VARY, "origin"),
+            (header::ACCESS_CONTROL_ALLOW_METHODS, self.methods),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id"),
+            (header::ACCESS_CONTROL_EXPOSE_HEADERS, "retry-after"),
+            (header::ACCESS_CONTROL_MAX_AGE, "600"),
+        ] {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+    }
+}

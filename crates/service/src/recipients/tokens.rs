@@ -1,0 +1,136 @@
+//! Short-lived tokens with which a browser or app reaches one recipient's own data. Tokens are encrypted and not
+//! stored, so they are valid on any node and cannot be revoked before they expire.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::text::duration::ConfigDuration;
+use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
+use serde::{Deserialize, Serialize};
+
+use crate::accept::Intake;
+use crate::request::fields::{ObjectReader, Problems};
+
+/// Prefix of a token that lists its scopes.
+const RECIPIENT_TOKEN_PREFIX: &str = "rcp_";
+/// Prefix of an inbox token, which has the scope [`TokenScope::Inbox`] and no other.
+const INBOX_TOKEN_PREFIX: &str = "inb_";
+
+pub const TOKEN_REQUEST_MEMBERS: &[&str] = &["can", "lasts"];
+pub const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(15 * 60);
+
+/// A part of a recipient's data that a token can read and change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TokenScope {
+    Inbox,
+    Preferences,
+    Topics,
+}
+
+impl TokenScope {
+    pub const ALL: [Self; 3] = [Self::Inbox, Self::Preferences, Self::Topics];
+
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Inbox => "inbox",
+            Self::Preferences => "preferences",
+            Self::Topics => "topics",
+        }
+    }
+}
+
+/// What a valid token allows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TokenGrant {
+    pub owner: Owner,
+    pub scopes: BTreeSet<TokenScope>,
+    pub expires_at: UnixMs,
+}
+
+/// Whether a bearer token is meant as a recipient's token rather than an API key.
+#[must_use]
+pub fn is_recipient_token(token: &str) -> bool {
+    token.starts_with(RECIPIENT_TOKEN_PREFIX) || token.starts_with(INBOX_TOKEN_PREFIX)
+}
+
+/// Issues and verifies recipients' tokens.
+pub struct RecipientTokens {
+    vault: Arc<Vault>,
+    clock: Arc<dyn Clock>,
+}
+
+impl RecipientTokens {
+    /// Creates the service over the same dependencies as the accept path.
+    #[must_use]
+    pub fn new(intake: &Intake) -> Self {
+        Self { vault: intake.deps.vault.clone(), clock: intake.deps.clock.clone() }
+    }
+
+    #[must_use]
+    pub fn issue(&self, recipient: &str, TokenGrant { owner, scopes, expires_at }: &TokenGrant) -> String {
+        let claims = (&owner.tenant, &owner.environment, expires_at, scopes);
+        format!("{RECIPIENT_TOKEN_PREFIX}{}", self.vault.seal_token(recipient_token_key(recipient), &claims))
+    }
+
+    /// Issues a token for one inbox, in the format that nodes of every version accept.
+    #[must_use]
+    pub fn issue_for_inbox(&self, RecipientRef { owner, recipient }: &RecipientRef, expires_at: UnixMs) -> String {
+        let claims = (&owner.tenant, &owner.environment, expires_at);
+        format!("{INBOX_TOKEN_PREFIX}{}", self.vault.seal_token(inbox_token_key(recipient), &claims))
+    }
+
+    /// Returns what `token` allows, if it was issued for this recipient and has not expired.
+    #[must_use]
+    pub fn verify(&self, token: &str, recipient: &str) -> Option<TokenGrant> {
+        let (tenant, environment, expires_at, scopes) = match token.strip_prefix(INBOX_TOKEN_PREFIX) {
+            Some(sealed) => {
+                let (tenant, environment, expires_at) = self.vault.open_token(inbox_token_key(recipient), sealed)?;
+                (tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox]))
+            }
+            None => {
+                self.vault.open_token(recipient_token_key(recipient), token.strip_prefix(RECIPIENT_TOKEN_PREFIX)?)?
+            }
+        };
+        let grant = TokenGrant { owner: Owner { tenant, environment }, scopes, expires_at };
+        (self.clock.now() < grant.expires_at).then_some(grant)
+    }
+}
+
+fn recipient_token_key(recipient: &str) -> Key {
+    derive_key(KeyKind::Document, &[b"recipient token", recipient.as_bytes()])
+}
+
+fn inbox_token_key(recipient: &str) -> Key {
+    derive_key(KeyKind::Document, &[b"inbox token", recipient.as_bytes()])
+}
+
+/// Reads the `lasts` member of a token request.
+pub fn read_lifetime(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Duration {
+    let is_in_range = |duration: &ConfigDuration| {
+        (ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_600)).contains(duration)
+    };
+    let parse = |text: &str| text.parse().ok().filter(is_in_range).ok_or("must be from 1s to 1h, such as 15m");
+    request.parse_text("lasts", problems, parse).map_or(DEFAULT_TOKEN_LIFETIME, |duration| duration.0)
+}
+
+/// Reads the `can` member of a token request.
+pub fn read_scopes(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> BTreeSet<TokenScope> {
+    let mut scopes = BTreeSet::new();
+    for (pointer, node) in request.list("can", TokenScope::ALL.len(), problems) {
+        match TokenScope::ALL.into_iter().find(|scope| node.text() == Some(scope.name())) {
+            Some(scope) => scopes.extend([scope]),
+            None => problems.add(pointer, "must be inbox, preferences or topics"),
+        }
+    }
+    if scopes.is_empty() && !problems.permanent.iter().any(|problem| problem.pointer.starts_with("/can")) {
+        problems.add("/can", "must list at least one of inbox, preferences and topics");
+    }
+    scopes
+}
