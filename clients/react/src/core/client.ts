@@ -1,0 +1,34 @@
+import { InboxStore } from "./inbox.js";
+import { PreferencesStore } from "./preferences.js";
+import { Session, type SessionOptions } from "./session.js";
+import type { ErrorListener } from "./store.js";
+import type { Backoff } from "./stream.js";
+import { TopicsStore } from "./topics.js";
+
+export type ClientOptions = SessionOptions & {
+  /** Inbox messages per page, from 1 to 200. Defaults to 20. */
+  pageSize?: number;
+  backoff?: Partial<Backoff>;
+  /** Called for every failed request. Defaults to a warning on the console. */
+  onError?: ErrorListener;
+};
+
+/** One recipient's data. */
+export interface BelfryClient {
+  readonly inbox: InboxStore;
+  readonly preferences: PreferencesStore;
+  readonly topics: TopicsStore;
+}
+
+export const logError: ErrorListener = (error) => console.warn("Belfry:", error);
+
+/** Creates a client. This makes no request and starts no timer, so it is safe on a server. */
+export function createClient(options: ClientOptions): BelfryClient {
+  const { pageSize = 20, backoff: { baseMs = 1_000, maxMs = 30_000 } = {}, onError = logError } = options;
+  const session = new Session(options);
+  return {
+    inbox: new InboxStore(session, onError, pageSize, { baseMs, maxMs }),
+    preferences: new PreferencesStore(session, onError),
+    topics: new TopicsStore(session, onError),
+  };
+}

@@ -1,0 +1,34 @@
+/** A failed request. `status` is absent if no response arrived. */
+export class BelfryError extends Error {
+  override readonly name = "BelfryError";
+  readonly status: number | undefined;
+  /** Belfry's problem code, or `network`, `token` or `recipient_changed`. */
+  readonly code: string;
+  readonly retryAfterMs: number;
+
+  constructor(
+    code: string,
+    message: string,
+    details: { status?: number; retryAfterMs?: number; cause?: unknown } = {},
+  ) {
+    super(message, { cause: details.cause });
+    this.code = code;
+    this.status = details.status;
+    this.retryAfterMs = details.retryAfterMs ?? 0;
+  }
+}
+
+export function toBelfryError(cause: unknown): BelfryError {
+  if (cause instanceof BelfryError) return cause;
+  const message = "The request to Belfry failed. Check `url`, and that `http.cors_origins` lists this page's origin.";
+  return new BelfryError("network", message, { cause });
+}
+
+/** Reads a problem document. The response may also be a proxy's error page. */
+export async function readError(response: Response): Promise<BelfryError> {
+  const problem = (await response.json().catch(() => null)) as { code?: string; detail?: string } | null;
+  const { status } = response;
+  const retryAfterMs = Number(response.headers.get("retry-after")) * 1000 || 0;
+  const message = problem?.detail ?? `Belfry responded with status ${status}.`;
+  return new BelfryError(problem?.code ?? "network", message, { status, retryAfterMs });
+}

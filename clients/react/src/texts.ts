@@ -1,0 +1,48 @@
+/** Every text that the components show or announce. Replace any of them through the provider's `texts`. */
+export const defaultTexts = {
+  inboxTitle: "Notifications",
+  bellLabel: (unreadCount: number) => (unreadCount > 0 ? `Notifications, ${unreadCount} unread` : "Notifications"),
+  unreadAnnouncement: (unreadCount: number) => `${unreadCount} unread`,
+  filterLabel: "Filter",
+  all: "All",
+  unread: "Unread",
+  archived: "Archived",
+  markAllRead: "Mark all as read",
+  markRead: "Mark as read",
+  markUnread: "Mark as unread",
+  archive: "Archive",
+  unarchive: "Move to inbox",
+  emptyAll: "No notifications yet",
+  emptyUnread: "You're all caught up",
+  emptyArchived: "Nothing archived",
+  reconnecting: "Reconnecting…",
+
+  preferencesTitle: "Notification preferences",
+  preferencesDescription: "Choose what you receive, and where.",
+  emptyPreferences: "There is nothing to configure.",
+  required: "Always on",
+  inbox: "In-app",
+  email: "Email",
+  push: "Push",
+  sms: "SMS",
+  chat: "Chat",
+  webhook: "Webhook",
+
+  topicsTitle: "Topics",
+  topicsDescription: "Mute a topic to stop its notifications until you unmute it.",
+  muted: "Muted",
+  mute: "Mute",
+  unmute: "Unmute",
+  leave: "Leave",
+  leaveWarning: "You can't rejoin from here.",
+  confirmLeave: "Leave topic",
+  cancel: "Cancel",
+
+  loading: "Loading…",
+  loadMore: "Show more",
+  loadFailed: "This could not be loaded.",
+  saveFailed: "Your change was not saved. Try again.",
+  retry: "Try again",
+};
+
+export type Texts = typeof defaultTexts;
