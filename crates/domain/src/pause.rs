@@ -138,8 +138,8 @@ impl Pause {
     }
 
     /// Returns when a paused delivery is checked again: once the pause has lasted twice as long, or at its end if
-    /// sooner. So a short pause causes little delay, a pause of days costs few checks, and lifting a pause early takes
-    /// effect before its planned end.
+    /// sooner, so that a pause of days costs few checks. Lifting a pause makes its deliveries due at once; this check
+    /// is the fallback for those that a crash or an outage made it miss.
     fn recheck_at(&self, now: UnixMs) -> UnixMs {
         let elapsed = now.since(self.since).clamp(Self::MIN_RECHECK_INTERVAL, Self::MAX_RECHECK_INTERVAL);
         let next_check = now.plus(elapsed);

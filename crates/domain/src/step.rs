@@ -43,6 +43,8 @@ pub enum DeliveryEvent {
     },
     /// The claim is released; no call was started.
     Released,
+    /// No pause applies any more to a delivery that a pause deferred.
+    Resumed,
     /// The delivery's provider is no longer configured; another one now serves its channel.
     Rerouted(Lane),
     /// Applies `preceding_event`; if the delivery then waits, it may move to another provider.
@@ -234,6 +236,7 @@ impl TransitionBuilder<'_> {
                 self.require_sending().map(|_| self.defer_unless_stopped(until, reason))?
             }
             DeliveryEvent::Released => self.on_released()?,
+            DeliveryEvent::Resumed => self.on_resumed()?,
             DeliveryEvent::Rerouted(lane) => self.on_rerouted(lane)?,
             DeliveryEvent::FailedOver { preceding_event, target } => {
                 self.apply(*preceding_event).map(|()| self.fail_over(target))?
@@ -405,6 +408,17 @@ impl TransitionBuilder<'_> {
             self.next.marked_attempted = false;
             self.requeue();
         }
+        Ok(())
+    }
+
+    /// Makes the delivery due now. The due time never moves later, so a delivery that is on hold after a restore from
+    /// backup stays on hold.
+    fn on_resumed(&mut self) -> Result<(), StepError> {
+        if !matches!(self.next.state, State::Deferred { reason: DeferReason::Paused, .. }) {
+            return Err(self.invalid_state());
+        }
+        self.next.due_at = self.next.due_at.min(self.context.now);
+        self.requeue();
         Ok(())
     }
 

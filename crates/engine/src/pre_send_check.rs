@@ -122,6 +122,7 @@ mod tests {
     use crate::leases::LeaseTable;
     use belfry_core::ports::StoreError;
     use belfry_core::ports::deliveries::ClaimToken;
+    use belfry_core::ports::due::{DueIndex, DueQuery};
     use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
 
     const HOUR_MS: i64 = 3_600_000;
@@ -144,6 +145,16 @@ mod tests {
     /// A read-only pause store.
     #[derive(Default)]
     struct FakePauseStore(Mutex<Vec<PauseRecord>>);
+
+    #[async_trait::async_trait]
+    impl DueIndex for FakePauseStore {
+        async fn list_earliest_due(
+            &self,
+            _query: DueQuery,
+        ) -> Result<Vec<(belfry_domain::Delivery, belfry_domain::Notification)>, StoreError> {
+            Ok(Vec::new())
+        }
+    }
 
     #[async_trait::async_trait]
     impl PauseStore for FakePauseStore {

@@ -160,7 +160,7 @@ fn a_paused_class_is_deferred_with_a_reason_and_sent_after_resume(app: LiveServe
         .iter()
         .any(|check| check["name"] == "pause" && check["detail"] == expected_detail);
     assert!(readiness["ready"] == true && is_reported, "{readiness}");
-    // Nothing is aborted or lost: the delivery is sent at its next recheck.
+    // Nothing is aborted or lost: the delivery is sent once the pause is lifted.
     resume(&app, &created_pause);
     resume(&app, &created_pause);
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");

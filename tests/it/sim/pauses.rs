@@ -223,3 +223,28 @@ fn a_paused_provider_costs_no_claims() {
         );
     }
 }
+
+/// A tenant's pause defers each delivery, and after a minute its next check is nearly a minute away.
+#[test]
+fn deferred_deliveries_are_sent_within_seconds_of_a_resume() {
+    const COUNT_PER_CLASS: usize = 70;
+    let intents = random_intents(&mut SplitMix64(7), COUNT_PER_CLASS as u64, 500).into_iter().map(|intent| Intent {
+        request_at: intent.request_at + PAUSE_PROPAGATION_DELAY,
+        channel: ChannelKind::Email,
+        duplicate_count: 0,
+        should_cancel: false,
+        ..intent
+    });
+    let mut period = pause_period(PauseTarget::All, (0, 65_000));
+    period.pause.tenant = Some("acme".into());
+    let run = SimRun::with_rules(plan(7, 2, intents.collect()), rules_exempting_codes());
+    let resumed_at = run.world.now().plus(period.end);
+    schedule_pauses(&run, &[period]);
+    assert!(run.run_to_completion());
+    let observed = run.world.observations();
+    assert_eq!(observed.violations, Vec::<String>::new());
+    let times = Vec::from_iter(observed.received_messages.iter().map(|message| message.at));
+    let is_prompt = |time: &&UnixMs| (resumed_at..resumed_at.plus(Duration::from_secs(5))).contains(*time);
+    // Login codes are exempt. The two other classes fill more than one page of the due index.
+    assert_eq!((times.len(), times.iter().filter(is_prompt).count()), (3 * COUNT_PER_CLASS, 2 * COUNT_PER_CLASS));
+}

@@ -10,6 +10,7 @@ use belfry_domain::{Delivery, Key, Notification, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
+use super::due::DueIndex;
 
 /// Maximum number of pauses per installation; each is checked on every call.
 pub const MAX_PAUSES: usize = 256;
@@ -79,8 +80,9 @@ pub struct WaitingPage {
     pub next_cursor: Option<String>,
 }
 
+/// Stores pauses. Its [`DueIndex`] finds the deliveries to resume when one is lifted.
 #[async_trait]
-pub trait PauseStore: Send + Sync + 'static {
+pub trait PauseStore: DueIndex {
     /// Stores a pause, replacing any with the same id. If the old one has not expired by the new one's `since`, the old
     /// `since` is kept. Durable on return and idempotent.
     async fn save_pause(&self, record: &PauseRecord) -> Result<PutPauseResult, StoreError>;

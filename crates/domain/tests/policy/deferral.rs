@@ -38,6 +38,26 @@ fn defer_for_quiet_hours(wait: Duration) -> AdmissionVerdict {
     AdmissionVerdict::Defer { until: NOW.plus(wait), reason: DeferReason::QuietHours }
 }
 
+#[test]
+fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
+    let class = class(SendOrder::SendThenRecord);
+    let deferred = |reason| {
+        let until = NOW.plus(Duration::from_secs(30));
+        apply_verdict(&new_delivery(&class), &class, AdmissionVerdict::Defer { until, reason })
+    };
+    let resume = |delivery: &Delivery| {
+        let transition = step(delivery, &class, DeliveryEvent::Resumed, step_context(false)).ok()?;
+        Some((transition.next.state, transition.next.due_at))
+    };
+    assert_eq!(resume(&deferred(DeferReason::Paused)), Some((State::Queued, NOW)));
+    // An earlier due time is kept, because a hold after a restore depends on it.
+    let due_at = NOW.minus(Duration::from_secs(1));
+    assert_eq!(resume(&Delivery { due_at, ..deferred(DeferReason::Paused) }), Some((State::Queued, due_at)));
+    for reason in [DeferReason::QuietHours, DeferReason::Retry, DeferReason::Breaker] {
+        assert_eq!(resume(&deferred(reason)), None);
+    }
+}
+
 /// A configuration reload may have raised the limit or removed the quiet hours.
 #[test]
 fn a_wait_that_a_reload_could_shorten_is_rechecked_early_but_shows_its_full_length() {

@@ -139,6 +139,7 @@ pub(crate) fn deliveries_in_each_state(class: &Class) -> Vec<(&'static str, Deli
         ("scheduled", delivery_with(&|delivery| delivery.state = State::Scheduled { until })),
         ("queued", new_delivery(class)),
         ("deferred", delivery_with(&|delivery| delivery.state = State::Deferred { until, reason: DeferReason::Retry })),
+        ("deferred by a pause", Delivery { state: paused_state(until), ..new_delivery(class) }),
         ("awaiting digest", delivery_with(&|delivery| add_to_digest(delivery, None))),
         ("merging into digest", delivery_with(&|delivery| add_to_digest(delivery, Some(digest_id())))),
         (
@@ -171,6 +172,10 @@ pub(crate) fn deliveries_in_each_state(class: &Class) -> Vec<(&'static str, Deli
     );
     cases.extend(order_specific_states(class));
     cases
+}
+
+const fn paused_state(until: UnixMs) -> State {
+    State::Deferred { until, reason: DeferReason::Paused }
 }
 
 /// Returns the state variants that exist only for the class's order (at least once or at most once).
@@ -337,6 +342,7 @@ fn operator_events() -> Vec<(String, DeliveryEvent)> {
     let action_event =
         |request| DeliveryEvent::OperatorAction { actor: "key_1".to_owned(), action: action(1, request) };
     let mut cases: Vec<(String, DeliveryEvent)> = vec![
+        ("pause lifted".into(), DeliveryEvent::Resumed),
         ("redrive".into(), action_event(ActionRequest::Redrive { after_send: 1 })),
         ("redrive of an older send".into(), action_event(ActionRequest::Redrive { after_send: 0 })),
         ("send again".into(), action_event(ActionRequest::SendAgain { after_send: 1 })),
