@@ -163,6 +163,7 @@ impl EngineState {
         });
         for event in telemetry {
             self.deps.telemetry.tracer().inspect(|tracer| tracer.record_transition(delivery, &event));
+            self.deps.telemetry.outcome_counter().inspect(|counter| counter.record_transition(delivery, &event));
             self.deps.telemetry.record(&TelemetryEvent::Transitioned {
                 notification: delivery.notification,
                 delivery: delivery.id,

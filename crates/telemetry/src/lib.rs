@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
+use belfry_core::observe::outcomes::OutcomeCounter;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, Tracer};
 use belfry_core::ports::clock::Clock;
@@ -24,6 +25,7 @@ pub mod config;
 mod error_throttle;
 mod families;
 mod flows;
+mod history;
 mod incidents;
 mod labels;
 mod lines;
@@ -52,6 +54,7 @@ pub struct Recorder {
     error_throttle: ErrorLogThrottle,
     circuits: CircuitTracker,
     tally_collector: tally::TallyCollector,
+    outcome_counter: OutcomeCounter,
     incidents: incidents::IncidentTracker,
     traces: OnceLock<traces::Traces>,
     clock: Arc<dyn Clock>,
@@ -67,6 +70,7 @@ impl Recorder {
             error_throttle: ErrorLogThrottle::new(clock.clone()),
             circuits,
             tally_collector: Default::default(),
+            outcome_counter: OutcomeCounter::default(),
             incidents: Default::default(),
             traces: OnceLock::new(),
             clock,
@@ -95,7 +99,7 @@ impl Recorder {
     /// Returns the dashboard counters accumulated since the last call, and resets them.
     #[must_use]
     pub fn take_tally(&self) -> Tally {
-        self.tally_collector.take()
+        Tally { outcomes: self.outcome_counter.take(), ..self.tally_collector.take() }
     }
 
     /// Renders all metrics in the [`EXPOSITION_TYPE`] format.
@@ -106,6 +110,10 @@ impl Recorder {
 }
 
 impl TelemetrySink for Recorder {
+    fn outcome_counter(&self) -> Option<&OutcomeCounter> {
+        Some(&self.outcome_counter)
+    }
+
     fn tracer(&self) -> Option<&dyn Tracer> {
         self.traces.get().map(|traces| traces as _)
     }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
+use super::outcomes::OutcomeTally;
+
 /// Counters keyed by names such as `call/main/accepted`. Name segments come from fixed sets, the configuration, and the
 /// names of API keys and templates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +47,7 @@ pub struct Tally {
     /// Events that explain a change in a chart, as (kind, description).
     pub annotations: Vec<(&'static str, String)>,
     pub gauges: TallyGauges,
+    pub outcomes: OutcomeTally,
 }
 
 /// Values that persist until they are next updated.

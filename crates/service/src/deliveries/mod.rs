@@ -203,6 +203,9 @@ impl DeliveryService {
                 Some(WriteResult::Done) => {
                     for step_event in step_events {
                         self.telemetry.tracer().inspect(|tracer| tracer.record_transition(&next, &step_event));
+                        self.telemetry
+                            .outcome_counter()
+                            .inspect(|counter| counter.record_transition(&next, &step_event));
                         self.telemetry.record(&step_telemetry(&next, step_event));
                     }
                     return Ok(TransitionOutcome::Written(Box::new(next)));

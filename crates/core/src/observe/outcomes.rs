@@ -1,0 +1,241 @@
+//! Counts of sent, delivered, bounced and failed messages by channel, provider and template, for the dashboard's
+//! charts. Counting a message takes one lock and, once its names are known, allocates nothing.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use belfry_domain::delivery::StateName;
+use belfry_domain::step::StepTelemetry;
+use belfry_domain::timeline::ReceiptKind;
+use belfry_domain::{Delivery, Notification, NotificationId, UnixMs};
+use serde::{Deserialize, Serialize};
+
+/// The name under which messages without a template are counted.
+pub const NO_TEMPLATE: &str = "(none)";
+/// The name of the group that the smallest groups are merged into.
+pub const OTHER_GROUPS: &str = "(other)";
+/// Maximum number of named groups in one dimension.
+pub const MAX_GROUPS: usize = 100;
+/// Maximum number of notifications per outcome whose template is looked up after one collection. Beyond it, the counts
+/// by template are estimated from these.
+pub const MAX_TEMPLATE_LOOKUPS: usize = 200;
+/// Upper bounds of the latency histogram's buckets, in milliseconds. The last bucket also counts everything slower.
+const LATENCY_BOUNDS_MS: [u64; 18] = [
+    2, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000, 300_000, 1_800_000, 7_200_000,
+    86_400_000,
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MessageOutcome {
+    /// The provider accepted the message.
+    Sent,
+    Delivered,
+    Bounced,
+    Complained,
+    Failed,
+}
+
+impl MessageOutcome {
+    pub const ALL: [Self; 5] = [Self::Sent, Self::Delivered, Self::Bounced, Self::Complained, Self::Failed];
+}
+
+/// The counts of one channel, provider or template.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutcomeCounts {
+    counts: BTreeMap<MessageOutcome, u64>,
+    /// The number of sent messages by the upper bound of their latency, in milliseconds.
+    latencies: BTreeMap<u64, u64>,
+}
+
+impl OutcomeCounts {
+    #[must_use]
+    pub fn count(&self, outcome: MessageOutcome) -> u64 {
+        self.counts.get(&outcome).copied().unwrap_or(0)
+    }
+
+    /// Returns the sum of all counts.
+    #[must_use]
+    pub fn volume(&self) -> u64 {
+        self.counts.values().sum()
+    }
+
+    pub fn add(&mut self, outcome: MessageOutcome, amount: u64) {
+        *self.counts.entry(outcome).or_default() += amount;
+    }
+
+    fn add_latency(&mut self, latency: Duration) {
+        let index = LATENCY_BOUNDS_MS.partition_point(|bound| u128::from(*bound) < latency.as_millis());
+        *self.latencies.entry(LATENCY_BOUNDS_MS[index.min(LATENCY_BOUNDS_MS.len() - 1)]).or_default() += 1;
+    }
+
+    pub fn add_all(&mut self, other: &Self) {
+        other.counts.iter().for_each(|(outcome, amount)| self.add(*outcome, *amount));
+        other.latencies.iter().for_each(|(bound, amount)| *self.latencies.entry(*bound).or_default() += amount);
+    }
+
+    /// Estimates a percentile of the latency in milliseconds, by interpolating within its bucket.
+    #[must_use]
+    pub fn latency_percentile(&self, percent: u64) -> Option<u64> {
+        let mut rank = (self.latencies.values().sum::<u64>() * percent).div_ceil(100);
+        for (upper, count) in &self.latencies {
+            if rank <= *count {
+                let lower = LATENCY_BOUNDS_MS.iter().copied().rfind(|bound| bound < upper).unwrap_or(0);
+                // Each of the bucket's messages is placed in the middle of an equal share of its width.
+                return Some(lower + ((upper - lower) * (2 * rank).saturating_sub(1)).checked_div(2 * count)?);
+            }
+            rank -= count;
+        }
+        None
+    }
+}
+
+/// The counts of one dimension, by name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutcomeGroups(pub BTreeMap<String, OutcomeCounts>);
+
+impl OutcomeGroups {
+    /// Changes a group's counts, or those of [`OTHER_GROUPS`] if there is no room for a new group.
+    pub fn update(&mut self, name: &str, change: impl FnOnce(&mut OutcomeCounts)) {
+        if let Some(counts) = self.0.get_mut(name) {
+            return change(counts);
+        }
+        let name = if self.0.len() < MAX_GROUPS { name } else { OTHER_GROUPS };
+        change(self.0.entry(name.to_owned()).or_default());
+    }
+
+    /// Adds all of `other`'s groups, however many that makes.
+    pub fn add_all(&mut self, other: &Self) {
+        other.0.iter().for_each(|(name, counts)| self.0.entry(name.clone()).or_default().add_all(counts));
+    }
+
+    /// Merges all but the `limit` largest groups into [`OTHER_GROUPS`].
+    pub fn keep_largest(&mut self, limit: usize) {
+        let mut names = Vec::from_iter(self.0.keys().filter(|name| *name != OTHER_GROUPS).cloned());
+        names.sort_by_key(|name| std::cmp::Reverse(self.0[name].volume()));
+        for name in names.into_iter().skip(limit) {
+            let counts = self.0.remove(&name).unwrap_or_default();
+            self.0.entry(OTHER_GROUPS.to_owned()).or_default().add_all(&counts);
+        }
+    }
+}
+
+/// The same messages, counted in each dimension.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcomes {
+    pub channels: OutcomeGroups,
+    pub providers: OutcomeGroups,
+    pub templates: OutcomeGroups,
+}
+
+impl Outcomes {
+    /// Adds `other`, keeping the [`MAX_GROUPS`] largest groups of each dimension.
+    pub fn add_all(&mut self, other: &Self) {
+        for (groups, added) in [
+            (&mut self.channels, &other.channels),
+            (&mut self.providers, &other.providers),
+            (&mut self.templates, &other.templates),
+        ] {
+            groups.add_all(added);
+            groups.keep_largest(MAX_GROUPS);
+        }
+    }
+}
+
+/// Messages with one outcome that are not yet counted by template. A delivery does not record its template, and a
+/// receipt is applied without reading the notification.
+#[derive(Clone, Debug, Default)]
+pub struct PendingTemplates {
+    pub count: u64,
+    /// The tenants and notifications of the first [`MAX_TEMPLATE_LOOKUPS`] messages.
+    pub sample: Vec<(String, NotificationId)>,
+}
+
+/// What a node has counted since the last collection.
+#[derive(Clone, Debug, Default)]
+pub struct OutcomeTally {
+    pub outcomes: Outcomes,
+    pub pending_templates: BTreeMap<MessageOutcome, PendingTemplates>,
+}
+
+#[derive(Default)]
+pub struct OutcomeCounter(Mutex<OutcomeTally>);
+
+impl OutcomeCounter {
+    /// Counts a message that its provider accepted at `now`. The latency of the first send runs from acceptance or,
+    /// if later, from the requested send time. Later sends have none, because they wait for an operator.
+    pub fn record_sent(&self, delivery: &Delivery, notification: &Notification, now: UnixMs) {
+        let start = notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
+        let add_message = |counts: &mut OutcomeCounts| {
+            counts.add(MessageOutcome::Sent, 1);
+            if delivery.send == 1 {
+                counts.add_latency(now.since(start));
+            }
+        };
+        let template = notification.template.as_ref().map_or(NO_TEMPLATE, |template| template.name.as_str());
+        let mut tally = self.lock();
+        tally.outcomes.channels.update(delivery.channel.name(), add_message);
+        tally.outcomes.providers.update(&delivery.lane.provider, add_message);
+        tally.outcomes.templates.update(template, add_message);
+    }
+
+    /// Counts a transition's event if it is a delivery, a bounce, a complaint or a failure.
+    pub fn record_transition(&self, delivery: &Delivery, event: &StepTelemetry) {
+        let outcome = match event {
+            StepTelemetry::Ended { state: StateName::Delivered, .. } => MessageOutcome::Delivered,
+            StepTelemetry::Ended { state: StateName::Bounced, .. } => MessageOutcome::Bounced,
+            StepTelemetry::Ended { state: StateName::Failed, .. } => MessageOutcome::Failed,
+            StepTelemetry::ReceiptApplied { kind: ReceiptKind::Complained } => MessageOutcome::Complained,
+            _ => return,
+        };
+        let mut tally = self.lock();
+        tally.outcomes.channels.update(delivery.channel.name(), |counts| counts.add(outcome, 1));
+        tally.outcomes.providers.update(&delivery.lane.provider, |counts| counts.add(outcome, 1));
+        let pending = tally.pending_templates.entry(outcome).or_default();
+        pending.count += 1;
+        if pending.sample.len() < MAX_TEMPLATE_LOOKUPS {
+            pending.sample.push((delivery.tenant.clone(), delivery.notification));
+        }
+    }
+
+    /// Returns the counts and resets them.
+    #[must_use]
+    pub fn take(&self) -> OutcomeTally {
+        std::mem::take(&mut *self.lock())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, OutcomeTally> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentiles_fall_within_their_bucket() {
+        let mut counts = OutcomeCounts::default();
+        assert_eq!(counts.latency_percentile(50), None);
+        (0..90).for_each(|_| counts.add_latency(Duration::from_millis(30)));
+        (0..9).for_each(|_| counts.add_latency(Duration::from_millis(700)));
+        counts.add_latency(Duration::from_secs(10 * 86_400));
+        let percentiles = [50, 95, 100].map(|percent| counts.latency_percentile(percent));
+        assert_eq!(percentiles, [Some(38), Some(750), Some(46_800_000)]);
+    }
+
+    #[test]
+    fn groups_are_bounded_and_no_count_is_lost() {
+        let mut outcomes = Outcomes::default();
+        for number in 0..300 {
+            outcomes.templates.update(&format!("t{number}"), |counts| counts.add(MessageOutcome::Sent, 1));
+        }
+        let mut later = Outcomes::default();
+        later.templates.update("busy", |counts| counts.add(MessageOutcome::Sent, 50));
+        outcomes.add_all(&later);
+        let templates = &outcomes.templates.0;
+        assert_eq!((templates.len(), templates["busy"].volume()), (MAX_GROUPS + 1, 50));
+        assert_eq!(templates.values().map(OutcomeCounts::volume).sum::<u64>(), 350);
+    }
+}
