@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use belfry_admin::clients::TrustedProxies;
 use belfry_admin::drill::DrillProcess;
 use belfry_admin::sso::{IdentityProvider, Sso};
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
+use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_core::message::RenderedContent;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
+use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::TaskSpawner;
 use belfry_core::system::SystemRng;
@@ -17,6 +20,7 @@ use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer};
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
+use tokio::sync::watch;
 
 use super::components::AppComponents;
 use super::render::Templates;
@@ -27,6 +31,7 @@ struct AppNodeServices {
     recorder: Arc<Recorder>,
     stores: Stores,
     templates: Templates,
+    policy: watch::Receiver<Arc<Policy>>,
 }
 
 #[async_trait]
@@ -45,6 +50,12 @@ impl NodeServices for AppNodeServices {
 
     fn template_catalog(&self) -> Arc<TemplateCatalog> {
         self.templates.catalog()
+    }
+
+    fn environments(&self) -> Vec<String> {
+        let mut names = vec![LIVE_ENVIRONMENT.to_owned(), TEST_ENVIRONMENT.to_owned()];
+        names.extend(self.policy.borrow().environments.keys().cloned());
+        names
     }
 
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<DrillProcess> {
@@ -106,6 +117,7 @@ impl AppComponents {
             recorder: self.recorder.clone(),
             stores: self.stores.clone(),
             templates: self.templates(),
+            policy: self.policy_manager.effective.subscribe(),
         });
         let admin = Admin::new(AdminDeps {
             node: self.node_name.clone(),
@@ -115,12 +127,14 @@ impl AppComponents {
             deliveries: self.stores.deliveries.clone(),
             support: self.stores.support.clone(),
             digests: self.stores.digests.clone(),
+            recipients: self.stores.recipients.clone(),
             vault: self.vault.clone(),
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),
             tasks: self.tasks.clone(),
             due_index: self.stores.due_index.clone(),
             sso: config.oidc.as_ref().and_then(|oidc| self.build_sso(oidc)),
+            trusted_proxies: TrustedProxies::parse(&config.http.trusted_proxies).unwrap_or_default(),
         });
         self.tasks.spawn("pulse", Box::pin(admin.clone().run_heartbeats()));
         admin

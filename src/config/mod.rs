@@ -26,6 +26,7 @@ mod check;
 mod class;
 mod escalation;
 mod events;
+mod history;
 mod integrations;
 mod layers;
 mod maintenance;
@@ -55,6 +56,7 @@ pub use belfry_telemetry::traces::config::TracesConfig;
 pub use caps::{CapConfig, CapDimensionConfig};
 pub use class::{ClassConfig, DefaultsConfig, DeliveryGuarantee, QuietHoursConfig, RetryConfig};
 pub use events::{SinkConfig, SourceConfig};
+pub use history::HistoryConfig;
 pub use integrations::{IntegrationsConfig, SmtpIntegrationConfig};
 pub use layers::{ConfigSources, DEFAULTS, ENV_PREFIX};
 pub use maintenance::{ArchiveConfig, ReconcileConfig};
@@ -81,6 +83,7 @@ const SECTIONS: &[&str] = &[
     "store",
     "engine",
     "retention",
+    "history",
     "archive",
     "reconcile",
     "templates",
@@ -114,6 +117,7 @@ pub struct Config {
     pub store: StoreConfig,
     pub engine: EngineConfig,
     pub retention: RetentionConfig,
+    pub history: HistoryConfig,
     pub archive: ArchiveConfig,
     pub reconcile: ReconcileConfig,
     pub templates: TemplatesConfig,
@@ -215,11 +219,10 @@ impl Config {
         let (engine, retention) = (reader.read_section("engine"), reader.read_section("retention"));
         let (archive, reconcile) = (reader.read_section("archive"), reader.read_section("reconcile"));
         let (templates, links) = (reader.read_section("templates"), reader.read_section("links"));
-        let workflows = reader.read_section("workflows");
-        let encryption = reader.read_section("encryption");
+        let (workflows, history) = (reader.read_section("workflows"), reader.read_section("history"));
+        let (encryption, log) = (reader.read_section("encryption"), reader.read_section("log"));
         let oidc = layers::find(&reader.tree, "oidc").is_some().then(|| reader.read_section("oidc")).flatten();
         let (codes, outbox) = (reader.read_section("codes"), reader.read_section("outbox"));
-        let log = reader.read_section("log");
         let (traces, alerts) = (reader.read_section("traces"), reader.read_section("alerts"));
         let channels = read_channels(reader);
         let providers =
@@ -240,6 +243,7 @@ impl Config {
             store: store?,
             engine: engine?,
             retention: retention?,
+            history: history?,
             archive: archive?,
             reconcile: reconcile?,
             templates: templates?,
@@ -371,12 +375,14 @@ impl Config {
             ("http.body_memory_mib", self.http.body_memory_mib != new_config.http.body_memory_mib),
             ("http.write_timeout", self.http.write_timeout != new_config.http.write_timeout),
             ("http.idle_timeout", self.http.idle_timeout != new_config.http.idle_timeout),
+            ("http.trusted_proxies", self.http.trusted_proxies != new_config.http.trusted_proxies),
             ("http.max_connections", self.http.max_connections != new_config.http.max_connections),
             (
                 "integrations.smtp: enabled, listen, max_connections",
                 self.integrations.smtp.listener_settings() != new_config.integrations.smtp.listener_settings(),
             ),
             ("store", self.store != new_config.store),
+            ("history", !self.history.has_same_settings(&new_config.history)),
             ("encryption", self.encryption.keys() != new_config.encryption.keys()),
             ("transports, sinks, and source subscriptions", !self.has_same_broker_settings(new_config)),
             ("oidc", self.oidc != new_config.oidc),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, TallyGauges};
 use belfry_core::observe::log_throttle::LogThrottle;
+use belfry_core::observe::outcomes::OutcomeTally;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
@@ -91,9 +92,10 @@ impl Admin {
         let (clock, mut last_reload) = (&self.deps.clock, None);
         let started_at = clock.now();
         for heartbeat_number in 1_u64.. {
-            let heartbeat = self.build_heartbeat(started_at);
+            let (heartbeat, outcomes) = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
             with_timeout(self.publish_heartbeat(heartbeat, &mut last_reload)).await.ok();
+            self.add_outcomes(outcomes).await.ok();
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
             }
@@ -101,9 +103,9 @@ impl Admin {
         }
     }
 
-    fn build_heartbeat(&self, started_at: UnixMs) -> Heartbeat {
+    fn build_heartbeat(&self, started_at: UnixMs) -> (Heartbeat, OutcomeTally) {
         let (deps, mut state, now) = (&self.deps, lock(&self.heartbeat_state), self.deps.clock.now());
-        let Tally { mut counters, annotations, gauges } = deps.node_services.take_tally();
+        let Tally { mut counters, annotations, gauges, outcomes } = deps.node_services.take_tally();
         counters.add_all(&std::mem::take(&mut state.counters));
         let refused_line =
             state.refused_sample.take().filter(|_| state.pending_lines.is_empty()).map(|line| (LogKind::Refused, line));
@@ -145,7 +147,7 @@ impl Admin {
             circuits: circuits.collect(),
             flows: flows.collect(),
         };
-        state.heartbeat.insert(heartbeat).clone()
+        (state.heartbeat.insert(heartbeat).clone(), outcomes)
     }
 
     async fn publish_heartbeat(

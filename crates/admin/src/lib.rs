@@ -3,6 +3,8 @@
 
 pub mod alerts;
 pub mod backlog;
+pub mod clients;
+pub mod content;
 pub mod drill;
 pub mod heartbeat;
 pub mod history;
@@ -10,7 +12,10 @@ pub mod login;
 pub mod logs;
 #[cfg(feature = "oidc")]
 pub mod oidc;
+pub mod outcomes;
 pub mod overview;
+pub mod recipients;
+pub mod same_content;
 pub mod sso;
 pub mod users;
 
@@ -27,6 +32,7 @@ use belfry_core::ports::clock::{Clock, Rng, TaskSpawner};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::due::DueIndex;
+use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::support::SupportStore;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{Delivery, Key};
@@ -43,6 +49,8 @@ pub trait NodeServices: Send + Sync + 'static {
     fn open_circuits(&self) -> Vec<OpenCircuit>;
     fn flow_statuses(&self) -> FlowStatuses;
     fn template_catalog(&self) -> Arc<TemplateCatalog>;
+    /// Returns the names of all environments, `live` first.
+    fn environments(&self) -> Vec<String>;
     /// Starts a drill of one hop, or of all hops, isolated from this node.
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<drill::DrillProcess>;
     /// Describes problems with the store's servers and any data that they have lost.
@@ -69,12 +77,14 @@ pub struct AdminDeps {
     pub deliveries: Arc<dyn DeliveryStore>,
     pub support: Arc<dyn SupportStore>,
     pub digests: Arc<dyn DigestStore>,
+    pub recipients: Arc<dyn RecipientStore>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub tasks: Arc<dyn TaskSpawner>,
     pub due_index: Arc<dyn DueIndex>,
     pub sso: Option<sso::Sso>,
+    pub trusted_proxies: clients::TrustedProxies,
 }
 
 pub struct Admin {
@@ -82,7 +92,9 @@ pub struct Admin {
     /// Notified when all nodes have been asked to reload their configuration.
     pub reload_requested: Arc<Notify>,
     /// One password-hashing permit per `HashQueue`. Each hash uses 19 MiB and one CPU core.
-    hash_permits: [Arc<Semaphore>; 2],
+    hash_permits: [Arc<Semaphore>; 3],
+    clients: Mutex<clients::Clients>,
+    content_views: Mutex<content::AuditedViews>,
     user_cache: Mutex<users::UserCache>,
     denials: Mutex<logs::DenialCounts>,
     heartbeat_state: Mutex<heartbeat::HeartbeatState>,
@@ -95,7 +107,9 @@ impl Admin {
         Arc::new(Self {
             deps,
             reload_requested: Arc::default(),
-            hash_permits: [(); 2].map(|()| Arc::new(Semaphore::new(1))),
+            hash_permits: [(); 3].map(|()| Arc::new(Semaphore::new(1))),
+            clients: Mutex::default(),
+            content_views: Mutex::default(),
             user_cache: Mutex::default(),
             denials: Mutex::default(),
             heartbeat_state: Mutex::default(),

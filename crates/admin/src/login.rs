@@ -1,6 +1,6 @@
-//! Password checks and login throttling. A browser that has signed in under a name keeps an encrypted browser token,
-//! which gives it its own attempt limit and a separate hashing queue, so that unauthenticated clients cannot lock it
-//! out.
+//! Password checks and login throttling. Wrong passwords count against the client that sent them, never against the
+//! user, so nobody can lock out a name. A client is a browser that holds the token of an earlier sign-in under that
+//! name, or else a network address.
 
 use std::time::Duration;
 
@@ -10,13 +10,25 @@ use belfry_core::crypto::vault::Document;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
+use crate::clients::ClientAddress;
 use crate::logs::DeniedActor;
-use crate::{Admin, Result, document_key};
+use crate::{Admin, Result, document_key, lock};
 
 /// How long a browser token stays valid after signing in.
 pub const BROWSER_TOKEN_TTL: Duration = Duration::from_secs(365 * 86_400);
-/// Maximum failed attempts and their time window, per requester and user name, across all nodes.
-const ATTEMPT_LIMIT: (u32, Duration) = (5, Duration::from_secs(60));
+/// The limit per client and user name, across all nodes.
+const CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 5, window: Duration::from_secs(60) };
+/// Beyond this limit for one user name from all unknown browsers together, the name is being guessed from many
+/// addresses, and [`STRICT_CLIENT_LIMIT`] applies to each.
+const NAME_LIMIT: AttemptLimit = AttemptLimit { count: 30, window: Duration::from_secs(3_600) };
+const STRICT_CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 1, window: Duration::from_secs(15 * 60) };
+
+/// A maximum number of failed attempts in a time window that begins with the first of them.
+#[derive(Clone, Copy)]
+struct AttemptLimit {
+    count: u32,
+    window: Duration,
+}
 
 #[derive(Serialize, Deserialize)]
 struct FailedAttempts {
@@ -31,16 +43,23 @@ impl Document for FailedAttempts {
     }
 }
 
-impl FailedAttempts {
-    fn retry_after(&self, now: UnixMs) -> Option<Duration> {
-        (self.count >= ATTEMPT_LIMIT.0 && now < self.window_ends_at).then(|| self.window_ends_at.since(now))
+impl AttemptLimit {
+    /// Returns the time left in the window, if the limit is reached.
+    fn retry_after(self, attempts: Option<&FailedAttempts>, now: UnixMs) -> Option<Duration> {
+        let blocking = attempts.filter(|attempts| attempts.count >= self.count && now < attempts.window_ends_at);
+        blocking.map(|attempts| attempts.window_ends_at.since(now))
+    }
+
+    fn add_failure(self, attempts: &mut Option<FailedAttempts>, now: UnixMs) {
+        attempts.take_if(|attempts| attempts.window_ends_at <= now);
+        attempts.get_or_insert(FailedAttempts { count: 0, window_ends_at: now.plus(self.window) }).count += 1;
     }
 }
 
 #[derive(Clone, Copy)]
 pub enum LoginRequester<'a> {
     /// A visitor, with the browser token that they presented, if any.
-    Visitor(Option<&'a str>),
+    Visitor(ClientAddress, Option<&'a str>),
     /// Has a session, the first-admin link or an operator key.
     Trusted,
 }
@@ -48,8 +67,25 @@ pub enum LoginRequester<'a> {
 /// The password-hashing queue that a request waits in. The queues do not block each other.
 #[derive(Clone, Copy)]
 pub(super) enum HashQueue {
-    Unauthenticated,
+    /// Signed-in users and known browsers.
     Known,
+    /// Unknown browsers at addresses that have not recently sent a wrong password.
+    Unknown,
+    /// Unknown browsers at addresses that have.
+    RecentlyFailed,
+}
+
+/// One password check.
+struct Attempt<'a> {
+    name: &'a str,
+    password: String,
+    /// `None` if no user with a password has the name.
+    stored_hash: Option<String>,
+    /// Identifies the client whose failures are counted.
+    client: String,
+    limit: AttemptLimit,
+    queue: HashQueue,
+    actor: DeniedActor<'a>,
 }
 
 /// Proof that a user's password was verified, with the password hash at that time.
@@ -80,32 +116,55 @@ impl Admin {
         )
     }
 
-    /// Returns the attempt counter and the hashing queue that apply to the requester.
-    fn classify_requester(&self, requester: LoginRequester<'_>, token_key: Key) -> (String, HashQueue) {
-        let LoginRequester::Visitor(token) = requester else { return ("trusted".into(), HashQueue::Known) };
-        match token.and_then(|token| self.deps.vault.open_token::<(u64, UnixMs)>(token_key, token)) {
-            Some((browser_id, expires_at)) if self.deps.clock.now() < expires_at => {
-                (browser_id.to_string(), HashQueue::Known)
-            }
-            _ => ("strangers".into(), HashQueue::Unauthenticated),
-        }
-    }
-
     pub async fn check_password(
         &self,
         requester: LoginRequester<'_>,
         name: &str,
         password: String,
     ) -> Result<LoginResult> {
-        let (vault, stored_hash) = (&self.deps.vault, self.password_hash(name).await?);
-        let (counter_name, queue) =
-            self.classify_requester(requester, browser_token_key(name, stored_hash.as_deref().unwrap_or_default()));
-        let attempts_key = document_key("tries", &format!("{counter_name} {name}"));
-        if let Some(retry_after) = vault
-            .get::<FailedAttempts>(attempts_key)
-            .await?
-            .and_then(|failed_attempts| failed_attempts.retry_after(self.deps.clock.now()))
-        {
+        let stored_hash = self.password_hash(name).await?;
+        let token_key = browser_token_key(name, stored_hash.as_deref().unwrap_or_default());
+        let (limit, queue, actor) = (CLIENT_LIMIT, HashQueue::Known, DeniedActor::User(name));
+        let attempt = Attempt { name, password, stored_hash, client: "trusted".into(), limit, queue, actor };
+        let LoginRequester::Visitor(address, token) = requester else { return self.check_attempt(attempt).await };
+        match token.and_then(|token| self.deps.vault.open_token::<(u64, UnixMs)>(token_key, token)) {
+            Some((browser_id, expires_at)) if self.deps.clock.now() < expires_at => {
+                self.check_attempt(Attempt { client: browser_id.to_string(), ..attempt }).await
+            }
+            _ => self.check_unknown_browser(address, attempt).await,
+        }
+    }
+
+    async fn check_unknown_browser(&self, address: ClientAddress, attempt: Attempt<'_>) -> Result<LoginResult> {
+        let (vault, clock) = (&self.deps.vault, &self.deps.clock);
+        let turn = lock(&self.clients).turn(address, clock.monotonic());
+        let _turn = turn.acquire_owned().await;
+        let name_key = document_key("name tries", attempt.name);
+        let name_failures = vault.get::<FailedAttempts>(name_key).await?;
+        let is_being_guessed = NAME_LIMIT.retry_after(name_failures.as_ref(), clock.now()).is_some();
+        let has_failed = lock(&self.clients).has_failed_recently(address, clock.monotonic());
+        let attempt = Attempt {
+            client: address.0.to_string(),
+            limit: if is_being_guessed { STRICT_CLIENT_LIMIT } else { CLIENT_LIMIT },
+            queue: if has_failed { HashQueue::RecentlyFailed } else { HashQueue::Unknown },
+            actor: DeniedActor::Client(address),
+            ..attempt
+        };
+        let result = self.check_attempt(attempt).await?;
+        if matches!(result, LoginResult::WrongPassword) {
+            lock(&self.clients).record_failure(address, clock.monotonic());
+            let now = clock.now();
+            let add_failure = |attempts: &mut Option<FailedAttempts>| NAME_LIMIT.add_failure(attempts, now);
+            vault.update(name_key.into(), add_failure).await?;
+        }
+        Ok(result)
+    }
+
+    async fn check_attempt(&self, attempt: Attempt<'_>) -> Result<LoginResult> {
+        let Attempt { name, password, stored_hash, client, limit, queue, actor } = attempt;
+        let (vault, attempts_key) = (&self.deps.vault, document_key("tries", &format!("{client} {name}")));
+        let earlier_failures = vault.get::<FailedAttempts>(attempts_key).await?;
+        if let Some(retry_after) = limit.retry_after(earlier_failures.as_ref(), self.deps.clock.now()) {
             return Ok(LoginResult::Throttled(retry_after));
         }
         // Hash before counting: the slow hash limits how many writes unauthenticated clients can cause. It takes just
@@ -117,13 +176,11 @@ impl Admin {
         let now = self.deps.clock.now();
         // Check the limit again: many concurrent guesses may have passed the first check.
         let record_attempt = |attempts: &mut Option<FailedAttempts>| {
-            attempts.take_if(|failed_attempts| failed_attempts.window_ends_at <= now);
-            let retry_after = attempts.as_ref().and_then(|failed_attempts| failed_attempts.retry_after(now));
+            let retry_after = limit.retry_after(attempts.as_ref(), now);
             if !is_correct {
-                attempts.get_or_insert(FailedAttempts { count: 0, window_ends_at: now.plus(ATTEMPT_LIMIT.1) }).count +=
-                    1;
+                limit.add_failure(attempts, now);
             }
-            (retry_after, attempts.as_ref().is_some_and(|failed_attempts| failed_attempts.count == ATTEMPT_LIMIT.0))
+            (retry_after, limit.retry_after(attempts.as_ref(), now).is_some())
         };
         let (retry_after, limit_reached) = vault.update(attempts_key.into(), record_attempt).await?;
         match (retry_after, stored_hash) {
@@ -132,11 +189,7 @@ impl Admin {
             (None, stored_hash) => {
                 // Do not log an unknown name: it may be a password typed into the wrong field.
                 let logged_name = if stored_hash.is_some() { name } else { "an unknown user" };
-                let reason = if limit_reached { "wrong password: throttled for a minute" } else { "wrong password" };
-                let actor = match queue {
-                    HashQueue::Known => DeniedActor::User(name),
-                    HashQueue::Unauthenticated => DeniedActor::Unauthenticated,
-                };
+                let reason = if limit_reached { "wrong password: throttled" } else { "wrong password" };
                 self.audit_denial(actor, &format!("sign in as {logged_name}"), reason).await;
                 Ok(LoginResult::WrongPassword)
             }

@@ -10,33 +10,58 @@ use belfry_core::ports::documents::DocumentKey;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
+use crate::clients::ClientAddress;
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
-/// Maximum denials logged and their time window, on one node, per user or for all unauthenticated clients together.
-/// This stops a client that is denied in a loop from filling the store.
+/// Maximum denials logged and their time window, per actor on one node. This stops a client that is denied in a loop
+/// from filling the store.
 const DENIAL_LOG_LIMIT: (u32, Duration) = (30, Duration::from_secs(3_600));
-/// Maximum number of users whose denials are counted separately. Further users are counted as unauthenticated clients.
+/// Maximum number of users whose denials are counted separately. Further users share one count.
 const MAX_TRACKED_USERS: usize = 256;
+/// The same for API keys and for client addresses, each of which can be obtained in any number.
+const MAX_TRACKED_OTHERS: usize = 8;
 
 /// The party whose request was denied.
 #[derive(Clone, Copy)]
 pub enum DeniedActor<'a> {
     User(&'a str),
+    /// The API key with this public id.
+    ApiKey(&'a str),
+    /// An unauthenticated client at this address.
+    Client(ClientAddress),
     Unauthenticated,
 }
 
-/// For each actor, the number of denials and when the window began.
+/// For each actor of one kind, the number of denials and when the window began.
 #[derive(Default)]
-pub(super) struct DenialCounts(BTreeMap<String, (u32, MonotonicTime)>);
+struct ActorCounts(BTreeMap<String, (u32, MonotonicTime)>);
 
-impl DenialCounts {
-    fn increment(&mut self, actor: &str, now: MonotonicTime) -> u32 {
+impl ActorCounts {
+    fn increment(&mut self, actor: &str, max_actors: usize, now: MonotonicTime) -> u32 {
         self.0.retain(|_, (_, since)| now.saturating_sub(*since) < DENIAL_LOG_LIMIT.1);
-        let actor =
-            if self.0.len() < MAX_TRACKED_USERS || self.0.contains_key(actor) { actor } else { UNAUTHENTICATED_ACTOR };
+        let actor = if self.0.len() < max_actors || self.0.contains_key(actor) { actor } else { "" };
         let (count, _) = self.0.entry(actor.into()).or_insert((0, now));
         *count = count.saturating_add(1);
         *count
+    }
+}
+
+/// Each kind of actor is counted separately, so that a flood of one kind hides no denial of another.
+#[derive(Default)]
+pub(super) struct DenialCounts {
+    users: ActorCounts,
+    api_keys: ActorCounts,
+    clients: ActorCounts,
+}
+
+impl DenialCounts {
+    fn increment(&mut self, actor: DeniedActor<'_>, now: MonotonicTime) -> u32 {
+        match actor {
+            DeniedActor::User(name) => self.users.increment(name, MAX_TRACKED_USERS, now),
+            DeniedActor::ApiKey(id) => self.api_keys.increment(id, MAX_TRACKED_OTHERS, now),
+            DeniedActor::Client(address) => self.clients.increment(&address.0.to_string(), MAX_TRACKED_OTHERS, now),
+            DeniedActor::Unauthenticated => self.clients.increment("", MAX_TRACKED_OTHERS, now),
+        }
     }
 }
 
@@ -125,14 +150,18 @@ impl Admin {
 
     /// Records a denial in the audit log, on a best-effort basis: the request is denied even if this fails.
     pub async fn audit_denial(&self, actor: DeniedActor<'_>, action: &str, reason: &str) {
-        let actor = if let DeniedActor::User(name) = actor { name } else { UNAUTHENTICATED_ACTOR };
         let count = lock(&self.denials).increment(actor, self.deps.clock.monotonic());
+        let (actor, origin) = match actor {
+            DeniedActor::User(name) | DeniedActor::ApiKey(name) => (name, String::new()),
+            DeniedActor::Client(address) => (UNAUTHENTICATED_ACTOR, format!(" (from {})", address.0)),
+            DeniedActor::Unauthenticated => (UNAUTHENTICATED_ACTOR, String::new()),
+        };
         let limit_note =
             if count == DENIAL_LOG_LIMIT.0 { " (further denials for this actor are not logged this hour)" } else { "" };
         if count <= DENIAL_LOG_LIMIT.0 {
             let line = LogLine {
                 status: Some(403),
-                ..self.new_log_line(actor, action, &format!("Denied{limit_note}: {reason}"))
+                ..self.new_log_line(actor, action, &format!("Denied{limit_note}: {reason}{origin}"))
             };
             with_timeout(self.write_log(LogKind::Audit, &line)).await.ok();
         }
@@ -154,5 +183,22 @@ impl Admin {
             .await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_denials_from_many_addresses_is_bounded_and_hides_no_other_kind() {
+        let (mut counts, now) = (DenialCounts::default(), MonotonicTime::ZERO);
+        let client =
+            |number: u32| DeniedActor::Client(ClientAddress(std::net::Ipv4Addr::from_bits(number % 100).into()));
+        let logged = (0..10_000).filter(|number| counts.increment(client(*number), now) <= DENIAL_LOG_LIMIT.0).count();
+        assert_eq!(logged, 270);
+        assert_eq!(counts.increment(DeniedActor::User("ada"), now), 1);
+        assert_eq!(counts.increment(DeniedActor::ApiKey("key_1"), now), 1);
+        assert_eq!(counts.increment(client(99), now + DENIAL_LOG_LIMIT.1), 1);
     }
 }

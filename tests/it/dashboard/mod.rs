@@ -1,6 +1,8 @@
 //! Tests the dashboard in Chromium against real nodes with real traffic. Each script starts its own nodes. Screenshots
 //! of every screen are saved in `target/tmp/dashboard`.
 
+mod outcomes;
+
 use belfry::config::{Config, ConfigSources};
 use belfry_drill::Hop;
 use belfry_test_support::programs::{node, stdout_of};

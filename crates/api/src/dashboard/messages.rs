@@ -1,12 +1,13 @@
-//! Dashboard endpoints for message content, templates and recipient details.
+//! Dashboard endpoints for message content and templates.
 
 use axum::Json;
 use axum::extract::{Extension, Request, State};
+use belfry_admin::content::is_login_code;
 use belfry_admin::users::Session;
 use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{DeliveryId, Notification};
+use belfry_domain::{BroadcastId, DeliveryId};
 use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -18,22 +19,15 @@ use belfry_templates::preview;
 use serde_json::{Value, json};
 
 use super::{AdminExtension, JsonResult};
+use crate::broadcasts::broadcast_error_problem;
 use crate::notifications::Id;
-use crate::preferences;
 use crate::problem::{Code, Problem};
-use crate::recipients::{self, RecipientPath};
-use crate::request::auth::{Authorized, CanRead, CanReadOrSend, CanSend};
+use crate::request::auth::{Authorized, CanRead, CanSend};
 use crate::request::headers::idempotency_key;
 use crate::state::SharedApi;
-use crate::workflows::run_view::WorkflowRunList;
-use crate::workflows::runs;
 
-/// Whether a notification is a login code. Also detects, where possible, codes that callers generate themselves.
-pub(super) fn is_login_code(notification: &Notification) -> bool {
-    notification.class == "code"
-        || notification.keep_content_ms == 0
-        || notification.template.as_ref().is_some_and(|template| template.name == "login_code")
-}
+/// Number of a broadcast's rows that are rendered for its sample.
+const SAMPLE_ROWS: usize = 3;
 
 pub(super) fn message_json(mut message: RenderedContent) -> Value {
     let segments = if let RenderedContent::Sms { text, .. } = &message { Some(count_sms_segments(text)) } else { None };
@@ -71,60 +65,29 @@ pub(super) async fn reveal_message(
         .ok_or_else(purged_error)
 }
 
-/// Returns a recipient and their preferences as `/v1` does, but takes the name in the body because it may be an
-/// address.
-pub(super) async fn read_recipient(
-    api: State<SharedApi>,
-    recipient_auth: Authorized<CanReadOrSend>,
-    preferences_auth: Authorized<CanReadOrSend>,
-    request: Request,
-) -> JsonResult {
-    let name = api
-        .parse_fields(request, &["recipient"], |object, problems| {
-            object.required_text("recipient", single_line(255), problems)
-        })
-        .await?;
-    let stored_recipient = match recipients::read(api.clone(), recipient_auth, RecipientPath(name.clone())).await {
-        Err(problem) if problem.code == Code::NotFound => None,
-        result => Some(result?.0),
-    };
-    Ok(Json(
-        json!({"stored": stored_recipient, "preferences": preferences::read(api, preferences_auth, RecipientPath(name)).await?.0}),
-    ))
-}
-
-/// Lists a recipient's workflow runs as `/v1` does, but takes the name in the body because it may be an address.
-pub(super) async fn list_recipient_runs(
-    api: State<SharedApi>,
-    auth: Authorized<CanRead>,
-    request: Request,
-) -> Result<Json<WorkflowRunList>, Problem> {
-    let uri = request.uri().clone();
-    let name = api
-        .parse_fields(request, &["recipient"], |object, problems| {
-            object.required_text("recipient", single_line(255), problems)
-        })
-        .await?;
-    runs::list_for_recipient(api, auth, RecipientPath(name), uri).await
-}
-
-/// Returns a recipient's unmasked email address and phone number. Device tokens are secrets and are never shown.
-pub(super) async fn reveal_addresses(
+/// Renders the first rows of a broadcast as they would be sent.
+pub(super) async fn render_broadcast_sample(
     State(api): State<SharedApi>,
-    auth: Authorized<CanReadOrSend>,
-    request: Request,
+    admin: AdminExtension,
+    auth: Authorized<CanRead>,
+    Id(id): Id<BroadcastId>,
 ) -> JsonResult {
-    let name = api
-        .parse_fields(request, &["recipient"], |object, problems| {
-            object.required_text("recipient", single_line(255), problems)
-        })
-        .await?;
-    let stored_recipient =
-        api.call_store("recipient", api.deps.recipients.get_recipient(&auth.caller.owner(), &name)).await?;
-    let profile = stored_recipient.ok_or_else(Problem::not_found)?.profile;
-    Ok(Json(
-        json!({"email": profile.email.map(|address| address.email.0), "phone": profile.phone.map(|address| address.0)}),
-    ))
+    let broadcast = api.call_store("broadcast", api.deps.broadcasts.find(&auth.caller.owner(), id)).await?;
+    let broadcast = broadcast.ok_or_else(Problem::not_found)?;
+    let rows = api.call_store("preview", api.deps.broadcasts.plan_first_rows(&broadcast)).await?;
+    let mut samples = Vec::new();
+    for (line, row) in rows.map_err(broadcast_error_problem)?.into_iter().take(SAMPLE_ROWS) {
+        if is_login_code(&row.notification) {
+            return Err(Problem::new(Code::Forbidden, "Login codes are never shown."));
+        }
+        let inputs = serde_json::from_str::<RenderInputs>(&row.inputs).ok();
+        let (Some(delivery), Some(inputs)) = (row.deliveries.first(), inputs) else { continue };
+        let message = api.call_store("preview", admin.render_without_attachments(delivery, inputs)).await?;
+        samples.extend(message.map(message_json).map(|message| {
+            json!({"line": line, "channel": delivery.channel, "address": delivery.address_mask, "message": message})
+        }));
+    }
+    Ok(Json(json!({"data": samples})))
 }
 
 /// Runs `work` on the blocking pool, because rendering a whole template is slow.

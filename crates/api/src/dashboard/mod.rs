@@ -1,15 +1,20 @@
 //! The dashboard: its static files and the endpoints it needs beyond `/v1`. Nothing under `/admin/api` is a stable API.
 
+mod activity;
 mod drill;
 mod due;
 mod installation;
 pub(crate) mod key_audit;
 mod masking;
 mod messages;
+mod names;
 mod otp;
 mod outbox;
+mod overview;
+mod pauses;
 mod permissions;
 mod providers;
+mod recipients;
 mod reconcile;
 mod rules;
 mod session_auth;
@@ -57,16 +62,26 @@ pub(super) fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<
         .route("/admin/api/reload", post(installation::reload))
         .route("/admin/api/notes", post(installation::add_note))
         .route("/admin/api/providers/{id}", get(providers::read_backlog).post(providers::apply_override))
-        .route("/admin/api/would-hold", post(providers::preview_pause))
+        .route("/admin/api/pauses", get(pauses::list))
+        .route("/admin/api/would-hold", post(pauses::preview))
+        .route("/admin/api/names", post(names::look_up))
+        .route("/admin/api/choices", get(overview::list_choices))
+        .route("/admin/api/first-steps", get(overview::read_first_steps))
+        .route("/admin/api/outcomes/{id}", get(overview::read_outcomes))
+        .route("/admin/api/activity", post(activity::list))
+        .route("/admin/api/activity/content", post(activity::reveal_content))
+        .route("/admin/api/notifications/{id}/same-content", get(activity::list_same_content))
+        .route("/admin/api/broadcasts/{id}/sample", post(messages::render_broadcast_sample))
         .route("/admin/api/digests", get(providers::list_open_digests))
         .route("/admin/api/notifications/{id}", get(rules::notification_details))
         .route("/admin/api/caps", post(rules::list_cap_usage))
         .route("/admin/api/caps/lift", post(rules::lift_cap))
         .route("/admin/api/codes/lift", post(otp::lift_cap))
         .route("/admin/api/codes/send", post(otp::resend_on_channel))
-        .route("/admin/api/recipient", post(messages::read_recipient))
-        .route("/admin/api/recipient/runs", post(messages::list_recipient_runs))
-        .route("/admin/api/addresses", post(messages::reveal_addresses))
+        .route("/admin/api/recipients", post(recipients::list))
+        .route("/admin/api/recipient", post(recipients::read))
+        .route("/admin/api/recipient/runs", post(recipients::list_runs))
+        .route("/admin/api/addresses", post(recipients::reveal_addresses))
         .route("/admin/api/messages/{id}", post(messages::reveal_message))
         .route("/admin/api/templates", get(messages::list_templates))
         .route("/admin/api/templates/{id}", get(messages::render_samples).post(messages::send_test_email))

@@ -4,6 +4,7 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
+use belfry_admin::content::is_login_code;
 use belfry_core::message::Address;
 use belfry_core::ports::outbox::OutboxMessage;
 use belfry_core::ports::search::SearchQuery;
@@ -13,7 +14,7 @@ use belfry_templates::inputs::RenderInputs;
 use serde_json::json;
 
 use super::JsonResult;
-use super::messages::{is_login_code, message_json};
+use super::messages::message_json;
 use crate::notifications::Id;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanRead};

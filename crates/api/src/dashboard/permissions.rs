@@ -4,6 +4,7 @@ use belfry_admin::users::DashboardPermission;
 
 type RoutesByPermission = &'static [(DashboardPermission, &'static [&'static str])];
 
+/// Routes that need no reason. Those that can show addresses or subjects write their own audit entry.
 const UNAUDITED_ROUTES: RoutesByPermission = &[
     (
         DashboardPermission::View,
@@ -24,6 +25,13 @@ const UNAUDITED_ROUTES: RoutesByPermission = &[
             "GET /admin/api/providers/{id}",
             "GET /admin/api/digests",
             "GET /admin/api/notifications/{id}",
+            "GET /admin/api/notifications/{id}/same-content",
+            "GET /admin/api/pauses",
+            "GET /admin/api/choices",
+            "GET /admin/api/first-steps",
+            "GET /admin/api/outcomes/{id}",
+            "POST /admin/api/activity",
+            "POST /admin/api/names",
             "GET /v1/notifications",
             "GET /v1/notifications/{id}",
             "GET /v1/deliveries/{id}",
@@ -45,6 +53,8 @@ const UNAUDITED_ROUTES: RoutesByPermission = &[
             "GET /v1/brands",
             "GET /v1/brands/{id}",
             "GET /v1/broadcasts",
+            "GET /v1/broadcasts/{id}",
+            "GET /v1/topics",
             "GET /v1/endpoints",
             "GET /v1/suppressions",
         ],
@@ -56,12 +66,16 @@ const UNAUDITED_ROUTES: RoutesByPermission = &[
             "POST /v1/suppressions/check",
             "POST /v1/codes/status",
             "POST /admin/api/caps",
+            "POST /admin/api/recipients",
             "POST /admin/api/recipient",
             "POST /admin/api/recipient/runs",
         ],
     ),
     (DashboardPermission::Edit, &["POST /v1/templates/{name}/preview"]),
-    (DashboardPermission::Operate, &["POST /admin/api/would-hold"]),
+    (
+        DashboardPermission::Operate,
+        &["POST /admin/api/would-hold", "POST /admin/api/activity/content", "POST /v1/broadcasts/{id}/preview"],
+    ),
     (DashboardPermission::Administer, &["GET /admin/api/users", "GET /admin/api/audit", "GET /v1/keys"]),
 ];
 
@@ -122,6 +136,10 @@ const AUDITED_ROUTES: RoutesByPermission = &[
             "POST /v1/redrives/{id}/start",
             "POST /v1/redrives/{id}/resume",
             "POST /v1/redrives/{id}/abort",
+            "POST /v1/broadcasts",
+            "PUT /v1/broadcasts/{id}/audience",
+            "POST /admin/api/broadcasts/{id}/sample",
+            "POST /v1/broadcasts/{id}/start",
             "POST /v1/broadcasts/{id}/pause",
             "POST /v1/broadcasts/{id}/resume",
             "POST /v1/broadcasts/{id}/abort",

@@ -14,7 +14,6 @@ use super::{AdminExtension, JsonResult};
 use crate::notifications::Id;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
-use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::state::SharedApi;
 
 #[derive(Clone, Copy)]
@@ -72,13 +71,6 @@ pub(super) async fn read_backlog(
     Id(provider): Id<String>,
 ) -> JsonResult {
     Ok(Json(json!(api.call_store("backlog", admin.backlog(&provider)).await?)))
-}
-
-pub(super) async fn preview_pause(State(api): State<SharedApi>, request: Request) -> JsonResult {
-    let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
-    let pause = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
-    let estimate = api.deps.pauses.preview_pause(pause).await;
-    Ok(Json(json!({"held": estimate.held_count, "at_least": estimate.is_lower_bound})))
 }
 
 pub(super) async fn list_open_digests(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, header};
+use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use super::key_audit::AUDITED_PREFIXES;
 use crate::api_keys::secret;
+use crate::broadcasts::MAX_CREATE_BYTES;
 use crate::problem::{Code, Problem};
 use crate::request::body::MAX_SMALL_BODY_BYTES;
 use crate::request::budget::BodySender;
@@ -52,6 +53,7 @@ const AUDITED_FIELDS: &[&str] = &[
     "source",
     "include",
     "canary",
+    "notification",
     "purpose",
     "channel",
     "rate",
@@ -99,12 +101,26 @@ pub(super) async fn session_middleware(
         )
             .into_response();
     }
-    let is_send = request.method() == Method::POST && SEND_ROUTES.contains(&route);
+    let method = request.method().clone();
     let response = next.run(request).await;
-    if let Some(bearer) = bearer.filter(|_| is_send) {
-        record_send_outcome(&admin, route, bearer.to_str().unwrap_or_default(), &response);
+    let Some(bearer) = bearer else { return response };
+    let bearer = bearer.to_str().unwrap_or_default();
+    if method == Method::POST && SEND_ROUTES.contains(&route) {
+        record_send_outcome(&admin, route, bearer, &response);
+    }
+    if response.status() == StatusCode::FORBIDDEN {
+        let reason = response.extensions().get::<Problem>().map(|problem| problem.detail.clone()).unwrap_or_default();
+        Box::pin(audit_key_denial(&api, &admin, bearer, &format!("{method} {route}"), &reason)).await;
     }
     response
+}
+
+/// Audits a denied request if its bearer token is a valid API key.
+async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &str, action: &str, reason: &str) {
+    let token = bearer.rsplit(' ').next().unwrap_or_default();
+    if let Ok(key) = api.authenticate_token(token).await {
+        admin.audit_denial(DeniedActor::ApiKey(&key.id), action, reason).await;
+    }
 }
 
 /// Records duplicate and rejected send requests for the dashboard, by API key.
@@ -187,13 +203,7 @@ async fn handle_session_request(
         };
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
-    let max_bytes = if route.starts_with("/v1/templates/") { MAX_TEMPLATE_BODY_BYTES } else { MAX_SMALL_BODY_BYTES };
-    let body = api.any_body(Request::from_parts(parts.clone(), body), max_bytes).await?.bytes.to_vec();
-    // The handler gets the body already decompressed.
-    parts.headers.remove(header::CONTENT_ENCODING);
-    // Decoded like the handler's body, so that no encoding hides an action's fields from the audit log.
-    let fields = text::decode(&body).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
-    let summary = fields.map(audit_summary).unwrap_or_default();
+    let (summary, body) = summarize_body(api, route, &mut parts, body).await?;
     let mut audit_entry = admin.new_log_line(
         &session.name,
         &format!("{} {} in {owner}{summary}", parts.method, parts.uri.path()),
@@ -201,11 +211,33 @@ async fn handle_session_request(
     );
     // Write the audit entry first: an action that cannot be audited is not performed.
     api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await?;
-    let response = next.run(Request::from_parts(parts, Body::from(body))).await;
+    let response = next.run(Request::from_parts(parts, body)).await;
     audit_entry.status = Some(response.status().as_u16());
     // If this write fails, the entry stays without a status, as it would after a crash.
     api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await.ok();
     Ok(response)
+}
+
+/// Returns a request's fields for the audit log, and the body to pass on to the handler.
+async fn summarize_body(
+    api: &SharedApi,
+    route: &str,
+    parts: &mut Parts,
+    body: Body,
+) -> Result<(String, Body), Problem> {
+    let max_bytes = match route {
+        // An audience is streamed, and its rows do not belong in the audit log.
+        "/v1/broadcasts/{id}/audience" => return Ok((String::new(), body)),
+        "/v1/broadcasts" => MAX_CREATE_BYTES,
+        _ if route.starts_with("/v1/templates/") => MAX_TEMPLATE_BODY_BYTES,
+        _ => MAX_SMALL_BODY_BYTES,
+    };
+    let body = api.any_body(Request::from_parts(parts.clone(), body), max_bytes).await?.bytes.to_vec();
+    // The handler gets the body already decompressed.
+    parts.headers.remove(header::CONTENT_ENCODING);
+    // Decoded like the handler's body, so that no encoding hides an action's fields from the audit log.
+    let fields = text::decode(&body).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
+    Ok((fields.map(audit_summary).unwrap_or_default(), Body::from(body)))
 }
 
 fn audit_summary(body: Value) -> String {

@@ -8,10 +8,12 @@ use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use belfry_admin::Admin;
+use belfry_admin::clients::ClientAddress;
 use belfry_admin::login::{BROWSER_TOKEN_TTL, LoginRequester, LoginResult, PasswordProof};
 use belfry_admin::logs::{DeniedActor, LogKind, LogLine};
 use belfry_admin::users::{Role, SESSION_TTL, Session, UserChange, is_valid_user_name};
 use belfry_core::ports::StoreError;
+use belfry_domain::plural;
 use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use serde_json::{Value, json};
 
@@ -20,6 +22,7 @@ use super::{AdminExtension, JsonResult};
 use crate::api_keys::secret;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
+use crate::server::PeerAddress;
 use crate::state::SharedApi;
 
 fn parse_user_name(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
@@ -71,7 +74,10 @@ async fn verify_password(
             retry_after_secs: wait.as_secs() + 1,
             ..Problem::new(
                 Code::RateLimited,
-                "Too many sign-in attempts. Wait a minute, or use a browser that you have signed in with before.",
+                format!(
+                    "Too many sign-in attempts. Wait {}, or use a browser that you have signed in with before.",
+                    plural(wait.as_secs().div_ceil(60).max(1), "minute", "minutes")
+                ),
             )
         }),
     }
@@ -118,6 +124,14 @@ async fn with_audit<T: Send>(
     result
 }
 
+fn client_address(admin: &Admin, request: &Request) -> ClientAddress {
+    let Some(PeerAddress(peer)) = request.extensions().get::<PeerAddress>() else { return ClientAddress::UNKNOWN };
+    // Decoded lossily, so that a client cannot hide the proxy's entry behind invalid bytes of its own.
+    let lines =
+        request.headers().get_all("x-forwarded-for").iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+    admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(lines).join(","))
+}
+
 /// Signs a user in. Given the setup link's token or an operator key, first makes that user an admin. Requiring JSON
 /// prevents cross-origin form posts.
 pub(super) async fn log_in(
@@ -135,19 +149,19 @@ pub(super) async fn log_in(
             setup_token,
         ))
     };
-    let headers = request.headers().clone();
+    let (headers, client) = (request.headers().clone(), client_address(&admin, &request));
     let (name, password, setup_token) = api.parse_fields(request, &["name", "password", "first"], parse).await?;
     let requester = if setup_token.is_some() {
         LoginRequester::Trusted
     } else {
-        LoginRequester::Visitor(cookie_value(&headers, &known_browser_cookie_name(&name)))
+        LoginRequester::Visitor(client, cookie_value(&headers, &known_browser_cookie_name(&name)))
     };
     if let Some(setup_token) = setup_token {
         let operator_key_id =
             key.ok().filter(|authorized| authorized.key.is_operator).map(|authorized| authorized.key.id);
         if operator_key_id.is_none() && !admin.is_first_admin_token(&setup_token) {
             let detail = "A setup link from the last hour or an operator key is required.";
-            admin.audit_denial(DeniedActor::Unauthenticated, "make an admin", detail).await;
+            admin.audit_denial(DeniedActor::Client(client), "make an admin", detail).await;
             return Err(Problem::new(Code::Forbidden, detail));
         }
         let audit_entry = admin.new_log_line(

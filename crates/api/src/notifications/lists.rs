@@ -155,7 +155,12 @@ pub async fn search(
     }
 }
 
-fn parse_search(api: &Api, caller: &Caller, object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SearchQuery {
+pub(crate) fn parse_search(
+    api: &Api,
+    caller: &Caller,
+    object: &ObjectReader<'_, '_>,
+    problems: &mut Problems,
+) -> SearchQuery {
     let query = filters::parse_body(api, caller, object, problems);
     let after = filters::parse_cursor(object, &query, problems);
     let limit = object.integer("limit", problems);
@@ -167,7 +172,7 @@ fn parse_search(api: &Api, caller: &Caller, object: &ObjectReader<'_, '_>, probl
     SearchQuery { after, limit: valid_limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query }
 }
 
-async fn load_page(
+pub(crate) async fn load_page(
     api: &Api,
     query: SearchQuery,
     other_address_hashes: &[String],

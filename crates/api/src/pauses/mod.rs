@@ -104,6 +104,12 @@ pub struct PauseList {
     pub data: Vec<HoldingView>,
 }
 
+impl HoldingView {
+    pub(crate) fn new(api: &Api, PauseWithCount { record, held_count, is_lower_bound }: PauseWithCount) -> Self {
+        Self { pause: PauseView::new(api, record), held: held_count, held_at_least: is_lower_bound }
+    }
+}
+
 impl PauseView {
     fn new(api: &Api, stored: PauseRecord) -> Self {
         let (id, lets_through) = (stored.id(), api.deps.pauses.exempt_classes_for(&stored.pause));
@@ -200,19 +206,12 @@ pub async fn put(
 )]
 pub async fn list(State(api): State<SharedApi>, auth: Authorized<CanAdmin>) -> Result<Json<PauseList>, Problem> {
     let pauses = api.call_store("pauses", api.deps.pauses.list(tenant_scope(&auth.key)?)).await?;
-    let to_view = |PauseWithCount { record: stored, held_count: held, is_lower_bound: at_least }| HoldingView {
-        pause: PauseView::new(&api, stored),
-        held,
-        held_at_least: at_least,
-    };
-    Ok(Json(PauseList { data: pauses.into_iter().map(to_view).collect() }))
+    Ok(Json(PauseList { data: pauses.into_iter().map(|counted| HoldingView::new(&api, counted)).collect() }))
 }
 
 /// Resume deliveries
 ///
-/// Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked and deferred
-/// continue at their next check: within 5 minutes, or within the time that the pause had lasted if that is shorter.
-/// Safe to repeat.
+/// The deliveries that the pause held continue within seconds, unless another pause applies to them. Safe to repeat.
 #[utoipa::path(
     delete,
     path = "/v1/pauses/{id}",

@@ -3,83 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
-use belfry_admin::drill::DrillProcess;
-use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
-use belfry_core::crypto::vault::Vault;
-use belfry_core::message::RenderedContent;
-use belfry_core::observe::circuits::OpenCircuit;
-use belfry_core::observe::counters::{Counters, Tally};
-use belfry_core::observe::flows::FlowStatuses;
-use belfry_core::ports::StoreError;
+use belfry_admin::Admin;
+use belfry_core::observe::counters::Counters;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::digests::JoinSlotRequest;
-use belfry_core::system::{SystemRng, SystemTasks};
-use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::digest::DigestRules;
-use belfry_domain::{Delivery, DeliveryId, KeyKind, ReasonCode, derive_key};
+use belfry_domain::{DeliveryId, KeyKind, derive_key};
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::harness::{Harness, START, in_memory};
-use belfry_templates::TemplateCatalog;
 use belfry_test_support::clock::ShiftedClock;
 use serde_json::json;
 use tokio::task::JoinSet;
 
 use crate::test_app::TEST_TIMEOUT;
 
-struct NodeWithOpenCircuits(usize);
-
-#[async_trait]
-impl NodeServices for NodeWithOpenCircuits {
-    fn take_tally(&self) -> Tally {
-        Tally::default()
-    }
-
-    fn open_circuits(&self) -> Vec<OpenCircuit> {
-        let (reason, cause) = (CircuitOpenReason::Unreachable, ReasonCode::Ok);
-        (0..self.0)
-            .map(|n| OpenCircuit { provider: format!("p{n}"), service: None, reason, cause, since: START })
-            .collect()
-    }
-
-    fn flow_statuses(&self) -> FlowStatuses {
-        FlowStatuses::default()
-    }
-
-    fn template_catalog(&self) -> Arc<TemplateCatalog> {
-        Arc::new(TemplateCatalog::built_in().unwrap())
-    }
-
-    fn spawn_drill(&self, _hop: Option<&str>) -> std::io::Result<DrillProcess> {
-        Err(std::io::ErrorKind::Unsupported.into())
-    }
-
-    async fn store_findings(&self) -> Result<Vec<String>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    async fn render_message(&self, _delivery: &Delivery, _inputs: &str) -> Result<Option<RenderedContent>, StoreError> {
-        Ok(None)
-    }
-}
-
 fn admin_node(harness: &Harness, name: &str, open_circuit_count: usize) -> Arc<Admin> {
-    let (store, clock) = (&harness.store, Arc::new(ShiftedClock::frozen()));
-    Admin::new(AdminDeps {
-        node: name.into(),
-        roles: "worker".into(),
-        store: StoreInfo { location: "memory".into(), durability: "nothing".into(), is_shared: true },
-        node_services: Arc::new(NodeWithOpenCircuits(open_circuit_count)),
-        deliveries: store.clone(),
-        support: store.clone(),
-        digests: store.clone(),
-        vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
-        clock,
-        rng: Arc::new(SystemRng),
-        tasks: Arc::new(SystemTasks::default()),
-        due_index: store.clone(),
-        sso: None,
-    })
+    crate::test_dashboard::admin_node(harness.store.clone(), Arc::new(ShiftedClock::frozen()), name, open_circuit_count)
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@ pub mod request;
 pub mod row;
 pub mod row_service;
 pub mod stored_audience;
+pub mod unsent;
 pub mod upload;
 mod workbook;
 

@@ -84,6 +84,29 @@ impl BroadcastService {
         Ok(Ok(preview))
     }
 
+    /// Plans the first rows and returns those that can be sent, each with its line number. Nothing is accepted.
+    pub async fn plan_first_rows(
+        &self,
+        broadcast: &Broadcast,
+    ) -> Result<Result<Vec<(u64, NewNotification)>, BroadcastError>, StoreError> {
+        let Some(audience) = broadcast.audience else { return Ok(Err(BroadcastError::NoAudience)) };
+        let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
+        let content =
+            BroadcastContent::from_stored(&content.ok_or_else(missing_audience_error)?, &broadcast.id.to_string())?;
+        let chunk_id = ChunkId { broadcast: broadcast.id, upload_number: audience.upload_number, chunk_index: 0 };
+        let mut rows = decode_chunk(&self.store.get_rows(chunk_id).await?.unwrap_or_default())?;
+        rows.truncate(MAX_REPORTED_ROWS);
+        let recipients = self.rows.load_recipients(broadcast, &rows).await?;
+        let brands = self.rows.load_brands(broadcast, &content).await?;
+        let templates = self.rows.load_templates(broadcast, &content).await?;
+        let prepared_rows =
+            self.rows.prepare(broadcast, (&content, &recipients, &brands, &templates), &rows, None).await;
+        Ok(Ok(prepared_rows
+            .into_iter()
+            .filter_map(|row| Some((row.line, row.candidate.into_planned().ok()?)))
+            .collect()))
+    }
+
     async fn preview_rows(
         &self,
         prepared_rows: Vec<PreparedRow>,

@@ -1,0 +1,194 @@
+//! Addresses and subjects in the dashboard's lists, and the audit entry that viewing them leaves.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use belfry_core::message::RenderedContent;
+use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{ChannelKind, Delivery, Notification, NotificationId};
+use belfry_templates::inputs::{ContentSource, RenderInputs};
+use futures::future::try_join_all;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::logs::LogKind;
+use crate::{Admin, Result, lock};
+
+/// Maximum number of notifications summarised in one call.
+pub const MAX_SUMMARIES: usize = 50;
+/// Number of notifications whose content is in memory at once.
+const SUMMARIES_PER_STEP: usize = 10;
+/// No further step starts after this long.
+const SUMMARY_BUDGET: Duration = Duration::from_millis(500);
+const MAX_SUBJECT_CHARS: usize = 140;
+/// One audit entry covers a user's views of one list for this long.
+const VIEW_AUDIT_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// Where the push and inbox payloads have their title or, failing that, their text.
+const TITLE_POINTERS: [&str; 9] = [
+    "/title",
+    "/aps/alert/title",
+    "/notification/title",
+    "/message/notification/title",
+    "/body",
+    "/aps/alert/body",
+    "/aps/alert",
+    "/notification/body",
+    "/message/notification/body",
+];
+
+/// When this node last audited each user's view of each list.
+#[derive(Default)]
+pub(super) struct AuditedViews(BTreeMap<(String, String), MonotonicTime>);
+
+/// Whom a notification is for and what it is about.
+#[derive(Default, Serialize)]
+pub struct ContentSummary {
+    /// The email address or phone number. Device tokens and webhook URLs are secrets and are never shown.
+    to: Option<String>,
+    name: Option<String>,
+    subject: Option<String>,
+    hidden: Option<HiddenReason>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum HiddenReason {
+    LoginCode,
+    Purged,
+}
+
+/// Whether a notification is a login code. Also detects, where possible, codes that callers generate themselves.
+#[must_use]
+pub fn is_login_code(notification: &Notification) -> bool {
+    notification.class == "code"
+        || notification.keep_content_ms == 0
+        || notification.template.as_ref().is_some_and(|template| template.name == "login_code")
+}
+
+impl Admin {
+    /// Records that a user views the personal data that `what` describes. Call it first: data whose viewing cannot be
+    /// audited is not shown.
+    pub async fn audit_view(&self, user: &str, owner: &Owner, what: &str) -> Result<()> {
+        let key = (user.to_owned(), format!("viewed {what} in {}/{}", owner.tenant, owner.environment));
+        let now = self.deps.clock.monotonic();
+        if lock(&self.content_views).0.get(&key).is_some_and(|audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL) {
+            return Ok(());
+        }
+        let mut line = self.new_log_line(user, &key.1, "Recorded automatically, once every 15 minutes.");
+        line.status = Some(200);
+        self.write_log(LogKind::Audit, &line).await?;
+        let mut views = lock(&self.content_views);
+        views.0.retain(|_, audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL);
+        views.0.insert(key, now);
+        Ok(())
+    }
+
+    /// Summarises up to [`MAX_SUMMARIES`] distinct notifications. Omits those that are not the owner's, and those for
+    /// which no time was left.
+    pub async fn summarize_content(
+        &self,
+        owner: Owner,
+        ids: Vec<NotificationId>,
+    ) -> Result<BTreeMap<NotificationId, ContentSummary>> {
+        let (mut summaries, deadline) = (BTreeMap::new(), self.deps.clock.monotonic() + SUMMARY_BUDGET);
+        if ids.is_empty() {
+            return Ok(summaries);
+        }
+        let page = self.deps.deliveries.search(SearchQuery { ids: Some(ids), ..SearchQuery::for_owner(owner) }).await?;
+        for records in page.records.chunks(SUMMARIES_PER_STEP) {
+            let step = try_join_all(records.iter().map(|record| self.summarize(record))).await?;
+            summaries.extend(records.iter().map(|record| record.notification.id).zip(step));
+            if self.deps.clock.monotonic() >= deadline {
+                break;
+            }
+        }
+        Ok(summaries)
+    }
+
+    async fn summarize(&self, record: &NotificationRecord) -> Result<ContentSummary> {
+        let hidden = |reason| Ok(ContentSummary { hidden: Some(reason), ..ContentSummary::default() });
+        if is_login_code(&record.notification) {
+            return hidden(HiddenReason::LoginCode);
+        }
+        let stored_inputs = self.deps.deliveries.get_inputs(record.notification.id).await?;
+        let inputs = stored_inputs.and_then(|json| serde_json::from_str::<RenderInputs>(&json).ok());
+        // Of a notification's messages, the email has the most useful subject.
+        let delivery = record.deliveries.iter().min_by_key(|delivery| delivery.channel != ChannelKind::Email);
+        let (Some(inputs), Some(delivery)) = (inputs, delivery) else { return hidden(HiddenReason::Purged) };
+        if inputs.code.is_some() {
+            return hidden(HiddenReason::LoginCode);
+        }
+        let (to, name) = match (&inputs.to.email, &inputs.to.phone) {
+            (Some(mailbox), _) if delivery.channel == ChannelKind::Email => {
+                (Some(mailbox.email.0.clone()), mailbox.name.clone())
+            }
+            (_, Some(phone)) if record.channels().contains(&ChannelKind::Sms) => (Some(phone.0.clone()), None),
+            _ => (None, None),
+        };
+        let subject = match &inputs.source {
+            ContentSource::Inline(inline) if delivery.channel == ChannelKind::Email => inline.subject.clone(),
+            // One message that cannot be rendered must not hide the others.
+            _ => self.render_without_attachments(delivery, inputs).await.ok().flatten().and_then(subject_of),
+        };
+        Ok(ContentSummary { to, name, subject: subject.as_deref().map(shorten), hidden: None })
+    }
+
+    /// Renders a delivery's message without loading its attachments. Returns `None` for a login code.
+    pub async fn render_without_attachments(
+        &self,
+        delivery: &Delivery,
+        mut inputs: RenderInputs,
+    ) -> Result<Option<RenderedContent>> {
+        if let Some(inline) = inputs.source.inline_content_mut() {
+            inline.attachments.clear();
+        }
+        match serde_json::to_string(&inputs) {
+            Ok(json) if inputs.code.is_none() => self.deps.node_services.render_message(delivery, &json).await,
+            _ => Ok(None),
+        }
+    }
+}
+
+fn subject_of(message: RenderedContent) -> Option<String> {
+    match message {
+        RenderedContent::Email(email) => Some(email.subject),
+        RenderedContent::Sms { text, .. } | RenderedContent::Chat { text } => Some(text),
+        RenderedContent::Push { payload, .. } | RenderedContent::Inbox { payload } => {
+            let payload: Value = serde_json::from_str(&payload).ok()?;
+            TITLE_POINTERS.iter().find_map(|pointer| payload.pointer(pointer)?.as_str()).map(str::to_owned)
+        }
+        RenderedContent::Webhook { .. } => None,
+    }
+}
+
+/// Returns the text on one line of at most [`MAX_SUBJECT_CHARS`] characters.
+fn shorten(text: &str) -> String {
+    let line = Vec::from_iter(text.split_whitespace().take(MAX_SUBJECT_CHARS)).join(" ");
+    match line.chars().nth(MAX_SUBJECT_CHARS) {
+        None => line,
+        Some(_) => line.chars().take(MAX_SUBJECT_CHARS - 1).chain(['…']).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subject_is_the_title_or_the_start_of_the_text() {
+        let push = |payload: &str| RenderedContent::Push { payload: payload.into(), settings: Default::default() };
+        for (message, expected) in [
+            (push(r#"{"aps":{"alert":{"title":"Shipped","body":"Order 7"}}}"#), Some("Shipped")),
+            (push(r#"{"notification":{"body":"Order 7"}}"#), Some("Order 7")),
+            (push(r#"{"data":{"silent":"1"}}"#), None),
+            (RenderedContent::Webhook { body: r#"{"title":"private"}"#.into() }, None),
+        ] {
+            assert_eq!(subject_of(message).as_deref(), expected);
+        }
+        assert_eq!(shorten(" Order 7\n\nhas shipped "), "Order 7 has shipped");
+        assert_eq!(shorten(&"ä".repeat(141)), format!("{}…", "ä".repeat(139)));
+    }
+}

@@ -1,0 +1,113 @@
+//! The dashboard's recipient list. Recipients have no text index, so a search combines indexed lookups of whole ids
+//! and addresses with a bounded scan for partial matches.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
+use belfry_core::ports::search::{NamedRecipient, SearchQuery};
+
+use crate::{Admin, Result};
+
+const PAGE_SIZE: u16 = 50;
+/// Maximum number of store pages that one search scans.
+const MAX_SCANNED_PAGES: usize = 16;
+/// No further page is scanned after this long.
+const SCAN_BUDGET: Duration = Duration::from_millis(300);
+/// Number of an address's latest notifications whose recipients are returned.
+const NOTIFICATIONS_PER_ADDRESS: u16 = 20;
+
+/// What a user typed, with the hashes under which notifications to it are indexed.
+pub struct RecipientSearch {
+    pub recipient: NamedRecipient,
+    pub address_hashes: Vec<String>,
+    /// Whether part of an address or display name matches. Only for users who may see them: anyone else could spell
+    /// out a masked address one character at a time.
+    pub matches_partial_addresses: bool,
+}
+
+#[derive(Default)]
+pub struct FoundRecipients {
+    /// Ids with their profiles. A recipient without one is known only from notifications.
+    pub recipients: Vec<(String, Option<Profile>)>,
+    pub next_cursor: Option<String>,
+}
+
+impl RecipientSearch {
+    /// `text` is the search text in lower case.
+    fn matches(&self, text: &str, id: &str, profile: &Profile) -> bool {
+        let mailbox = profile.email.as_ref();
+        let addresses =
+            mailbox.map(|mailbox| &mailbox.email).into_iter().chain(&profile.phone).map(|address| &address.0);
+        let contains_text = |value: &String| value.to_lowercase().contains(text);
+        id.to_lowercase().contains(text)
+            || if self.matches_partial_addresses {
+                addresses.chain(mailbox.and_then(|mailbox| mailbox.name.as_ref())).any(contains_text)
+            } else {
+                addresses.map(|address| address.to_lowercase()).any(|address| address == text)
+            }
+    }
+}
+
+impl Admin {
+    /// Returns a page of an owner's recipients, or of those that match `search`. A page of a search may be empty and
+    /// still have a next cursor, and may repeat an exact match of the first page.
+    pub async fn find_recipients(
+        &self,
+        owner: &Owner,
+        search: Option<&RecipientSearch>,
+        cursor: Option<String>,
+    ) -> Result<FoundRecipients> {
+        let mut found = FoundRecipients { recipients: Vec::new(), next_cursor: cursor };
+        if let Some(search) = search.filter(|_| found.next_cursor.is_none()) {
+            found.recipients = self.find_exact_matches(owner, search).await?;
+        }
+        let text = search.map(|search| search.recipient.name.to_lowercase()).unwrap_or_default();
+        let limit = if search.is_some() { MAX_RECIPIENT_PAGE_SIZE } else { PAGE_SIZE };
+        let deadline = self.deps.clock.monotonic() + SCAN_BUDGET;
+        for _ in 0..MAX_SCANNED_PAGES {
+            let page = self.deps.recipients.list_recipients(owner, found.next_cursor.as_deref(), limit).await?;
+            for (id, profile) in page.recipients {
+                if search.is_none_or(|search| search.matches(&text, &id, &profile))
+                    && found.recipients.iter().all(|(found_id, _)| *found_id != id)
+                {
+                    found.recipients.push((id, Some(profile)));
+                }
+            }
+            found.next_cursor = page.next_cursor;
+            let is_full = found.recipients.len() >= usize::from(PAGE_SIZE);
+            if found.next_cursor.is_none() || is_full || self.deps.clock.monotonic() >= deadline {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the recipient with exactly this id, and those whose notifications went to exactly this address.
+    async fn find_exact_matches(
+        &self,
+        owner: &Owner,
+        search: &RecipientSearch,
+    ) -> Result<Vec<(String, Option<Profile>)>> {
+        let latest = || SearchQuery { limit: NOTIFICATIONS_PER_ADDRESS, ..SearchQuery::for_owner(owner.clone()) };
+        let mut queries = vec![SearchQuery { recipient: Some(search.recipient.clone()), limit: 1, ..latest() }];
+        for hash in &search.address_hashes {
+            queries.push(SearchQuery { address_hash: Some(hash.clone()), ..latest() });
+        }
+        let mut notified_ids = BTreeSet::new();
+        for query in queries {
+            let records = self.deps.deliveries.search(query).await?.records;
+            notified_ids.extend(records.into_iter().filter_map(|record| record.notification.recipient));
+        }
+        let mut ids = vec![search.recipient.name.clone()];
+        ids.extend(notified_ids.iter().filter(|id| **id != search.recipient.name).take(PAGE_SIZE.into()).cloned());
+        let stored_recipients = self.deps.recipients.get_recipients(owner, &ids).await?;
+        let profiles = stored_recipients.into_iter().map(|stored| stored.map(|recipient| recipient.profile));
+        Ok(ids
+            .into_iter()
+            .zip(profiles)
+            .filter(|(id, profile)| profile.is_some() || notified_ids.contains(id))
+            .collect())
+    }
+}

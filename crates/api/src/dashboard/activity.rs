@@ -1,0 +1,132 @@
+//! The activity list: filtered notifications, their live tail, and their recipients and subjects.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::{Extension, Request, State};
+use belfry_admin::content::MAX_SUMMARIES;
+use belfry_admin::logs::DeniedActor;
+use belfry_admin::users::{DashboardPermission, Session};
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::NotificationId;
+use belfry_service::request::fields::{ObjectReader, Problems};
+use serde::Serialize;
+use serde_json::json;
+
+use super::names::find_names;
+use super::{AdminExtension, JsonResult};
+use crate::notifications::Id;
+use crate::notifications::filters::other_address_hashes;
+use crate::notifications::lists::{LIST_PARAMETERS, SEARCH_FIELDS, load_page, parse_search};
+use crate::notifications::view::{NotificationList, NotificationView};
+use crate::problem::{Code, Problem};
+use crate::request::auth::{Authorized, CanRead};
+use crate::state::SharedApi;
+
+/// The fields of a live tail: the newest notification when the client last asked, and the rows to read again.
+const TAIL_FIELDS: &[&str] = &["head", "refresh"];
+
+struct ActivityRequest {
+    query: SearchQuery,
+    other_address_hashes: Vec<String>,
+    /// Whether a filter could find a person, which requires the support permission.
+    has_support_filter: bool,
+    known_head: Option<String>,
+    refresh_ids: Vec<NotificationId>,
+}
+
+#[derive(Serialize)]
+pub(super) struct ActivityPage {
+    #[serde(flatten)]
+    page: NotificationList,
+    /// The id of the newest notification, whether or not it matches.
+    head: String,
+    /// Whether the search was skipped, because nothing has arrived since the request's `head`.
+    unchanged: bool,
+    refreshed: Vec<NotificationView>,
+    /// Display names of the page's groups and API keys.
+    names: BTreeMap<String, String>,
+}
+
+/// Parses a list of notification ids, dropping repeated ones.
+fn parse_ids(object: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems) -> Vec<NotificationId> {
+    let mut ids = Vec::new();
+    for (pointer, node) in object.list(name, MAX_SUMMARIES, problems) {
+        match node.text().and_then(|text| text.parse::<NotificationId>().ok()) {
+            Some(id) if ids.contains(&id) => {}
+            Some(id) => ids.push(id),
+            None => problems.add(pointer, "must be a notification id"),
+        }
+    }
+    ids
+}
+
+pub(super) async fn list(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    Extension(session): Extension<Session>,
+    auth: Authorized<CanRead>,
+    request: Request,
+) -> Result<Json<ActivityPage>, Problem> {
+    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
+        let is_for_any_role =
+            |name: &str| name == "asked_by" || LIST_PARAMETERS.contains(&name) || TAIL_FIELDS.contains(&name);
+        Some(ActivityRequest {
+            query: parse_search(&api, &auth.caller, object, problems),
+            other_address_hashes: other_address_hashes(&api, object),
+            has_support_filter: object.members().any(|(name, _)| !is_for_any_role(name)),
+            known_head: object.get("head").and_then(|node| node.text()).map(str::to_owned),
+            refresh_ids: parse_ids(object, "refresh", problems),
+        })
+    };
+    let request = api.parse_fields(request, &[SEARCH_FIELDS, TAIL_FIELDS].concat(), parse).await?;
+    if request.has_support_filter && !session.permissions.contains(&DashboardPermission::Support) {
+        let detail = "Your role does not allow searching by recipient, address or external id.";
+        admin.audit_denial(DeniedActor::User(&session.name), "POST /admin/api/activity", detail).await;
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
+    let unfiltered = || SearchQuery::for_owner(auth.caller.owner());
+    // Read before the page, so that a notification that arrives in between changes the next head.
+    let newest = api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered() })).await?;
+    let head = newest.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
+    // An old notification can enter a state, but can start to match no other filter.
+    let is_unchanged = request.known_head.as_ref() == Some(&head) && request.query.state.is_none();
+    let page = if is_unchanged {
+        NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
+    } else {
+        load_page(&api, request.query, &request.other_address_hashes).await?.0
+    };
+    let refreshed = if request.refresh_ids.is_empty() {
+        Vec::new()
+    } else {
+        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered() }, &[]).await?.0.data
+    };
+    let ids = page.data.iter().flat_map(|row| [row.group.clone(), row.asked_by.clone()]).flatten().collect();
+    let names = find_names(&api, &auth.caller.owner(), ids).await;
+    Ok(Json(ActivityPage { page, head, unchanged: is_unchanged, refreshed, names }))
+}
+
+pub(super) async fn reveal_content(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    Extension(session): Extension<Session>,
+    auth: Authorized<CanRead>,
+    request: Request,
+) -> JsonResult {
+    let ids = api.parse_fields(request, &["ids"], |object, problems| Some(parse_ids(object, "ids", problems))).await?;
+    let owner = auth.caller.owner();
+    api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients and subjects")).await?;
+    let summaries = api.call_store("read", admin.summarize_content(owner, ids)).await?;
+    Ok(Json(json!({"data": summaries})))
+}
+
+pub(super) async fn list_same_content(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    auth: Authorized<CanRead>,
+    Id(id): Id<NotificationId>,
+) -> JsonResult {
+    let record = api.call_store("read", api.deps.deliveries.read(&auth.caller.owner(), id)).await?;
+    let record = record.ok_or_else(Problem::not_found)?;
+    Ok(Json(json!(api.call_store("search", admin.find_same_content(&record)).await?)))
+}

@@ -1,0 +1,50 @@
+//! Display names for the ids of broadcasts, API keys and dashboard users.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::Json;
+use axum::extract::{Request, State};
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::BroadcastId;
+use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
+use futures::future::join_all;
+use serde_json::json;
+
+use super::JsonResult;
+use crate::request::auth::{Authorized, CanRead};
+use crate::state::{Api, SharedApi};
+
+const MAX_IDS: usize = 100;
+
+pub(super) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
+    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
+        let nodes = object.list("ids", MAX_IDS, problems).into_iter();
+        let ids = nodes.filter_map(|(pointer, node)| read_text(node, &pointer, single_line(255), problems));
+        Some(ids.collect::<BTreeSet<String>>())
+    };
+    let ids = api.parse_fields(request, &["ids"], parse).await?;
+    Ok(Json(json!({"names": find_names(&api, &auth.caller.owner(), ids).await})))
+}
+
+/// Returns the names of those ids that have one. A name that cannot be read is left out, since the id can be shown
+/// instead.
+pub(super) async fn find_names(api: &Api, owner: &Owner, ids: BTreeSet<String>) -> BTreeMap<String, String> {
+    let lookups = ids.into_iter().map(|id| async move { find_name(api, owner, &id).await.map(|name| (id, name)) });
+    join_all(lookups).await.into_iter().flatten().collect()
+}
+
+async fn find_name(api: &Api, owner: &Owner, id: &str) -> Option<String> {
+    if let Some(user) = id.strip_prefix("user:") {
+        return user.rsplit_once('~').map(|(name, _)| name.to_owned());
+    }
+    if let Ok(broadcast_id) = id.parse::<BroadcastId>() {
+        return Some(api.call_store("broadcast", api.deps.broadcasts.find(owner, broadcast_id)).await.ok()??.name);
+    }
+    if api.deps.bootstrap_key.as_ref().is_some_and(|key| key.id == id) {
+        return Some("Bootstrap key".to_owned());
+    }
+    if id.starts_with("key_") {
+        return api.call_store("keys", api.deps.api_keys.find_key_by_id(id)).await.ok()??.name;
+    }
+    None
+}

@@ -1,0 +1,63 @@
+//! The overview's charts and first-steps checklist, and the choices that filters and forms offer.
+
+use axum::Json;
+use axum::extract::State;
+use belfry_admin::outcomes::TimeRange;
+use belfry_core::policy::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::ChannelKind;
+use futures::future::try_join5;
+use serde_json::{Value, json};
+
+use super::{AdminExtension, JsonResult};
+use crate::notifications::Id;
+use crate::request::auth::{Authorized, CanRead};
+use crate::state::SharedApi;
+
+/// Number of a tenant's oldest keys among which one that a user created is looked for.
+const CHECKED_KEYS: u16 = 20;
+
+pub(super) async fn read_outcomes(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    Id(range): Id<TimeRange>,
+) -> JsonResult {
+    Ok(Json(json!(api.call_store("history", admin.outcome_report(range)).await?)))
+}
+
+pub(super) async fn read_first_steps(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    auth: Authorized<CanRead>,
+) -> JsonResult {
+    let (deps, owner) = (&api.deps, auth.caller.owner());
+    let reads = try_join5(
+        deps.deliveries.search(SearchQuery { limit: 1, ..SearchQuery::for_owner(owner.clone()) }),
+        deps.api_keys.list_key_page(Some(&owner.tenant), None, CHECKED_KEYS),
+        deps.templates.is_used_by(&owner),
+        deps.intake.brands().is_used_by(&owner),
+        admin.list_users(),
+    );
+    let (notifications, keys, has_template, has_brand, users) = api.call_store("read", reads).await?;
+    let policy = (deps.policy)();
+    // The inbox needs no account with a provider.
+    let mut routes =
+        policy.routes.iter().filter(|(channel, _)| **channel != ChannelKind::Inbox).flat_map(|(_, all)| all);
+    let has_provider = routes.any(|route| route.provider != OUTBOX_PROVIDER && route.provider != UNSERVED_PROVIDER);
+    Ok(Json(json!({
+        "notification": !notifications.records.is_empty(),
+        "provider": has_provider,
+        "api_key": keys.keys.iter().any(|key| !key.is_operator),
+        "template": has_template,
+        "brand": has_brand,
+        "teammate": users.len() > 1,
+    })))
+}
+
+pub(super) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
+    let policy = (api.deps.policy)();
+    let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
+    Json(
+        json!({"classes": Vec::from_iter(policy.classes.keys()), "channels": ChannelKind::ALL, "providers": providers}),
+    )
+}

@@ -1,0 +1,97 @@
+//! What pauses hold or would hold, including the rows that broadcasts have yet to send.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::Json;
+use axum::extract::{Request, State};
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::broadcast::Broadcast;
+use belfry_domain::pause::Pause;
+use belfry_service::broadcasts::unsent::UnfinishedBroadcast;
+use futures::future::join;
+use serde_json::{Value, json};
+
+use super::JsonResult;
+use super::names::find_names;
+use crate::pauses::HoldingView;
+use crate::problem::Problem;
+use crate::request::auth::{Authorized, CanRead};
+use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
+use crate::state::{Api, SharedApi};
+
+/// The started broadcasts of all tenants that have rows left.
+struct Unfinished {
+    broadcasts: Vec<UnfinishedBroadcast>,
+    is_complete: bool,
+}
+
+impl Unfinished {
+    /// If they cannot be read, counts are lower bounds: an operator must be able to pause and resume regardless.
+    async fn load(api: &Api) -> Self {
+        let (broadcasts, is_complete) =
+            api.call_store("broadcasts", api.deps.broadcasts.list_unfinished()).await.unwrap_or_default();
+        Self { broadcasts, is_complete }
+    }
+
+    fn held_by(&self, api: &Api, pause: &Pause) -> Vec<&Broadcast> {
+        let (policy, now) = ((api.deps.policy)(), api.deps.clock.now());
+        let held = self.broadcasts.iter().filter(|unfinished| unfinished.is_held_by(pause, &policy, now));
+        held.map(|unfinished| &unfinished.broadcast).collect()
+    }
+
+    /// Like [`find_names`], but also knows the unfinished broadcasts of other owners.
+    async fn find_names(&self, api: &Api, owner: &Owner, mut ids: BTreeSet<String>) -> BTreeMap<String, String> {
+        let mut names = BTreeMap::new();
+        for UnfinishedBroadcast { broadcast, .. } in &self.broadcasts {
+            names.extend(ids.take(&broadcast.id.to_string()).map(|id| (id, broadcast.name.clone())));
+        }
+        names.extend(find_names(api, owner, ids).await);
+        names
+    }
+}
+
+fn count_unsent_rows(broadcasts: &[&Broadcast]) -> u64 {
+    broadcasts.iter().map(|broadcast| broadcast.remaining_rows()).sum()
+}
+
+pub(super) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> JsonResult {
+    let pauses = api.call_store("pauses", api.deps.pauses.list(None)).await?;
+    if pauses.is_empty() {
+        return Ok(Json(json!({"data": [], "names": {}})));
+    }
+    let (unfinished, mut ids, mut rows) = (Unfinished::load(&api).await, BTreeSet::new(), Vec::new());
+    for mut counted in pauses {
+        ids.insert(counted.record.set_by.clone());
+        ids.extend(counted.record.pause.target.name().map(str::to_owned));
+        counted.is_lower_bound |= !unfinished.is_complete;
+        let unsent_rows = count_unsent_rows(&unfinished.held_by(&api, &counted.record.pause));
+        let mut row = json!(HoldingView::new(&api, counted));
+        row["unsent_rows"] = json!(unsent_rows);
+        rows.push(row);
+    }
+    let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;
+    Ok(Json(json!({"data": rows, "names": names})))
+}
+
+pub(super) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
+    let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
+    let record = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
+    let (waiting, unfinished) = join(api.deps.pauses.preview_pause(record), Unfinished::load(&api)).await;
+    let pause = &waiting.record.pause;
+    let ids = BTreeSet::from_iter(pause.target.name().map(str::to_owned));
+    let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;
+    let held = unfinished.held_by(&api, pause);
+    let unsent_rows = count_unsent_rows(&held);
+    let broadcasts = Value::from_iter(held.iter().map(|broadcast| {
+        let (state, unsent_rows) = (broadcast.state.name(), broadcast.remaining_rows());
+        json!({"id": broadcast.id, "name": broadcast.name, "state": state, "unsent_rows": unsent_rows})
+    }));
+    Ok(Json(json!({
+        "held": waiting.held_count,
+        "at_least": waiting.is_lower_bound || !unfinished.is_complete,
+        "unsent_rows": unsent_rows,
+        "total": waiting.held_count + unsent_rows,
+        "broadcasts": broadcasts,
+        "names": names,
+    })))
+}

@@ -1,0 +1,168 @@
+//! Dashboard endpoints for recipients. They take a recipient's id in the body, because it may be an address.
+
+use std::collections::BTreeSet;
+
+use axum::Json;
+use axum::extract::{Extension, Request, State};
+use belfry_admin::recipients::RecipientSearch;
+use belfry_admin::users::{DashboardPermission, Session};
+use belfry_core::message::Address;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::recipients::Profile;
+use belfry_core::ports::search::{NamedRecipient, SearchQuery};
+use belfry_core::ports::suppressions::{Addressee, supports_suppression};
+use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
+use belfry_domain::ChannelKind;
+use belfry_service::request::address;
+use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use serde_json::{Value, json};
+
+use super::{AdminExtension, JsonResult};
+use crate::preferences;
+use crate::problem::Problem;
+use crate::recipients::{RecipientPath, RecipientView};
+use crate::request::auth::{Authorized, CanRead, CanReadOrSend};
+use crate::state::{Api, SharedApi};
+use crate::suppressions::SuppressionView;
+use crate::topics::view::RecipientTopicView;
+use crate::workflows::run_view::WorkflowRunList;
+use crate::workflows::runs;
+
+/// Number of a recipient's latest notifications whose addresses are checked for suppressions.
+const CHECKED_NOTIFICATIONS: u16 = 20;
+
+async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
+    api.parse_fields(request, &["recipient"], |object, problems| {
+        object.required_text("recipient", single_line(255), problems)
+    })
+    .await
+}
+
+fn named_recipient(api: &Api, owner: &Owner, name: String) -> NamedRecipient {
+    NamedRecipient { hash: address::recipient_hash(api.deps.intake.secret(), owner, &name), name }
+}
+
+pub(super) async fn list(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    Extension(session): Extension<Session>,
+    auth: Authorized<CanRead>,
+    request: Request,
+) -> JsonResult {
+    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
+        let reveal = object.get("reveal").map_or("false", |node| node.raw);
+        if !["true", "false"].contains(&reveal) {
+            problems.add("/reveal", "must be true or false");
+        }
+        // An empty search box lists everybody.
+        let is_blank = object.get("query").and_then(|node| node.text()).is_some_and(|text| text.trim().is_empty());
+        let text = if is_blank { None } else { object.text("query", single_line(255), problems) };
+        Some((text, object.text("cursor", single_line(4_096), problems), reveal == "true"))
+    };
+    let (text, cursor, wants_addresses) = api.parse_fields(request, &["query", "cursor", "reveal"], parse).await?;
+    let owner = auth.caller.owner();
+    let is_revealed = wants_addresses && session.permissions.contains(&DashboardPermission::Operate);
+    if is_revealed {
+        api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients' addresses")).await?;
+    }
+    let search = text.as_deref().map(str::trim).map(|text| RecipientSearch {
+        recipient: named_recipient(&api, &owner, text.to_owned()),
+        address_hashes: address::all_hashes_inferring_channel(api.deps.intake.secret(), text),
+        matches_partial_addresses: is_revealed,
+    });
+    let found = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
+    let rows = Value::from_iter(found.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, is_revealed)));
+    Ok(Json(json!({"data": rows, "next_cursor": found.next_cursor, "revealed": is_revealed})))
+}
+
+fn to_row(id: &str, profile: Option<Profile>, is_revealed: bool) -> Value {
+    let show = |channel, value: Address| if is_revealed { value.0 } else { address::mask(channel, &value) };
+    let is_stored = profile.is_some();
+    let Profile { email, phone, locale, time_zone, .. } = profile.unwrap_or_default();
+    let name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| is_revealed);
+    json!({
+        "id": id,
+        "stored": is_stored,
+        "name": name,
+        "email": email.map(|mailbox| show(ChannelKind::Email, mailbox.email)),
+        "phone": phone.map(|number| show(ChannelKind::Sms, number)),
+        "locale": locale,
+        "time_zone": time_zone,
+    })
+}
+
+/// Returns a recipient's profile, devices, preferences, topics and suppressions, with masked addresses.
+pub(super) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>, request: Request) -> JsonResult {
+    let (id, owner) = (parse_recipient_id(&api, request).await?, auth.caller.owner());
+    let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&owner, &id)).await?;
+    let topics = api.deps.topics.list_recipient_topics(&owner, &id, None, MAX_TOPIC_PAGE_SIZE);
+    let topics = api.call_store("list_recipient_topics", topics).await?;
+    let suppressions = find_suppressions(&api, &owner, &id, stored.as_ref().map(|stored| &stored.profile)).await?;
+    let preferences = preferences::read(api, auth, RecipientPath(id.clone())).await?.0;
+    let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
+    Ok(Json(json!({
+        "stored": stored.map(|stored| RecipientView::new(id, &stored)),
+        "preferences": preferences,
+        "topics": {"data": topic_views, "has_more": topics.next_cursor.is_some()},
+        "suppressions": suppressions,
+    })))
+}
+
+/// Returns the active suppressions of a recipient's stored addresses and of those that their latest notifications used.
+async fn find_suppressions(
+    api: &Api,
+    owner: &Owner,
+    id: &str,
+    profile: Option<&Profile>,
+) -> Result<Vec<SuppressionView>, Problem> {
+    let recipient = Some(named_recipient(api, owner, id.to_owned()));
+    let query = SearchQuery { recipient, limit: CHECKED_NOTIFICATIONS, ..SearchQuery::for_owner(owner.clone()) };
+    let mut addresses = BTreeSet::new();
+    for record in api.call_store("search", api.deps.deliveries.search(query)).await?.records {
+        let own_deliveries = record.deliveries.iter().filter(|delivery| {
+            supports_suppression(delivery.channel) && delivery.recipient_id(&record.notification).is_some()
+        });
+        addresses.extend(own_deliveries.map(|delivery| (delivery.channel, delivery.address_hash.clone())));
+    }
+    let email = profile.and_then(|profile| Some((ChannelKind::Email, &profile.email.as_ref()?.email)));
+    let phone = profile.and_then(|profile| Some((ChannelKind::Sms, profile.phone.as_ref()?)));
+    for (channel, value) in email.into_iter().chain(phone) {
+        let hashes = address::all_hashes(api.deps.intake.secret(), channel, &value.0);
+        addresses.extend(hashes.into_iter().map(|hash| (channel, hash)));
+    }
+    if addresses.is_empty() {
+        return Ok(Vec::new());
+    }
+    let to_addressee = |(channel, address_hash)| Addressee { owner: owner.clone(), channel, address_hash };
+    let lookup =
+        api.deps.intake.deps().suppressions.find_suppressions(addresses.into_iter().map(to_addressee).collect());
+    let entries =
+        api.call_store("suppressions", async { lookup.await.into_iter().collect::<Result<Vec<_>, _>>() }).await?;
+    let now = api.deps.clock.now();
+    let active_entries = entries.into_iter().flatten().filter(|entry| !entry.is_expired(now));
+    Ok(active_entries.map(|entry| SuppressionView::new(owner, entry)).collect())
+}
+
+pub(super) async fn list_runs(
+    api: State<SharedApi>,
+    auth: Authorized<CanRead>,
+    request: Request,
+) -> Result<Json<WorkflowRunList>, Problem> {
+    let uri = request.uri().clone();
+    let id = parse_recipient_id(&api, request).await?;
+    runs::list_for_recipient(api, auth, RecipientPath(id), uri).await
+}
+
+/// Returns a recipient's unmasked email address and phone number. Device tokens are secrets and are never shown.
+pub(super) async fn reveal_addresses(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanReadOrSend>,
+    request: Request,
+) -> JsonResult {
+    let id = parse_recipient_id(&api, request).await?;
+    let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
+    let profile = stored.ok_or_else(Problem::not_found)?.profile;
+    Ok(Json(
+        json!({"email": profile.email.map(|address| address.email.0), "phone": profile.phone.map(|address| address.0)}),
+    ))
+}

@@ -1,0 +1,87 @@
+//! Creating a broadcast from a dashboard session, and what a pause of it holds.
+
+use belfry_admin::users::Role;
+use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::broadcasts::{CSV, audience_csv, broadcast_request};
+use crate::test_app::{ALL_PERMISSIONS, api_key_record};
+use crate::test_dashboard::{User, dashboard_app};
+
+/// Creates a broadcast with an uploaded audience, and returns its id.
+async fn create_with_audience(operator: &User<'_>, row_count: u32) -> String {
+    let create = operator.request(Method::POST, "/v1/broadcasts").idempotency_key("sale");
+    let response = create.json(&broadcast_request()).send().await;
+    assert_eq!(response.status, 201, "{}", response.text);
+    let id = response.json()["id"].as_str().unwrap().to_owned();
+    let mut upload =
+        operator.request(Method::PUT, &format!("/v1/broadcasts/{id}/audience")).header("content-type", CSV);
+    upload.builder = upload.builder.body(audience_csv(row_count));
+    let response = upload.send().await;
+    assert_eq!(response.json()["broadcast"]["rows"], row_count, "{}", response.text);
+    id
+}
+
+#[tokio::test]
+async fn an_operator_uploads_previews_and_starts_a_broadcast_and_each_step_is_audited() {
+    let app = dashboard_app().await;
+    let (support, operator) = (app.sign_in(Role::Support).await, app.sign_in(Role::Operator).await);
+    assert_eq!(support.post_status("/v1/broadcasts", broadcast_request()).await, 403);
+    // The file is larger than the bodies that are buffered for the audit log.
+    let id = create_with_audience(&operator, 2_500).await;
+    let sample = operator.post(&format!("/admin/api/broadcasts/{id}/sample"), json!({})).await["data"].take();
+    assert_eq!((sample.as_array().unwrap().len(), &sample[0]["line"]), (3, &json!(2)));
+    assert_eq!(sample[0]["message"]["subject"], "Sale");
+    assert_eq!(app.get("/v1/notifications").await.json()["data"], json!([]));
+    assert_eq!(operator.post(&format!("/v1/broadcasts/{id}/start"), json!({})).await["state"], "running");
+    assert_eq!(support.get(&format!("/v1/broadcasts/{id}")).await["progress"]["left"], 2_500);
+    let audit_log = app.audit_entries().await.join("\n");
+    for action in ["POST /v1/broadcasts in acme/live name=\"spring sale\"", "/audience in", "/sample in", "/start in"] {
+        assert!(audit_log.contains(action), "{action}: {audit_log}");
+    }
+    assert!(!audit_log.contains("customer") && !audit_log.contains("Everything must go"), "{audit_log}");
+}
+
+#[tokio::test]
+async fn a_pause_counts_and_names_a_broadcasts_unsent_rows() {
+    let app = dashboard_app().await;
+    let operator = app.sign_in(Role::Operator).await;
+    let id = create_with_audience(&operator, 420).await;
+    assert_eq!(operator.post(&format!("/v1/broadcasts/{id}/preview"), json!({})).await["sendable"], 420);
+    let group_pause = json!({"what": "group", "name": id, "tenant": "acme"});
+    let would_hold = async |pause: &Value| operator.post("/admin/api/would-hold", pause.clone()).await;
+    assert_eq!(would_hold(&group_pause).await["total"], 0, "the broadcast has not been started");
+    operator.post(&format!("/v1/broadcasts/{id}/start"), json!({})).await;
+    for (pause, expected_total) in [
+        (json!({"what": "all"}), 420),
+        (json!({"what": "class", "name": "marketing"}), 420),
+        (json!({"what": "channel", "name": "email"}), 420),
+        (json!({"what": "channel", "name": "sms"}), 0),
+        (json!({"what": "class", "name": "receipt"}), 0),
+        (json!({"what": "all", "tenant": "other"}), 0),
+    ] {
+        assert_eq!(would_hold(&pause).await["total"], expected_total, "{pause}");
+    }
+    let preview = would_hold(&group_pause).await;
+    assert_eq!(
+        preview["broadcasts"],
+        json!([{"id": id, "name": "spring sale", "state": "running", "unsent_rows": 420}])
+    );
+    let pause = operator.post("/v1/pauses", group_pause.clone()).await;
+    let pauses = app.sign_in(Role::Viewer).await.get("/admin/api/pauses").await;
+    assert_eq!((&pauses["data"][0]["id"], &pauses["data"][0]["unsent_rows"]), (&pause["id"], &json!(420)));
+    assert_eq!(pauses["names"][&id], "spring sale");
+    assert_eq!(pauses["names"][pause["by"].as_str().unwrap()], "operator");
+}
+
+#[tokio::test]
+async fn api_keys_are_shown_by_name() {
+    let app = dashboard_app().await;
+    let key =
+        ApiKey { name: Some("Checkout".into()), ..api_key_record("a key", "acme", "live", "main", ALL_PERMISSIONS) };
+    app.store.create(key.clone()).await.unwrap();
+    let request = json!({"ids": [key.id, "key_000000000000", "launch"]});
+    let names = app.sign_in(Role::Viewer).await.post("/admin/api/names", request).await["names"].take();
+    assert_eq!((names.as_object().unwrap().len(), &names[&key.id]), (1, &json!("Checkout")));
+}
