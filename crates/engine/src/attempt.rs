@@ -155,11 +155,7 @@ async fn record_outcome(
 ) -> Option<Arc<Delivery>> {
     let pending_bounce = suppressions::detect_bounce(engine, &claimed.delivery, &event);
     let SettleResult::Done(settled_delivery) = engine.settle(claimed, event).await else { return None };
-    if matches!(settled_delivery.state, State::Accepted | State::Delivered)
-        && let Some(counter) = engine.deps.telemetry.outcome_counter()
-    {
-        counter.record_sent(&settled_delivery, &claim.notification, engine.deps.clock.now());
-    }
+    engine.count_if_sent(&settled_delivery, claim);
     if let Some(template) = claim.notification.template.as_ref().filter(|_| !settled_delivery.state.is_waiting()) {
         engine.deps.telemetry.record(&TelemetryEvent::TemplateUsed {
             template: template.name.clone(),
@@ -178,6 +174,15 @@ fn still_wanted_verdict(claim: &Claim, now: UnixMs) -> AdmissionVerdict {
 }
 
 impl EngineState {
+    /// Counts a settled delivery for the dashboard's charts if its provider has accepted it.
+    pub(super) fn count_if_sent(&self, settled_delivery: &Delivery, claim: &Claim) {
+        if matches!(settled_delivery.state, State::Accepted | State::Delivered)
+            && let Some(counter) = self.deps.telemetry.outcome_counter()
+        {
+            counter.record_sent(settled_delivery, &claim.notification, self.deps.clock.now());
+        }
+    }
+
     pub(super) fn defer_for(&self, delay: std::time::Duration, reason: DeferReason) -> DeliveryEvent {
         DeliveryEvent::Deferred { until: self.deps.clock.now().plus(delay), reason }
     }

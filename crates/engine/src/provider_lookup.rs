@@ -38,7 +38,11 @@ impl<'a> Attempt<'a> {
             SettleResult::Done(delivery) if matches!(delivery.state, State::Sending { .. }) => {
                 Some(ClaimedDelivery { delivery: DeliverySnapshot::Changed(delivery), token, class, provider })
             }
-            SettleResult::Done(_) | SettleResult::NotWritten => None,
+            SettleResult::Done(delivery) => {
+                self.engine.count_if_sent(&delivery, self.claim);
+                None
+            }
+            SettleResult::NotWritten => None,
         }
     }
 
