@@ -7,6 +7,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tracing::{debug, error, info, warn};
 
+use crate::history::HistoryMetrics;
+
 const LOG_TARGET: &str = "belfry::upkeep";
 
 type LabelledCounter = Family<[(&'static str, &'static str); 1], Counter>;
@@ -18,6 +20,7 @@ pub(super) struct MaintenanceMetrics {
     erasures: Counter,
     reconciliation_runs: LabelledCounter,
     reconciliation_findings: LabelledCounter,
+    history: HistoryMetrics,
 }
 
 impl MaintenanceMetrics {
@@ -41,6 +44,7 @@ impl MaintenanceMetrics {
             "Reconciliation findings, by kind",
             metrics.reconciliation_findings.clone(),
         );
+        metrics.history.register(registry);
         metrics
     }
 
@@ -64,6 +68,7 @@ impl MaintenanceMetrics {
                 self.erasures.inc();
                 info!(target: LOG_TARGET, fact = "erased", by, notifications, cancelled, "a recipient's records were erased");
             }
+            MaintenanceEvent::History(event) => self.history.observe(event),
             MaintenanceEvent::Reconciled { report, findings } => self.record_reconciliation(report, findings),
             MaintenanceEvent::ReconciliationFailed { report, error: why } => {
                 self.reconciliation_runs.get_or_create(&[("end", "failed")]).inc();

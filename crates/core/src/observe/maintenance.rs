@@ -1,4 +1,6 @@
-//! Telemetry events of archiving, erasure and reconciliation.
+//! Telemetry events of archiving, erasure, reconciliation and history.
+
+use super::HistoryEvent;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MaintenanceEvent {
@@ -25,4 +27,5 @@ pub enum MaintenanceEvent {
         report: String,
         error: String,
     },
+    History(HistoryEvent),
 }

@@ -1,0 +1,23 @@
+//! Telemetry events of the history store.
+
+use belfry_domain::UnixMs;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HistoryEvent {
+    /// The history store was checked. `error` says why it is unavailable.
+    Probed { error: Option<String> },
+    /// Records were stored in the history store and replaced with tombstones.
+    Moved { count: usize },
+    /// Moved records were put back in the live store, to be changed.
+    Restored { count: usize },
+    /// Duplicate requests got the short answer, because the history store did not respond.
+    AnsweredFromTombstone { count: usize },
+    /// The live store has this many records. With `has_backlog`, the mover has not paused since the last measurement.
+    Measured { live_records: u64, has_backlog: bool },
+    /// Background work failed and will be retried. `operation` is `move` or `expire`.
+    Failed { operation: &'static str, error: String },
+    /// After a restore from a backup, this many tombstones have been rebuilt so far.
+    TombstonesRebuilt { count: usize, is_complete: bool },
+    /// This node has no history store, but one holds records until this time.
+    NotConfigured { until: UnixMs },
+}

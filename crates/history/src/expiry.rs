@@ -1,0 +1,54 @@
+//! When a moved record and its content expire. The rules are those of the live stores' purge
+//! ([`belfry_core::ports::deliveries::PurgeRequest`]), applied in advance.
+
+use std::time::Duration;
+
+use belfry_core::ports::history::{ErasureMarker, HistoryEntry, HistoryRow, WholeRecord, revision_of};
+use belfry_domain::notification::{NotificationRecord, Tombstone};
+use belfry_domain::{State, UnixMs};
+
+/// Minimum lifetime of an erasure marker: far longer than a mover can take between reading and storing a record.
+const MIN_MARKER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+
+/// Converts a finished record for the history store, without content that has expired.
+pub(crate) fn to_entry(whole: WholeRecord, record_retention: Duration, now: UnixMs) -> HistoryEntry {
+    let WholeRecord { position, record, content, duplicates } = whole;
+    let notification = &record.notification;
+    // A delivery that waits for a receipt ends when its receipt window closes, at the latest.
+    let end_times =
+        record.deliveries.iter().map(|delivery| delivery.ended_at.or(delivery.receipt_until).unwrap_or(now));
+    let ended_at = end_times.max().unwrap_or(now);
+    let can_redrive =
+        record.deliveries.iter().any(|delivery| matches!(delivery.state, State::Failed | State::Parked { .. }));
+    let mut expires_at = ended_at.plus(record_retention);
+    let content_expires_at = if can_redrive {
+        expires_at = expires_at.max(notification.dedup_until);
+        expires_at
+    } else if notification.keep_content_ms == 0 {
+        // Such content, a login code for example, is kept only for sending, so a pending receipt does not extend it.
+        now
+    } else {
+        ended_at.plus(Duration::from_millis(notification.keep_content_ms)).min(expires_at)
+    };
+    HistoryEntry {
+        content: content.filter(|_| content_expires_at > now),
+        content_expires_at: content_expires_at.min(expires_at),
+        duplicates,
+        row: HistoryRow { position, revision: revision_of(&record), record, expires_at },
+    }
+}
+
+/// Returns the marker for a record that is being erased.
+pub(crate) fn erasure_marker(record: &NotificationRecord, now: UnixMs) -> ErasureMarker {
+    let notification = &record.notification;
+    ErasureMarker {
+        tombstone: Tombstone {
+            id: notification.id,
+            fingerprint: notification.fingerprint.short_hash().to_owned(),
+            state: record.state(),
+            dedup_until: notification.dedup_until,
+        },
+        created_at: notification.created_at,
+        expires_at: notification.dedup_until.max(now.plus(MIN_MARKER_LIFETIME)),
+    }
+}

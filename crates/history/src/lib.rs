@@ -1,0 +1,21 @@
+//! Keeps finished records in a history store instead of the live store.
+//!
+//! [`CombinedStore`] implements the record traits on top of both stores, so that no feature needs to know where a
+//! record is. [`Mover`] moves finished records and expires them. The protocol is in
+//! [`belfry_core::ports::history`].
+
+mod archive;
+mod breaker;
+mod expiry;
+pub mod memory;
+mod mover;
+mod rebuild;
+mod store;
+
+use belfry_core::ports::StoreError;
+
+pub use archive::ArchiveView;
+pub use mover::{MoveOutcome, Mover};
+pub use store::{CombinedStore, CombinedStoreDeps, LiveStore, RecordHasher, RecordHashes};
+
+type Result<T> = std::result::Result<T, StoreError>;

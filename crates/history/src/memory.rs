@@ -1,0 +1,260 @@
+//! An in-memory history store, for tests and the simulation. Every query scans all rows.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{Owner, find_sms_to};
+use belfry_core::ports::history::{
+    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryPage, HistoryRow, HistoryStore, MovedDuplicate,
+    RebuiltTombstone, RowVersion, TombstonePage, UpsertResult,
+};
+use belfry_core::ports::search::SearchQuery;
+use belfry_core::ports::support::MAX_STORED_DUPLICATES;
+use belfry_domain::{DeliveryId, NotificationId, State, UnixMs};
+
+use crate::Result;
+use crate::store::is_overdue;
+
+const SCAN_PAGE_SIZE: usize = 200;
+
+struct StoredEntry {
+    entry: HistoryEntry,
+    is_restored: bool,
+    leased_until: UnixMs,
+}
+
+#[derive(Default)]
+struct Tables {
+    /// By id and creation time.
+    entries: BTreeMap<(NotificationId, UnixMs), StoredEntry>,
+    markers: BTreeMap<NotificationId, ErasureMarker>,
+    is_unavailable: bool,
+}
+
+impl Tables {
+    fn latest(&mut self, id: NotificationId) -> Option<&mut HistoryEntry> {
+        let versions = self.entries.range_mut((id, UnixMs(i64::MIN))..=(id, UnixMs(i64::MAX)));
+        versions.map(|(_, stored)| &mut stored.entry).next_back()
+    }
+
+    /// Returns the rows that have not expired, highest position first.
+    fn unexpired_rows(&self, now: UnixMs) -> Vec<&HistoryRow> {
+        let mut rows: Vec<&HistoryRow> =
+            self.entries.values().map(|stored| &stored.entry.row).filter(|row| row.expires_at > now).collect();
+        rows.sort_by_key(|row| Reverse(row.position));
+        rows
+    }
+
+    fn unrestored_rows(&self) -> impl Iterator<Item = &HistoryRow> {
+        self.entries.values().filter(|stored| !stored.is_restored).map(|stored| &stored.entry.row)
+    }
+
+    fn upsert(&mut self, entry: &HistoryEntry) -> UpsertResult {
+        let RowVersion { id, created_at, revision } = entry.row.version();
+        if self.markers.get(&id).is_some_and(|marker| created_at <= marker.created_at) {
+            return UpsertResult::Erased;
+        }
+        match self.entries.get_mut(&(id, created_at)) {
+            Some(stored) if stored.entry.row.revision > revision => {}
+            Some(stored) if stored.entry.row.revision == revision => stored.is_restored = false,
+            _ => {
+                let stored = StoredEntry { entry: entry.clone(), is_restored: false, leased_until: UnixMs(0) };
+                self.entries.insert((id, created_at), stored);
+            }
+        }
+        UpsertResult::Stored
+    }
+
+    fn record_duplicate(&mut self, duplicate: &MovedDuplicate) -> Option<HistoryRow> {
+        let entry = self.latest(duplicate.id)?;
+        if entry.row.record.notification.fingerprint.request_hash == duplicate.request_hash {
+            entry.row.record.duplicate_count = entry.row.record.duplicate_count.saturating_add(1);
+            entry.duplicates.push(duplicate.request.clone());
+            if entry.duplicates.len() > MAX_STORED_DUPLICATES {
+                entry.duplicates.remove(0);
+            }
+        }
+        Some(entry.row.clone())
+    }
+}
+
+#[derive(Default)]
+pub struct MemoryHistory(Mutex<Tables>);
+
+impl MemoryHistory {
+    /// Starts or ends an outage, during which every call fails without any effect.
+    pub fn set_available(&self, is_available: bool) {
+        self.lock().is_unavailable = !is_available;
+    }
+
+    /// Returns everything that is stored, including expired content, even during an outage.
+    #[must_use]
+    pub fn entries(&self) -> Vec<HistoryEntry> {
+        self.lock().entries.values().map(|stored| stored.entry.clone()).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Tables> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn tables(&self) -> Result<MutexGuard<'_, Tables>> {
+        Some(self.lock())
+            .filter(|tables| !tables.is_unavailable)
+            .ok_or_else(|| StoreError::Unavailable("the history store is down".into()))
+    }
+}
+
+#[async_trait]
+impl HistoryStore for MemoryHistory {
+    async fn probe(&self) -> Result<()> {
+        self.tables().map(drop)
+    }
+
+    async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {
+        let mut tables = self.tables()?;
+        Ok(entries.iter().map(|entry| tables.upsert(entry)).collect())
+    }
+
+    async fn get(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryRow>>> {
+        let mut tables = self.tables()?;
+        Ok(ids.iter().map(|id| tables.latest(*id).map(|entry| entry.row.clone())).collect())
+    }
+
+    async fn get_by_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Option<HistoryRow>>> {
+        let tables = self.tables()?;
+        let find_row = |id: &DeliveryId| {
+            let mut rows = tables.entries.values().map(|stored| &stored.entry.row);
+            rows.rfind(|row| row.record.deliveries.iter().any(|delivery| delivery.id == *id)).cloned()
+        };
+        Ok(ids.iter().map(find_row).collect())
+    }
+
+    async fn get_entries(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryEntry>>> {
+        let mut tables = self.tables()?;
+        Ok(ids.iter().map(|id| tables.latest(*id).cloned()).collect())
+    }
+
+    async fn record_duplicates(&self, batch: &[MovedDuplicate]) -> Result<Vec<Option<HistoryRow>>> {
+        let mut tables = self.tables()?;
+        Ok(batch.iter().map(|duplicate| tables.record_duplicate(duplicate)).collect())
+    }
+
+    async fn search(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
+        let tables = self.tables()?;
+        let mut rows = tables.unexpired_rows(now);
+        rows.retain(|row| query.after.is_none_or(|after| row.position < after) && query.matches(&row.record));
+        let limit = usize::from(query.limit.clamp(1, 100));
+        let next_cursor = (rows.len() > limit).then(|| rows[limit - 1].position);
+        Ok(HistoryPage { rows: rows.into_iter().take(limit).cloned().collect(), next_cursor })
+    }
+
+    async fn latest_sms_to(&self, address_hash: &str, now: UnixMs) -> Result<Vec<HistoryRow>> {
+        let tables = self.tables()?;
+        let mut latest: Vec<HistoryRow> = Vec::new();
+        for row in tables.unexpired_rows(now) {
+            let owner = Owner::from_notification(&row.record.notification);
+            let is_new_owner = !latest.iter().any(|newer| owner.owns(&newer.record));
+            if is_new_owner && find_sms_to(row.record.clone(), address_hash).is_some() {
+                latest.push(row.clone());
+            }
+        }
+        Ok(latest)
+    }
+
+    async fn mark_restored(&self, rows: &[RowVersion]) -> Result<()> {
+        for stored in self.tables()?.entries.values_mut() {
+            stored.is_restored |= rows.contains(&stored.entry.row.version());
+        }
+        Ok(())
+    }
+
+    async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<HistoryRow>> {
+        let tables = self.tables()?;
+        let overdue_since = |row: &HistoryRow| {
+            let overdue = row.record.deliveries.iter().filter(|delivery| is_overdue(delivery, now));
+            overdue.filter_map(|delivery| delivery.receipt_until).min()
+        };
+        let mut rows: Vec<HistoryRow> =
+            tables.unrestored_rows().filter(|row| overdue_since(row).is_some()).cloned().collect();
+        rows.sort_by_key(overdue_since);
+        rows.truncate(limit.into());
+        Ok(rows)
+    }
+
+    async fn attention_counts(&self, now: UnixMs) -> Result<AttentionCounts> {
+        let tables = self.tables()?;
+        let mut counts = AttentionCounts::default();
+        for delivery in
+            tables.unrestored_rows().filter(|row| row.expires_at > now).flat_map(|row| &row.record.deliveries)
+        {
+            counts.parked_count += u64::from(matches!(delivery.state, State::Parked { .. }));
+            if delivery.state == State::Unknown {
+                counts.unknown_count += 1;
+                counts.oldest_unknown_at = counts.oldest_unknown_at.into_iter().chain(delivery.ended_at).min();
+            }
+        }
+        Ok(counts)
+    }
+
+    async fn erase(&self, markers: &[ErasureMarker]) -> Result<()> {
+        let mut tables = self.tables()?;
+        for marker in markers {
+            let erased_id = marker.tombstone.id;
+            tables.entries.retain(|(id, created_at), _| *id != erased_id || *created_at > marker.created_at);
+            if tables.markers.get(&erased_id).is_none_or(|known| known.created_at <= marker.created_at) {
+                tables.markers.insert(erased_id, marker.clone());
+            }
+        }
+        Ok(())
+    }
+
+    async fn expire(&self, request: ExpireRequest) -> Result<()> {
+        let mut tables = self.tables()?;
+        tables.markers.retain(|_, marker| marker.expires_at > request.now);
+        tables.entries.retain(|_, stored| request.keep_rows || stored.entry.row.expires_at > request.now);
+        for stored in tables.entries.values_mut().filter(|stored| stored.entry.content_expires_at <= request.now) {
+            stored.entry.content = None;
+        }
+        Ok(())
+    }
+
+    async fn lease_expired(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
+        let mut tables = self.tables()?;
+        let expired =
+            tables.entries.values_mut().filter(|stored| stored.entry.row.expires_at.max(stored.leased_until) <= now);
+        let mut rows = Vec::new();
+        for stored in expired.take(limit.into()) {
+            stored.leased_until = now.plus(lease);
+            rows.push(stored.entry.row.clone());
+        }
+        Ok(rows)
+    }
+
+    async fn delete(&self, rows: &[RowVersion]) -> Result<()> {
+        self.tables()?.entries.retain(|_, stored| !rows.contains(&stored.entry.row.version()));
+        Ok(())
+    }
+
+    async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage> {
+        let tables = self.tables()?;
+        let moved = tables.entries.values().map(|stored| RebuiltTombstone {
+            tombstone: stored.entry.row.moved_tombstone().tombstone,
+            moved_revision: Some(stored.entry.row.revision),
+            position: stored.entry.row.position,
+        });
+        let erased = tables.markers.values().filter(|marker| marker.expires_at > now).map(|marker| RebuiltTombstone {
+            tombstone: marker.tombstone.clone(),
+            moved_revision: None,
+            position: 0,
+        });
+        let offset: usize = after.and_then(|after| after.parse().ok()).unwrap_or(0);
+        let unexpired = moved.filter(|rebuilt| rebuilt.tombstone.dedup_until > now).chain(erased);
+        let tombstones: Vec<RebuiltTombstone> = unexpired.skip(offset).take(SCAN_PAGE_SIZE).collect();
+        let next_cursor = (tombstones.len() == SCAN_PAGE_SIZE).then(|| (offset + SCAN_PAGE_SIZE).to_string());
+        Ok(TombstonePage { tombstones, next_cursor })
+    }
+}

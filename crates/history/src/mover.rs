@@ -1,0 +1,170 @@
+//! Moves finished records to the history store, and expires them there.
+//!
+//! Any number of nodes may run a mover. The live store leases each record to one of them, and both steps of a move are
+//! idempotent, so a crash or an overlap only repeats work.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::history_usage::HistoryUsage;
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::ports::history::{ExpireRequest, HistoryEntry, MovableRequest, UpsertResult};
+use belfry_core::ports::retention::RecordVersion;
+use belfry_domain::UnixMs;
+use futures::future::{join_all, try_join_all};
+
+use crate::breaker::Need;
+use crate::expiry::to_entry;
+use crate::{CombinedStore, Result};
+
+/// How long a record that one node failed to move waits for the next attempt.
+const LEASE: Duration = Duration::from_secs(15);
+/// Maximum number of records taken from one shard at a time.
+const SHARD_BATCH_SIZE: u16 = 128;
+/// Maximum number of records in one transaction of the history store.
+const UPSERT_BATCH_SIZE: usize = 512;
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
+/// How far [`HistoryUsage`] is extended beyond what is needed, so that it is rarely written.
+const USAGE_MARGIN: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MoveOutcome {
+    pub moved_count: usize,
+    /// Whether more records may be ready right away.
+    pub has_more: bool,
+}
+
+pub struct Mover {
+    store: Arc<CombinedStore>,
+    vault: Arc<Vault>,
+    move_after: Duration,
+    /// Returns the current `retention.record`, which a reload can change.
+    record_retention: Box<dyn Fn() -> Duration + Send + Sync>,
+    /// The time up to which this node knows that [`HistoryUsage`] is stored, in Unix milliseconds.
+    usage_until: AtomicI64,
+}
+
+impl Mover {
+    pub fn new(
+        store: Arc<CombinedStore>,
+        vault: Arc<Vault>,
+        move_after: Duration,
+        record_retention: impl Fn() -> Duration + Send + Sync + 'static,
+    ) -> Self {
+        let record_retention = Box::new(record_retention);
+        Self { store, vault, move_after, record_retention, usage_until: AtomicI64::new(0) }
+    }
+
+    /// Moves records as they become ready, without pausing while there is a backlog. Never returns.
+    pub async fn run(self) {
+        let (store, clock) = (&self.store, &self.store.clock);
+        let poll_interval = (self.move_after / 4).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        let (mut next_measure_at, mut has_caught_up) = (clock.monotonic(), true);
+        loop {
+            // Records that are taken during an outage would only wait for their lease to end.
+            let result = if store.breaker.is_down() { Ok(MoveOutcome::default()) } else { self.move_once().await };
+            let pause = match result {
+                Ok(outcome) if outcome.has_more => Duration::ZERO,
+                Ok(_) => poll_interval,
+                Err(error) => {
+                    store.report(HistoryEvent::Failed { operation: "move", error: error.to_string() });
+                    MAX_POLL_INTERVAL
+                }
+            };
+            has_caught_up |= !pause.is_zero();
+            if clock.monotonic() >= next_measure_at {
+                // An unavailable live store is reported by its other users.
+                if let Ok(live_records) = store.live.count_records().await {
+                    store.report(HistoryEvent::Measured { live_records, has_backlog: !has_caught_up });
+                }
+                (next_measure_at, has_caught_up) = (clock.monotonic() + MEASURE_INTERVAL, false);
+            }
+            clock.sleep_until(clock.monotonic() + pause).await;
+        }
+    }
+
+    /// Moves one batch of records.
+    ///
+    /// # Errors
+    /// A store is unavailable. The records that have not moved are taken again later.
+    pub async fn move_once(&self) -> Result<MoveOutcome> {
+        let (store, now) = (&self.store, self.store.clock.now());
+        let request = MovableRequest { now, move_after: self.move_after, lease: LEASE, limit: SHARD_BATCH_SIZE };
+        let batch = store.live.take_movable(request).await?;
+        let (record_retention, cutoff) = ((self.record_retention)(), store.expiry_cutoff());
+        let mut seen_ids = HashSet::new();
+        let entries: Vec<HistoryEntry> = batch
+            .records
+            .into_iter()
+            .filter(|whole| seen_ids.insert(whole.record.notification.id))
+            .map(|whole| to_entry(whole, record_retention, now))
+            // The live store's next purge deletes an expired record.
+            .filter(|entry| entry.row.expires_at > cutoff)
+            .collect();
+        if let Some(expires_at) = entries.iter().map(|entry| entry.row.expires_at).max() {
+            self.extend_usage(expires_at).await?;
+        }
+        let moves: Vec<_> = entries.chunks(UPSERT_BATCH_SIZE).map(|entries| self.move_entries(entries)).collect();
+        let moved_count = join_all(moves).await.into_iter().sum::<Result<usize>>()?;
+        Ok(MoveOutcome { moved_count, has_more: batch.has_more })
+    }
+
+    /// Stores the entries and, after the commit, replaces the unchanged records. Returns how many were replaced.
+    async fn move_entries(&self, entries: &[HistoryEntry]) -> Result<usize> {
+        let store = &self.store;
+        let results = store.breaker.call(Need::Background, store.history.upsert(entries)).await?;
+        let (mut tombstones, mut erased_versions) = (Vec::new(), Vec::new());
+        for (entry, result) in entries.iter().zip(results) {
+            match result {
+                UpsertResult::Stored => tombstones.push(entry.row.moved_tombstone()),
+                UpsertResult::Erased => erased_versions.push(RecordVersion::from_record(&entry.row.record)),
+            }
+        }
+        let replacements: Vec<_> =
+            tombstones.chunks(MAX_BATCH_ITEMS).map(|batch| store.live.replace_with_moved(batch.to_vec())).collect();
+        let count = try_join_all(replacements).await?.into_iter().flatten().filter(|is_moved| *is_moved).count();
+        store.report(HistoryEvent::Moved { count });
+        store.finish_erasures(&erased_versions).await?;
+        Ok(count)
+    }
+
+    /// Tells nodes without a history store that it holds records until at least `expires_at`.
+    async fn extend_usage(&self, expires_at: UnixMs) -> Result<()> {
+        if expires_at.0 > self.usage_until.load(Ordering::Relaxed) {
+            let until = expires_at.plus(USAGE_MARGIN);
+            HistoryUsage::extend(&self.vault, until).await?;
+            self.usage_until.store(until.0, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl CombinedStore {
+    /// Deletes what has expired in the history store.
+    ///
+    /// # Errors
+    /// The history store is unavailable.
+    pub async fn expire_once(&self) -> Result<()> {
+        let request = ExpireRequest { now: self.clock.now(), keep_rows: self.has_archive };
+        self.breaker.call(Need::Background, self.history.expire(request)).await
+    }
+
+    /// Calls [`Self::expire_once`] at the given interval. Never returns.
+    pub async fn run_expiry(self: Arc<Self>, interval: Duration) {
+        loop {
+            // An outage has been reported already.
+            if !self.breaker.is_down()
+                && let Err(error) = self.expire_once().await
+            {
+                self.report(HistoryEvent::Failed { operation: "expire", error: error.to_string() });
+            }
+            self.clock.sleep_until(self.clock.monotonic() + interval).await;
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Writes the tombstones of moved and erased records again, after the live store was restored from a backup.
+
+use std::time::Duration;
+
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::ports::history::{LiveState, RebuiltTombstone};
+use belfry_core::ports::retention::RecordVersion;
+use belfry_domain::NotificationId;
+use futures::future::try_join_all;
+
+use crate::breaker::Need;
+use crate::{CombinedStore, Result};
+
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+impl CombinedStore {
+    /// Makes the live store recognise every request that the history store knows, and deletes the finished records that
+    /// were erased after the backup. Waits for unavailable stores, and passes the reason to `on_wait` each time.
+    ///
+    /// # Errors
+    /// A store holds unreadable data.
+    pub async fn rebuild_tombstones(&self, on_wait: impl Fn(String)) -> Result<()> {
+        let (mut cursor, mut count): (Option<String>, usize) = (None, 0);
+        let mut next_report_at = self.clock.monotonic() + PROGRESS_INTERVAL;
+        loop {
+            match self.rebuild_page(cursor.as_deref(), &mut count).await {
+                Ok(None) => break,
+                Ok(next_cursor) => cursor = next_cursor,
+                Err(StoreError::Unavailable(reason)) => {
+                    on_wait(reason);
+                    self.clock.sleep_until(self.clock.monotonic() + RETRY_DELAY).await;
+                }
+                Err(error) => return Err(error),
+            }
+            if self.clock.monotonic() >= next_report_at {
+                self.report(HistoryEvent::TombstonesRebuilt { count, is_complete: false });
+                next_report_at = self.clock.monotonic() + PROGRESS_INTERVAL;
+            }
+        }
+        self.report(HistoryEvent::TombstonesRebuilt { count, is_complete: true });
+        Ok(())
+    }
+
+    /// Rebuilds one page, adds its size to `count` and returns the next cursor.
+    async fn rebuild_page(&self, after: Option<&str>, count: &mut usize) -> Result<Option<String>> {
+        self.probe_history().await?;
+        let page = self.breaker.call(Need::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
+        let batches: Vec<_> = page.tombstones.chunks(MAX_BATCH_ITEMS).map(|batch| self.rebuild_batch(batch)).collect();
+        try_join_all(batches).await?;
+        *count += page.tombstones.len();
+        Ok(page.next_cursor)
+    }
+
+    async fn rebuild_batch(&self, batch: &[RebuiltTombstone]) -> Result<()> {
+        let results = self.live.rebuild_tombstones(batch.to_vec()).await?;
+        let erased: Vec<&RebuiltTombstone> = batch
+            .iter()
+            .zip(results)
+            .filter(|(rebuilt, is_written)| rebuilt.moved_revision.is_none() && !is_written)
+            .map(|(rebuilt, _)| rebuilt)
+            .collect();
+        let ids: Vec<NotificationId> = erased.iter().map(|rebuilt| rebuilt.tombstone.id).collect();
+        let mut versions = Vec::new();
+        for (rebuilt, state) in erased.into_iter().zip(self.live_states(&ids).await?) {
+            // A record with another window is a later notification with the same id.
+            if let LiveState::Record(record) = state
+                && record.notification.dedup_until == rebuilt.tombstone.dedup_until
+            {
+                versions.push(RecordVersion::from_record(&record));
+            }
+        }
+        self.finish_erasures(&versions).await
+    }
+}

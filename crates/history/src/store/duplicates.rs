@@ -1,0 +1,55 @@
+//! Answers duplicate requests for moved records. The tombstone has already decided that a request is a duplicate; the
+//! history store only supplies the original answer, and is given little time to do so.
+
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::deliveries::{AcceptResult, MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::ports::history::{LiveState, MovedDuplicate};
+use belfry_core::ports::support::DuplicateRequest;
+use belfry_domain::NotificationId;
+
+use super::CombinedStore;
+use crate::breaker::Need;
+
+/// Returns what must be recorded about each request if it turns out to be a duplicate.
+pub(super) fn summarize(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
+    let summarize_one = |new: &NewNotification| MovedDuplicate {
+        id: new.notification.id,
+        request_hash: new.notification.fingerprint.request_hash.clone(),
+        request: DuplicateRequest {
+            at: new.notification.created_at,
+            entry_point: new.entry_point,
+            requested_by: new.notification.requested_by.clone(),
+        },
+    };
+    batch.iter().map(summarize_one).collect()
+}
+
+impl CombinedStore {
+    /// Replaces the tombstones of moved records in `results` with the records. On any failure, a tombstone stays.
+    pub(super) async fn answer_duplicates(&self, requests: &[MovedDuplicate], results: &mut [AcceptResult]) {
+        let is_tombstoned = |index: &usize| matches!(results[*index], AcceptResult::Tombstoned(_));
+        let indices: Vec<usize> = (0..results.len().min(requests.len())).filter(is_tombstoned).collect();
+        let ids: Vec<NotificationId> = indices.iter().map(|index| requests[*index].id).collect();
+        let Ok(states) = self.live_states(&ids).await else { return };
+        let mut moved = Vec::new();
+        for (index, state) in indices.into_iter().zip(states) {
+            match state {
+                LiveState::Record(record) => results[index] = AcceptResult::Duplicate(record),
+                LiveState::Moved(_) => moved.push((index, state)),
+                LiveState::Deleted(_) | LiveState::Absent => {}
+            }
+        }
+        for batch in moved.chunks(MAX_BATCH_ITEMS) {
+            let duplicates: Vec<MovedDuplicate> = batch.iter().map(|(index, _)| requests[*index].clone()).collect();
+            let Ok(rows) = self.breaker.call(Need::Optional, self.history.record_duplicates(&duplicates)).await else {
+                self.report(HistoryEvent::AnsweredFromTombstone { count: batch.len() });
+                continue;
+            };
+            for ((index, state), row) in batch.iter().zip(rows) {
+                if let Some(row) = row.filter(|row| self.is_moved_record(row, state)) {
+                    results[*index] = AcceptResult::Duplicate(Box::new(row.record));
+                }
+            }
+        }
+    }
+}

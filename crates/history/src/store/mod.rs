@@ -1,0 +1,130 @@
+//! The live store and the history store, presented as one.
+
+mod duplicates;
+mod erasure;
+mod reads;
+mod search;
+mod traits;
+mod writes;
+
+use std::sync::{Arc, Mutex};
+
+use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::{CollapseGroup, DeliveryStore, MAX_BATCH_ITEMS};
+use belfry_core::ports::history::{AttentionCounts, HistoryRow, HistoryStore, LiveRecordStore, LiveState};
+use belfry_core::ports::journal::JournalStore;
+use belfry_core::ports::retention::RetentionStore;
+use belfry_core::ports::support::SupportStore;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{NotificationId, UnixMs};
+
+use crate::Result;
+use crate::breaker::Breaker;
+
+pub(crate) use self::reads::is_overdue;
+
+/// The traits of the live store that deal with records.
+pub trait LiveStore: DeliveryStore + RetentionStore + SupportStore + JournalStore + LiveRecordStore {}
+
+impl<S: DeliveryStore + RetentionStore + SupportStore + JournalStore + LiveRecordStore> LiveStore for S {}
+
+/// The keyed hashes that a record was accepted with; see
+/// [`NewNotification`](belfry_core::ports::deliveries::NewNotification). They are derived again when it is restored.
+pub struct RecordHashes {
+    pub recipient_hash: Option<String>,
+    pub collapse_groups: Vec<Option<CollapseGroup>>,
+}
+
+pub type RecordHasher = Box<dyn Fn(&NotificationRecord) -> RecordHashes + Send + Sync>;
+
+pub struct CombinedStoreDeps {
+    pub live: Arc<dyn LiveStore>,
+    pub history: Arc<dyn HistoryStore>,
+    pub hash_record: RecordHasher,
+    /// Whether expired records stay, and stay searchable, until they are archived.
+    pub has_archive: bool,
+    pub clock: Arc<dyn Clock>,
+    pub telemetry: Arc<dyn TelemetrySink>,
+}
+
+/// Implements the record traits for records in either store. Accepting new ids, claiming and settling only delegate to
+/// the live store.
+///
+/// Its [`RetentionStore`] erases records. The archiver uses [`ArchiveView`](crate::ArchiveView) instead.
+pub struct CombinedStore {
+    pub(crate) live: Arc<dyn LiveStore>,
+    pub(crate) history: Arc<dyn HistoryStore>,
+    pub(crate) breaker: Breaker,
+    pub(crate) has_archive: bool,
+    pub(crate) clock: Arc<dyn Clock>,
+    hash_record: RecordHasher,
+    telemetry: Arc<dyn TelemetrySink>,
+    /// The history store's latest counts, which are reported while it is unavailable.
+    last_counts: Mutex<AttentionCounts>,
+}
+
+impl CombinedStore {
+    /// Creates the store without calling either one. A server must also run [`Self::monitor`].
+    #[must_use]
+    pub fn new(deps: CombinedStoreDeps) -> Arc<Self> {
+        let CombinedStoreDeps { live, history, hash_record, has_archive, clock, telemetry } = deps;
+        let breaker = Breaker::new(clock.clone());
+        let last_counts = Mutex::default();
+        Arc::new(Self { live, history, breaker, has_archive, clock, hash_record, telemetry, last_counts })
+    }
+
+    /// Prepares the history store, then detects the start and the end of each outage. Never returns.
+    pub async fn monitor(self: Arc<Self>) {
+        self.breaker.monitor(&*self.history, |event| self.report(event)).await;
+    }
+
+    /// Checks the history store once. Calls to it fail at once from a failed probe until a successful one.
+    ///
+    /// # Errors
+    /// The history store is unavailable, or its schema cannot be migrated.
+    pub async fn probe_history(&self) -> Result<()> {
+        self.breaker.probe(&*self.history).await
+    }
+
+    pub(crate) fn report(&self, event: HistoryEvent) {
+        self.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::History(event)));
+    }
+
+    /// Returns the live state of any number of ids, in order.
+    pub(crate) async fn live_states(&self, ids: &[NotificationId]) -> Result<Vec<LiveState>> {
+        let mut states = Vec::with_capacity(ids.len());
+        for batch in ids.chunks(MAX_BATCH_ITEMS) {
+            states.extend(self.live.look_up(batch.to_vec()).await?);
+        }
+        Ok(states)
+    }
+
+    /// Pairs each row with the live state of its id.
+    pub(crate) async fn with_live_states(&self, rows: Vec<HistoryRow>) -> Result<Vec<(HistoryRow, LiveState)>> {
+        let ids: Vec<NotificationId> = rows.iter().map(|row| row.record.notification.id).collect();
+        let states = self.live_states(&ids).await?;
+        Ok(rows.into_iter().zip(states).collect())
+    }
+
+    /// Rows that expire at or before this time are treated as deleted. The history store may delete them a day later.
+    pub(crate) fn expiry_cutoff(&self) -> UnixMs {
+        if self.has_archive { UnixMs(0) } else { self.clock.now() }
+    }
+
+    /// Whether the row has not expired, and is the record that a moved tombstone stands for.
+    fn is_moved_record(&self, row: &HistoryRow, state: &LiveState) -> bool {
+        let fingerprint = row.record.notification.fingerprint.short_hash();
+        matches!(state, LiveState::Moved(moved) if moved.tombstone.fingerprint == fingerprint)
+            && row.expires_at > self.expiry_cutoff()
+    }
+}
+
+/// Returns the ids whose state is a moved tombstone.
+fn moved_ids(states: &[LiveState]) -> Vec<NotificationId> {
+    let moved_id = |state: &LiveState| match state {
+        LiveState::Moved(moved) => Some(moved.tombstone.id),
+        _ => None,
+    };
+    states.iter().filter_map(moved_id).collect()
+}

@@ -1,0 +1,135 @@
+//! Reads of records that may have moved. The history store is asked only about what the live store does not have.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::PoisonError;
+
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, QueueDepths};
+use belfry_core::ports::history::{HistoryEntry, HistoryRow, LiveState, revision_of};
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Delivery, DeliveryId, NotificationId, State, UnixMs};
+
+use super::{CombinedStore, moved_ids};
+use crate::Result;
+use crate::breaker::Need;
+
+impl CombinedStore {
+    /// Returns the history store's rows for any number of ids, whether or not they are current.
+    pub(super) async fn rows_by_id(&self, ids: &[NotificationId]) -> Result<HashMap<NotificationId, HistoryRow>> {
+        let mut rows = HashMap::new();
+        for batch in ids.chunks(MAX_BATCH_ITEMS) {
+            let found = self.breaker.call(Need::Required, self.history.get(batch)).await?;
+            rows.extend(found.into_iter().flatten().map(|row| (row.record.notification.id, row)));
+        }
+        Ok(rows)
+    }
+
+    /// Returns the records that exist, in the order of `ids`, which are distinct.
+    pub(super) async fn records_by_id(&self, ids: &[NotificationId]) -> Result<Vec<NotificationRecord>> {
+        let states = self.live_states(ids).await?;
+        let mut rows = self.rows_by_id(&moved_ids(&states)).await?;
+        let records = ids.iter().zip(states).filter_map(|(id, state)| match state {
+            LiveState::Record(record) => Some(*record),
+            state => rows.remove(id).filter(|row| self.is_moved_record(row, &state)).map(|row| row.record),
+        });
+        Ok(records.collect())
+    }
+
+    /// Returns the current record of each delivery that the history store knows.
+    pub(super) async fn records_by_delivery(
+        &self,
+        ids: &[DeliveryId],
+        need: Need,
+    ) -> Result<HashMap<DeliveryId, NotificationRecord>> {
+        let mut records = HashMap::new();
+        for batch in ids.chunks(MAX_BATCH_ITEMS) {
+            let found = self.breaker.call(need, self.history.get_by_delivery(batch)).await?;
+            let (found_ids, rows): (Vec<DeliveryId>, Vec<HistoryRow>) =
+                batch.iter().zip(found).filter_map(|(id, row)| Some((*id, row?))).unzip();
+            for (id, (row, state)) in found_ids.into_iter().zip(self.with_live_states(rows).await?) {
+                let record = match state {
+                    LiveState::Record(record) => *record,
+                    state if self.is_moved_record(&row, &state) => row.record,
+                    _ => continue,
+                };
+                if record.deliveries.iter().any(|delivery| delivery.id == id) {
+                    records.insert(id, record);
+                }
+            }
+        }
+        Ok(records)
+    }
+
+    /// Returns those of the deliveries that the history store knows, in their current state.
+    pub(super) async fn moved_deliveries(
+        &self,
+        ids: &[DeliveryId],
+        need: Need,
+    ) -> Result<HashMap<DeliveryId, Delivery>> {
+        let records = self.records_by_delivery(ids, need).await?;
+        let find_delivery = |(id, record): (DeliveryId, NotificationRecord)| {
+            Some((id, record.deliveries.into_iter().find(|delivery| delivery.id == id)?))
+        };
+        Ok(records.into_iter().filter_map(find_delivery).collect())
+    }
+
+    pub(super) async fn load_from_both(&self, ids: Vec<DeliveryId>) -> Result<Vec<Delivery>> {
+        let mut deliveries = self.live.load(ids.clone()).await?;
+        let found_ids: BTreeSet<DeliveryId> = deliveries.iter().map(|delivery| delivery.id).collect();
+        let missing_ids: Vec<DeliveryId> = ids.into_iter().filter(|id| !found_ids.contains(id)).collect();
+        let mut moved = self.moved_deliveries(&missing_ids, Need::Required).await?;
+        deliveries.extend(missing_ids.iter().filter_map(|id| moved.remove(id)));
+        Ok(deliveries)
+    }
+
+    /// Returns the entry of a record that has moved, without content that has expired.
+    pub(super) async fn moved_entry(&self, id: NotificationId) -> Result<Option<HistoryEntry>> {
+        let Some(state @ LiveState::Moved(_)) = self.live_states(&[id]).await?.pop() else { return Ok(None) };
+        let entry = self.breaker.call(Need::Required, self.history.get_entries(&[id])).await?.pop().flatten();
+        Ok(entry.filter(|entry| self.is_moved_record(&entry.row, &state)).map(|entry| self.drop_expired_content(entry)))
+    }
+
+    pub(super) fn drop_expired_content(&self, mut entry: HistoryEntry) -> HistoryEntry {
+        if entry.content_expires_at <= self.clock.now() {
+            entry.content = None;
+        }
+        entry
+    }
+
+    /// Returns the overdue deliveries of moved records. Whoever then writes to one restores its record.
+    pub(super) async fn moved_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
+        let rows = self.breaker.call(Need::Optional, self.history.list_receipt_overdue(now, limit)).await?;
+        let (mut deliveries, mut outdated_rows) = (Vec::new(), Vec::new());
+        for (row, state) in self.with_live_states(rows).await? {
+            match state {
+                // The mover has stored this revision and is about to replace the record.
+                LiveState::Record(record) if revision_of(&record) == row.revision => {}
+                LiveState::Moved(moved) if moved.revision <= row.revision && row.expires_at > self.expiry_cutoff() => {
+                    deliveries.extend(row.record.deliveries.into_iter().filter(|delivery| is_overdue(delivery, now)));
+                }
+                // No write would ever change this row, so it would stay at the head of the list.
+                _ => outdated_rows.push(row.version()),
+            }
+        }
+        if !outdated_rows.is_empty() {
+            self.breaker.call(Need::Optional, self.history.mark_restored(&outdated_rows)).await?;
+        }
+        Ok(deliveries)
+    }
+
+    /// Adds the unknown and parked deliveries of moved records.
+    pub(super) async fn add_moved_counts(&self, depths: &mut QueueDepths) {
+        let fresh_counts = self.breaker.call(Need::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
+        let mut counts = self.last_counts.lock().unwrap_or_else(PoisonError::into_inner);
+        *counts = fresh_counts.unwrap_or(*counts);
+        depths.unknown_count += counts.unknown_count;
+        depths.parked_count += counts.parked_count;
+        depths.oldest_unknown_at = depths.oldest_unknown_at.into_iter().chain(counts.oldest_unknown_at).min();
+    }
+}
+
+/// Whether the delivery still waits for a receipt although its window has closed.
+pub(crate) fn is_overdue(delivery: &Delivery, now: UnixMs) -> bool {
+    delivery.state == State::Accepted
+        && !delivery.has_ended()
+        && delivery.receipt_until.is_some_and(|until| until <= now)
+}

@@ -1,0 +1,88 @@
+//! Searches both stores. A record keeps its position when it moves, so one cursor pages through both.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+use belfry_core::ports::deliveries::{Owner, find_sms_to};
+use belfry_core::ports::history::{HistoryRow, LiveState};
+use belfry_core::ports::search::{SearchPage, SearchQuery};
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Delivery, NotificationId, UnixMs};
+
+use super::CombinedStore;
+use crate::Result;
+use crate::breaker::Need;
+
+impl CombinedStore {
+    /// Returns one page, ignoring rows that expire at or before `cutoff`.
+    pub(super) async fn search_both(&self, query: SearchQuery, cutoff: UnixMs) -> Result<SearchPage> {
+        if let Some((ids, next_cursor)) = query.next_id_page() {
+            let mut records = self.records_by_id(ids).await?;
+            records.retain(|record| query.matches(record));
+            return Ok(SearchPage { records, next_cursor });
+        }
+        // The live store is searched first: a record that leaves it meanwhile is already in the history store.
+        let live_page = self.live.search_with_positions(query.clone()).await?;
+        let history_page = self.breaker.call(Need::Required, self.history.search(&query, cutoff)).await?;
+        // Below the higher cursor, one of the stores has not been searched yet.
+        let floor = live_page.next_cursor.max(history_page.next_cursor);
+        let is_in_page = |position: u64| floor.is_none_or(|floor| position >= floor);
+        let mut matches = live_page.records;
+        let live_ids: HashSet<NotificationId> = matches.iter().map(|(_, record)| record.notification.id).collect();
+        matches.retain(|(position, _)| is_in_page(*position));
+        let mut rows = history_page.rows;
+        rows.retain(|row| is_in_page(row.position) && !live_ids.contains(&row.record.notification.id));
+        matches.extend(self.current_records(rows).await?.into_iter().filter(|(_, record)| query.matches(record)));
+        matches.sort_by_key(|(position, _)| Reverse(*position));
+        let limit = usize::from(query.limit.clamp(1, 100));
+        let next_cursor = if matches.len() > limit { Some(matches[limit - 1].0) } else { floor };
+        Ok(SearchPage { records: matches.into_iter().take(limit).map(|(_, record)| record).collect(), next_cursor })
+    }
+
+    /// Returns the position and current record of each row that still exists, in no particular order.
+    async fn current_records(&self, rows: Vec<HistoryRow>) -> Result<Vec<(u64, NotificationRecord)>> {
+        let (mut records, mut uncertain_rows, mut deleted_rows) = (Vec::new(), Vec::new(), Vec::new());
+        for (row, state) in self.with_live_states(rows).await? {
+            match state {
+                LiveState::Record(record) if record.notification.created_at == row.record.notification.created_at => {
+                    records.push((row.position, *record));
+                }
+                // The id now belongs to a later notification.
+                LiveState::Record(_) => {}
+                LiveState::Moved(moved) if moved == row.moved_tombstone() => records.push((row.position, row.record)),
+                // The record may have moved again, or been erased, since the row was read.
+                LiveState::Moved(_) | LiveState::Absent => uncertain_rows.push(row.version()),
+                LiveState::Deleted(tombstone) if tombstone.dedup_until == row.record.notification.dedup_until => {
+                    deleted_rows.push(row.version());
+                }
+                LiveState::Deleted(_) => {}
+            }
+        }
+        let uncertain_ids: Vec<NotificationId> = uncertain_rows.iter().map(|version| version.id).collect();
+        let latest_rows = self.rows_by_id(&uncertain_ids).await?;
+        records.extend(uncertain_rows.iter().filter_map(|version| {
+            let row = latest_rows.get(&version.id).filter(|row| row.version().created_at == version.created_at)?;
+            Some((row.position, row.record.clone()))
+        }));
+        // An erasure finds records by searching, so a row that no search shows must not stay.
+        if !deleted_rows.is_empty() {
+            self.breaker.call(Need::Required, self.history.delete(&deleted_rows)).await?;
+        }
+        Ok(records)
+    }
+
+    pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
+        let mut latest = self.live.latest_sms_to(address_hash).await?;
+        let call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
+        let rows = self.breaker.call(Need::Required, call).await?;
+        for (_, record) in self.current_records(rows).await? {
+            let Some((owner, delivery)) = find_sms_to(record, address_hash) else { continue };
+            match latest.iter_mut().find(|(known_owner, _)| *known_owner == owner) {
+                Some((_, known)) if known.created_at < delivery.created_at => *known = delivery,
+                Some(_) => {}
+                None => latest.push((owner, delivery)),
+            }
+        }
+        Ok(latest)
+    }
+}

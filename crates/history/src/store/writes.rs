@@ -1,0 +1,133 @@
+//! Writes to records that may have moved. A delivery never changes in the history store: its record is restored to the
+//! live store, changed there, and later moved again.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::WriteResult;
+use belfry_core::ports::history::{HistoryEntry, LiveState, RestoreRequest, RowVersion, WholeRecord};
+use belfry_domain::{Delivery, DeliveryId, NotificationId};
+
+use super::{CombinedStore, RecordHashes, moved_ids};
+use crate::Result;
+use crate::breaker::Need;
+
+/// A restored record can move again before the write reaches it, if `move_after` is very short.
+const MAX_RESTORE_ATTEMPTS: usize = 4;
+/// Records are restored with their attachments, so few are held in memory at a time.
+const RESTORE_BATCH_SIZE: usize = 16;
+
+impl CombinedStore {
+    pub(super) async fn apply_restoring(&self, batch: Vec<Delivery>) -> Result<Vec<WriteResult>> {
+        let mut results = self.live.apply(batch.clone()).await?;
+        let mut pending: Vec<usize> = (0..results.len()).collect();
+        let mut restored_rows = Vec::new();
+        pending.retain(|index| results[*index] == WriteResult::NotFound);
+        for _ in 0..MAX_RESTORE_ATTEMPTS {
+            let wanted: Vec<&Delivery> = pending.iter().map(|index| &batch[*index]).collect();
+            let existing_ids = match self.restore_records(&wanted, &mut restored_rows).await {
+                Ok(existing_ids) => existing_ids,
+                // Other items have been written, and their results must not be lost.
+                Err(StoreError::Unavailable(_)) if pending.len() < batch.len() => break,
+                Err(error) => return Err(error),
+            };
+            pending.retain(|index| existing_ids.contains(&batch[*index].id));
+            if pending.is_empty() {
+                break;
+            }
+            let retry_results = self.live.apply(pending.iter().map(|index| batch[*index].clone()).collect()).await?;
+            for (index, result) in pending.iter().zip(retry_results) {
+                // A restored record no longer knows its last write, so a retry of that write is recognised here.
+                let is_retry = matches!(&result, WriteResult::Conflict(stored) if **stored == batch[*index]);
+                results[*index] = if is_retry { WriteResult::Done } else { result };
+            }
+            pending.retain(|index| results[*index] == WriteResult::NotFound);
+        }
+        for index in pending {
+            results[index] = WriteResult::Unavailable;
+        }
+        // Only a changed record is certain to replace its row when it moves again, which clears the mark.
+        restored_rows.retain(|row| {
+            batch.iter().zip(&results).any(|(next, result)| next.notification == row.id && *result == WriteResult::Done)
+        });
+        if !restored_rows.is_empty() {
+            // If this fails, an unknown or parked delivery is counted for a little longer.
+            self.breaker.call(Need::Optional, self.history.mark_restored(&restored_rows)).await.ok();
+        }
+        Ok(results)
+    }
+
+    /// Restores the deliveries' records if they have moved, and adds their rows to `restored_rows`. Returns the ids of
+    /// all deliveries of the records that exist, including those that someone else has just restored.
+    async fn restore_records(
+        &self,
+        deliveries: &[&Delivery],
+        restored_rows: &mut Vec<RowVersion>,
+    ) -> Result<BTreeSet<DeliveryId>> {
+        let ids: BTreeSet<NotificationId> = deliveries.iter().map(|delivery| delivery.notification).collect();
+        let ids: Vec<NotificationId> = ids.into_iter().collect();
+        let states = self.live_states(&ids).await?;
+        let moved_ids = moved_ids(&states);
+        let states: HashMap<NotificationId, LiveState> = ids.into_iter().zip(states).collect();
+        let mut existing_ids = BTreeSet::new();
+        for state in states.values() {
+            if let LiveState::Record(record) = state {
+                existing_ids.extend(record.deliveries.iter().map(|delivery| delivery.id));
+            }
+        }
+        for batch in moved_ids.chunks(RESTORE_BATCH_SIZE) {
+            let entries = self.breaker.call(Need::Required, self.history.get_entries(batch)).await?;
+            let (mut versions, mut requests) = (Vec::new(), Vec::new());
+            for entry in entries.into_iter().flatten() {
+                let version = entry.row.version();
+                let Some(state @ LiveState::Moved(moved)) = states.get(&version.id) else { continue };
+                if self.is_moved_record(&entry.row, state) {
+                    existing_ids.extend(entry.row.record.deliveries.iter().map(|delivery| delivery.id));
+                    requests.push(self.restore_request(entry, moved.revision)?);
+                    versions.push(version);
+                }
+            }
+            let results = self.live.restore(requests).await?;
+            self.report(HistoryEvent::Restored { count: results.iter().filter(|is_restored| **is_restored).count() });
+            restored_rows.extend(versions.into_iter().zip(results).filter(|(_, done)| *done).map(|(row, _)| row));
+        }
+        Ok(existing_ids)
+    }
+
+    /// The row may be ahead of the tombstone if the live store has lost writes. It must not be behind: a delivery that
+    /// has been sent since could then be sent again.
+    fn restore_request(&self, entry: HistoryEntry, moved_revision: u64) -> Result<RestoreRequest> {
+        let HistoryEntry { row, content, duplicates, .. } = self.drop_expired_content(entry);
+        if row.revision < moved_revision {
+            let id = row.record.notification.id;
+            return Err(StoreError::Corrupt(format!("the history store has lost the latest changes to {id}")));
+        }
+        let RecordHashes { recipient_hash, collapse_groups } = (self.hash_record)(&row.record);
+        let whole = WholeRecord { position: row.position, record: row.record, content, duplicates };
+        Ok(RestoreRequest { whole, moved_revision, recipient_hash, collapse_groups })
+    }
+
+    /// Corrects the results of writes under a claim whose record has moved since, and so holds no claim. `ids` and
+    /// `writes` are in the order of `results`; `writes` may be empty.
+    pub(super) async fn correct_claim_results(
+        &self,
+        results: &mut [WriteResult],
+        ids: &[DeliveryId],
+        writes: &[Arc<Delivery>],
+    ) {
+        let missing: Vec<usize> = (0..results.len()).filter(|index| results[*index] == WriteResult::NotFound).collect();
+        let missing_ids: Vec<DeliveryId> = missing.iter().map(|index| ids[*index]).collect();
+        let moved = self.moved_deliveries(&missing_ids, Need::Optional).await;
+        for index in missing {
+            results[index] = match moved.as_ref().map(|moved| moved.get(&ids[index])) {
+                Ok(None) => WriteResult::NotFound,
+                // This is a retry after a lost reply.
+                Ok(stored) if stored == writes.get(index).map(|next| &**next) => WriteResult::Done,
+                // The worker then reports its outcome as a late result, which restores the record.
+                Ok(Some(_)) | Err(_) => WriteResult::Stale,
+            };
+        }
+    }
+}

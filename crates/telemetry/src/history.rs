@@ -1,0 +1,92 @@
+//! Log lines and metrics for the history store.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use belfry_core::observe::HistoryEvent;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use tracing::{debug, error, info, warn};
+
+const LOG_TARGET: &str = "belfry::history";
+
+#[derive(Default)]
+pub(super) struct HistoryMetrics {
+    down: Gauge,
+    live_records: Gauge,
+    moved_records: Counter,
+    restored_records: Counter,
+    short_answers: Counter,
+    failures: Family<[(&'static str, &'static str); 1], Counter>,
+    has_backlog: AtomicBool,
+    /// The last failure that was logged since records last moved.
+    last_failure: Mutex<Option<String>>,
+}
+
+impl HistoryMetrics {
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register("history_down", "1 while this node cannot reach the history store", self.down.clone());
+        let help = "Records in the live store, as measured by a scheduler node that has a history store; otherwise 0";
+        registry.register("history_live_records", help, self.live_records.clone());
+        registry.register("history_moved_records", "Records moved to the history store", self.moved_records.clone());
+        let help = "Moved records that were put back in the live store to be changed";
+        registry.register("history_restored_records", help, self.restored_records.clone());
+        let help = "Duplicate requests answered from a tombstone because the history store did not respond";
+        registry.register("history_short_answers", help, self.short_answers.clone());
+        let help = "Failed attempts to move or expire records, by operation";
+        registry.register("history_failures", help, self.failures.clone());
+    }
+
+    /// Updates the metrics and logs the event. An outage is logged only when it starts and ends.
+    pub fn observe(&self, event: &HistoryEvent) {
+        match event {
+            HistoryEvent::Probed { error: why } => match (self.down.set(why.is_some().into()), why) {
+                (0, Some(why)) => {
+                    error!(target: LOG_TARGET, fact = "history_unavailable", why, "the history store is unavailable; sending continues, and finished records stay in the live store");
+                }
+                (1, None) => info!(target: LOG_TARGET, fact = "history_recovered", "the history store has recovered"),
+                _ => {}
+            },
+            HistoryEvent::Moved { count: records } => {
+                self.moved_records.inc_by(*records as u64);
+                *self.last_failure.lock().unwrap_or_else(PoisonError::into_inner) = None;
+                debug!(target: LOG_TARGET, fact = "history_moved", records, "moved records to the history store");
+            }
+            HistoryEvent::Restored { count } => {
+                self.restored_records.inc_by(*count as u64);
+            }
+            HistoryEvent::AnsweredFromTombstone { count } => {
+                self.short_answers.inc_by(*count as u64);
+            }
+            HistoryEvent::Measured { live_records, has_backlog } => self.record_progress(*live_records, *has_backlog),
+            HistoryEvent::Failed { operation, error: why } => {
+                self.failures.get_or_create(&[("operation", *operation)]).inc();
+                let previous = self.last_failure.lock().unwrap_or_else(PoisonError::into_inner).replace(why.clone());
+                if previous.as_ref() != Some(why) {
+                    warn!(target: LOG_TARGET, fact = "history_failed", operation, why, "background work on the history store failed and will be retried");
+                }
+            }
+            HistoryEvent::TombstonesRebuilt { count: tombstones, is_complete: false } => {
+                info!(target: LOG_TARGET, fact = "history_rebuilding", tombstones, "rebuilding tombstones from the history store");
+            }
+            HistoryEvent::TombstonesRebuilt { count: tombstones, is_complete: true } => {
+                info!(target: LOG_TARGET, fact = "history_rebuilt", tombstones, "rebuilt the tombstones from the history store");
+            }
+            HistoryEvent::NotConfigured { until } => {
+                error!(target: LOG_TARGET, fact = "history_not_configured", until_ms = until.0, "records have moved to a history store, but history.url is not set; this node cannot find them, and refuses erasures and exports");
+            }
+        }
+    }
+
+    fn record_progress(&self, live_records: u64, has_backlog: bool) {
+        self.live_records.set(i64::try_from(live_records).unwrap_or(i64::MAX));
+        let (had_backlog, moved) = (self.has_backlog.swap(has_backlog, Ordering::Relaxed), self.moved_records.get());
+        if has_backlog {
+            info!(target: LOG_TARGET, fact = "history_backlog", moved, live_records, "moving a backlog of records to the history store");
+        } else if had_backlog {
+            info!(target: LOG_TARGET, fact = "history_backlog_ended", moved, live_records, "no longer moving a backlog of records");
+        }
+    }
+}
