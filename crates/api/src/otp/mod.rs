@@ -141,7 +141,10 @@ pub async fn send(
             "read",
             api.deps.deliveries.read(&caller.owner(), derive_notification_id(caller, &arrival.key, None)),
         )
-        .await?;
+        .await;
+    // A duplicate is answered even if its record is in a history store that is down.
+    let record =
+        if replayed && api.deps.deliveries.live_store().is_some() { record.unwrap_or_default() } else { record? };
     let expires_at = record.map(|record| rfc3339(record.notification.expires_at));
     Ok(with_replay_header((StatusCode::ACCEPTED, Json(CodeSent { expires_at, notification })), replayed))
 }

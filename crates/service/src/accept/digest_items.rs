@@ -9,7 +9,9 @@ use belfry_core::ports::digests::JoinSlotRequest;
 use belfry_domain::device::DEVICE_SLOT_PREFIX;
 use belfry_domain::digest::{self, DigestRules, DigestSlot};
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, Key, Notification, StepContext, UnixMs, step};
+use belfry_domain::{
+    Class, Delivery, DeliveryEvent, DeliveryId, Key, Notification, NotificationId, StepContext, UnixMs, step,
+};
 use belfry_templates::cells::Cells;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -194,6 +196,11 @@ impl Intake {
                 join_requests.push(join_request(notification, delivery, rules));
             }
         }
+        if self.deps.deliveries.live_store().is_some() {
+            let ids = positions.iter().map(|(batch_index, ..)| batch[*batch_index].notification.id).collect();
+            let mut is_moved = self.have_tombstones(ids).await?.into_iter();
+            join_requests.retain(|_| is_moved.next() != Some(true));
+        }
         let slots = self.join_new_digest_items(join_requests).await?;
         for (batch_index, delivery_index, class) in positions {
             let delivery = &mut batch[batch_index].deliveries[delivery_index];
@@ -211,6 +218,12 @@ impl Intake {
         Ok(())
     }
 
+    /// Returns whether each id has a tombstone, which is all that the live store has of a moved record.
+    async fn have_tombstones(&self, ids: Vec<NotificationId>) -> Result<Vec<bool>, StoreError> {
+        let reads: Vec<_> = ids.into_iter().map(|id| self.deps.deliveries.get_tombstone(id)).collect();
+        Ok(futures::future::try_join_all(reads).await?.iter().map(Option::is_some).collect())
+    }
+
     /// Joins only deliveries that are not yet stored. A duplicate would take up another item's capacity in the
     /// currently open slot.
     async fn join_new_digest_items(
@@ -220,7 +233,7 @@ impl Intake {
         let mut slots = BTreeMap::new();
         for batch in join_requests.chunks(MAX_BATCH_ITEMS) {
             let ids: Vec<DeliveryId> = batch.iter().map(|request| request.item).collect();
-            let stored_deliveries = self.deps.deliveries.load(ids).await?;
+            let stored_deliveries = self.deps.deliveries.without_history().load(ids).await?;
             let stored_ids: BTreeSet<DeliveryId> = stored_deliveries.into_iter().map(|delivery| delivery.id).collect();
             let new_requests: Vec<JoinSlotRequest> =
                 batch.iter().filter(|request| !stored_ids.contains(&request.item)).cloned().collect();

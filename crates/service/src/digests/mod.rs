@@ -178,10 +178,17 @@ impl DigestService {
     async fn scan_slot(&self, due_slot: &DueSlot) -> Result<SlotScan, StoreError> {
         let ids = self.intake.deps.digests.digest_slot_items(due_slot.slot).await?;
         let read_item = |id: DeliveryId| async move {
-            let Some(record) = self.intake.deps.deliveries.read_by_delivery(&due_slot.owner, id).await? else {
-                return Ok::<_, StoreError>((id, None));
+            let deliveries = &self.intake.deps.deliveries;
+            let Some(record) = deliveries.without_history().read_by_delivery(&due_slot.owner, id).await? else {
+                if deliveries.live_store().is_none() {
+                    return Ok::<_, StoreError>((id, None));
+                }
+                // An item that has ended may have moved. If it cannot be read, it counts as one that never arrived.
+                let moved_record = deliveries.read_by_delivery(&due_slot.owner, id).await.unwrap_or_default();
+                let has_ended = |record: &NotificationRecord| record.deliveries.iter().all(Delivery::has_ended);
+                return Ok((id, moved_record.filter(has_ended).map(|record| (record, None))));
             };
-            let inputs = self.intake.deps.deliveries.get_inputs(record.notification.id).await?;
+            let inputs = deliveries.without_history().get_inputs(record.notification.id).await?;
             Ok((id, Some((record, inputs))))
         };
         let mut reads = stream::iter(ids).map(read_item).buffer_unordered(MAX_CONCURRENT_READS);
@@ -245,7 +252,11 @@ impl DigestService {
             }
             // Another worker stored the digest first, so its member list applies.
             Some(AcceptResult::Duplicate(record)) => Ok(record.notification.digest_items.into_iter().collect()),
-            Some(AcceptResult::Tombstoned(_)) => Ok(BTreeSet::new()),
+            // The digest may have moved to a history store that did not answer in time.
+            Some(AcceptResult::Tombstoned(_)) => {
+                let owner = Owner::from_notification(&notification);
+                Ok(self.load_digest_members(&owner, notification.id).await?.unwrap_or_default())
+            }
             None => {
                 Err(StoreError::Corrupt("the store returned fewer results than the number of items submitted".into()))
             }

@@ -232,6 +232,7 @@ impl OtpService {
                 .intake
                 .deps
                 .deliveries
+                .without_history()
                 .read(&caller.owner(), id)
                 .await?
                 .map(|record| record.deliveries)

@@ -120,6 +120,7 @@ impl PrivacyService {
     /// Runs the next step of an erasure. `purposes` lists the login codes to delete, since they cannot be found from
     /// the recipient id alone.
     pub async fn erase(&self, caller: &Caller, subject: &DataSubject, purposes: &[String]) -> Result<ErasureReport> {
+        self.ensure_all_records_are_visible().await?;
         let (owner, deps) = (caller.owner(), &self.intake.deps);
         let (stored_recipient, now) = (self.load_recipient(&owner, subject).await?, deps.clock.now());
         let hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
@@ -207,7 +208,8 @@ impl ErasureStep<'_> {
         let Some(query) = queries.get(query_index).cloned() else {
             return Ok(if needs_another_pass { FIRST_RECORDS_STAGE } else { ErasureStage::Profiles(None) });
         };
-        let page = self.privacy.intake.deps.deliveries.search(SearchQuery { after, limit: PAGE_SIZE, ..query }).await?;
+        let query = SearchQuery { after, limit: PAGE_SIZE, ..query };
+        let page = self.privacy.intake.deps.deliveries.search_including_expired(query).await?;
         let mut records = page.records;
         records.retain(|record| !self.address_hashes.subject_deliveries(self.subject, record).is_empty());
         self.cancel_pending_deliveries(&mut records).await?;

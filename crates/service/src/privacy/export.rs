@@ -53,6 +53,7 @@ impl PrivacyService {
     }
 
     pub async fn export(&self, owner: &Owner, subject: &DataSubject, cursor: ExportCursor) -> Result<SubjectExport> {
+        self.ensure_all_records_are_visible().await?;
         let (intake, stored_recipient) = (&self.intake, self.load_recipient(owner, subject).await?);
         let address_hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
         let (mut page, mut hashes) = (SubjectExport::default(), BTreeSet::new());

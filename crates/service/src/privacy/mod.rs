@@ -7,6 +7,7 @@ mod export;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::history_usage::HistoryUsage;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::outbox::OutboxStore;
@@ -146,6 +147,18 @@ impl PrivacyService {
             topics,
             runs,
         })
+    }
+
+    /// Fails on a node without a history store if records have moved to one, because it would miss them.
+    async fn ensure_all_records_are_visible(&self) -> Result<()> {
+        let deps = &self.intake.deps;
+        if deps.deliveries.live_store().is_none() && HistoryUsage::load(&deps.vault, deps.clock.now()).await?.is_some()
+        {
+            return Err(StoreError::Unavailable(
+                "records have moved to a history store, but history.url is not set".into(),
+            ));
+        }
+        Ok(())
     }
 
     fn hash_address(&self, address: &str) -> String {

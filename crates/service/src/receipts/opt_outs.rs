@@ -224,8 +224,14 @@ impl OptOutService {
         if senders.is_empty() {
             return Ok(());
         }
-        let latest_deliveries = self.receipts.deliveries.latest_sms_to(address_hash).await?;
-        let mut result = Ok(());
+        let deliveries = &self.receipts.deliveries;
+        let (latest_deliveries, mut result) =
+            match (deliveries.latest_sms_to(address_hash).await, deliveries.live_store()) {
+                (Ok(latest_deliveries), _) => (latest_deliveries, Ok(())),
+                // Owners with a recent message do not wait for the history store. The error causes a retry.
+                (Err(error), Some(live_store)) => (live_store.latest_sms_to(address_hash).await?, Err(error)),
+                (Err(error), None) => return Err(error),
+            };
         for sender in senders {
             for batch in latest_deliveries.chunks(MAX_BATCH_ITEMS) {
                 let mut writes = Vec::with_capacity(batch.len());

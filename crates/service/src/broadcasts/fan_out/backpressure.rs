@@ -99,7 +99,8 @@ impl Backpressure {
     }
 
     async fn sample_depths(&mut self, clock: &dyn Clock, deliveries: &dyn DeliveryStore) -> Result<(), StoreError> {
-        let lane_depths = with_store_timeout(clock, STORE_TIMEOUT, deliveries.queue_depths()).await?.lanes;
+        let lane_depths =
+            with_store_timeout(clock, STORE_TIMEOUT, deliveries.without_history().queue_depths()).await?.lanes;
         for depth in &lane_depths {
             self.backlogs.entry(depth.lane.clone()).or_default();
         }
