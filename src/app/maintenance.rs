@@ -41,7 +41,7 @@ impl AppComponents {
                 format: archive_format,
                 to_json_line: belfry_api::to_archive_line,
                 interval: config.engine.purge_interval.0,
-                retention: self.stores.retention.clone(),
+                retention: self.stores.archive_source(),
                 policy: policy.clone(),
                 clock: self.clock.clone(),
                 telemetry: self.recorder.clone(),

@@ -5,6 +5,7 @@ mod dashboard;
 mod drill;
 pub mod events;
 mod frontend;
+mod history;
 mod keys;
 mod listener;
 mod maintenance;
@@ -133,8 +134,12 @@ pub async fn start_with_callback(
         initialize: true,
     };
     let stores = Stores::open(&config, options.ephemeral, store_options).await?;
+    let stores = stores.with_history(&config, clock.clone(), recorder.clone()).await?;
     // Must run before this node can claim anything.
     restore_hold::init_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
+    if options.after_restore {
+        stores.rebuild_tombstones(startup_monitor.as_ref()).await?;
+    }
     let catalog = load_templates(&config)?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);

@@ -9,6 +9,7 @@ use belfry_core::system::SystemClock;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
 use belfry_store_sqlite::OpenError;
 
+use super::restore_hold::NoopTelemetry;
 use super::stores::StoreOptions;
 use super::{StoreNotInitializedError, StoreUnreachableError, Stores};
 use crate::config::{Config, ProviderConfig, StoreKind};
@@ -48,7 +49,10 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
         initialize: false,
     };
     let error = match Stores::open(config, false, store_options).await {
-        Ok(stores) => return Ok(stores),
+        Ok(stores) => {
+            let stores = stores.with_history(config, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
+            return stores.map_err(OpenStoreError::Other);
+        }
         Err(error) => error,
     };
     if let Some(OpenError::InUse(_)) = error.downcast_ref() {

@@ -19,7 +19,7 @@ pub use belfry_service::restore::{HoldRequest, SAMPLE_SIZE};
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Discards telemetry, for commands that have no log.
-struct NoopTelemetry;
+pub(super) struct NoopTelemetry;
 
 impl TelemetrySink for NoopTelemetry {
     fn record(&self, _event: &TelemetryEvent) {}

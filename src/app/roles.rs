@@ -13,8 +13,8 @@ pub enum Role {
     Api,
     /// Claims due deliveries and calls the providers.
     Worker,
-    /// Reclaims deliveries from dead workers, closes receipt windows, reads bounce mailboxes, purges and archives
-    /// records, measures queue depths, and reconciles.
+    /// Reclaims deliveries from dead workers, closes receipt windows, reads bounce mailboxes, moves, purges and
+    /// archives records, measures queue depths, and reconciles.
     Scheduler,
 }
 

@@ -16,6 +16,7 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::due::DueIndex;
+use belfry_core::ports::history::LiveRecordStore;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::journal::JournalStore;
@@ -31,6 +32,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::WorkflowStore;
 use belfry_core::system::SystemRng;
+use belfry_history::{CombinedStore, LiveStore};
 use belfry_store_redis::client::{
     Address, Durability, RedisClient, RedisClientSettings, RedisConfig, RedisConnectError, RedisTarget, Topology,
 };
@@ -64,6 +66,9 @@ pub struct Stores {
     pub api_keys: Arc<dyn ApiKeyStore>,
     pub installation: Arc<dyn InstallationStore>,
     pub outbox: Arc<dyn OutboxStore>,
+    /// With `[history]`, the store behind `deliveries`, `retention`, `support` and `journal`.
+    pub history: Option<Arc<CombinedStore>>,
+    pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,
     backend: StoreBackend,
@@ -127,6 +132,7 @@ impl Stores {
     where
         S: DeliveryStore
             + RetentionStore
+            + LiveRecordStore
             + HoldStore
             + DueIndex
             + PaceStore
@@ -168,6 +174,8 @@ impl Stores {
             schedules: store.clone(),
             topics: store.clone(),
             workflows: store.clone(),
+            live_records: store.clone(),
+            history: None,
             broadcasts: store,
             durability,
             backend,

@@ -30,6 +30,7 @@ pub(super) fn load_secrets(config: &mut Config, origin_of: &dyn Fn(&str) -> Orig
     let mut problems = Vec::new();
     let mut loader = SectionLoader { section: "store.redis".into(), origin_of, problems: &mut problems };
     loader.load_redis(&mut config.store.redis);
+    SectionLoader { section: "history".into(), origin_of, problems: &mut problems }.load_history(&mut config.history);
     let (links, encryption) = (&mut config.links, &mut config.encryption);
     for (section, keys, file) in
         [("links", &mut links.keys, &links.keys_file), ("encryption", &mut encryption.keys, &encryption.keys_file)]
@@ -109,6 +110,18 @@ impl SectionLoader<'_> {
             target.to_file_contents =
                 target.to_file.as_ref().and_then(|path| self.read_file(&format!("targets.{name}.to_file"), path));
         }
+    }
+
+    fn load_history(&mut self, history: &mut super::HistoryConfig) {
+        if history.url_has_password() && matches!((self.origin_of)("history.url"), Origin::File(_)) {
+            self.report("url", "must not contain a password in the configuration file; use password_file or url_file");
+        }
+        if let Some(path) = &history.url_file {
+            self.reject_if_set_twice("url", history.url.is_some());
+            history.url = self.read_file("url_file", path).or(history.url.take());
+        }
+        self.load_password("password", &mut history.password, history.password_file.as_deref());
+        self.load_text("ca", &mut history.ca, history.ca_file.as_deref());
     }
 
     fn load_redis(&mut self, redis: &mut RedisConfig) {

@@ -54,7 +54,7 @@ impl fmt::Display for SettingValue {
 
 pub(super) fn collect_origins(config: &Config, origin_of: &dyn Fn(&str) -> Origin) -> BTreeMap<String, Origin> {
     let hidden_keys = config.providers.values().flat_map(|provider| &provider.hidden).map(|(key, _)| key.clone());
-    let keys = leaf_values(config).into_iter().map(|(key, _)| key).chain(hidden_keys);
+    let keys = leaf_values(config).into_iter().map(|(key, _)| key).chain(hidden_keys).chain(["history.url".into()]);
     keys.map(|key| (key.clone(), origin_of(&key))).collect()
 }
 
@@ -100,8 +100,15 @@ impl Config {
         if let Some(oidc) = self.oidc.as_ref().filter(|oidc| oidc.client_secret.is_some()) {
             add_secret("oidc.client_secret".into(), oidc.client_secret_file.as_ref());
         }
+        if self.history.password.is_some() {
+            add_secret("history.password".into(), self.history.password_file.as_ref());
+        }
         if self.traces.headers.is_some() {
             add_secret("traces.headers".into(), self.traces.headers_file.as_ref());
+        }
+        if self.history.url.is_some() {
+            let origin = self.history.url_file.clone().map_or_else(|| self.origin("history.url"), Origin::File);
+            secrets.push(hidden_setting("history.url".into(), origin));
         }
         let provider_secrets = self.providers.values().flat_map(|provider| provider.hidden.iter().cloned());
         secrets.extend(provider_secrets.map(|(key, origin)| hidden_setting(key, origin)));

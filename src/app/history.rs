@@ -1,0 +1,109 @@
+//! Adds the history store to the live store, and starts its background work.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use belfry_core::history_usage::HistoryUsage;
+use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
+use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::ports::clock::{Clock, TaskSpawner as _};
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::retention::RetentionStore;
+use belfry_core::store_rules::collapse::collapse_groups_of;
+use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, Mover, RecordHasher, RecordHashes};
+use belfry_service::accept::canonical::Secret;
+use belfry_service::request::address::recipient_hash;
+use belfry_store_postgres::PostgresHistory;
+
+use super::components::{AppComponents, generate_secret};
+use super::{Role, Stores};
+use crate::config::Config;
+
+impl Stores {
+    /// Makes the record traits cover the history store too, if one is configured. Does not connect to it.
+    pub(super) async fn with_history(
+        self,
+        config: &Config,
+        clock: Arc<dyn Clock>,
+        telemetry: Arc<dyn TelemetrySink>,
+    ) -> anyhow::Result<Self> {
+        // An in-memory store must not write to the database of a real installation.
+        let Some(options) = config.history.postgres_options().filter(|_| !self.is_in_memory()) else { return Ok(self) };
+        let history = Arc::new(PostgresHistory::new(&options).context("history")?);
+        let secret = self.installation.get_or_init_secret(generate_secret()).await?;
+        let store = CombinedStore::new(CombinedStoreDeps {
+            live: self.live_records.clone(),
+            history,
+            hash_record: record_hasher(Secret::new(&secret)),
+            has_archive: config.archive.is_enabled(),
+            clock,
+            telemetry,
+        });
+        let mut stores = self;
+        stores.deliveries = store.clone();
+        stores.retention = store.clone();
+        stores.support = store.clone();
+        stores.journal = store.clone();
+        stores.history = Some(store);
+        Ok(stores)
+    }
+
+    /// Returns the store that the archiver takes expired records from.
+    pub(super) fn archive_source(&self) -> Arc<dyn RetentionStore> {
+        match &self.history {
+            Some(store) => Arc::new(ArchiveView::new(store.clone())),
+            None => self.retention.clone(),
+        }
+    }
+
+    /// Rebuilds the tombstones that a restored backup lacks. Waits for the history store if it is unavailable.
+    pub(super) async fn rebuild_tombstones(&self, listener: &dyn StoreHealthListener) -> anyhow::Result<()> {
+        let Some(store) = &self.history else { return Ok(()) };
+        let on_wait = |reason: String| listener.report(StoreHealthEvent::WaitingForServers { reason });
+        store.rebuild_tombstones(on_wait).await.context("failed to rebuild tombstones from the history store")
+    }
+}
+
+fn record_hasher(secret: Secret) -> RecordHasher {
+    Box::new(move |record| {
+        let owner = Owner::from_notification(&record.notification);
+        RecordHashes {
+            recipient_hash: record.notification.recipient.as_deref().map(|name| recipient_hash(&secret, &owner, name)),
+            collapse_groups: collapse_groups_of(&record.notification, &record.deliveries, |parts| secret.hash(parts)),
+        }
+    })
+}
+
+impl AppComponents {
+    /// Starts the history store's monitor and, on a node with the `scheduler` role, the mover and expiry.
+    pub(super) fn start_history(&self, config: &Config) {
+        let Some(store) = &self.stores.history else { return self.check_history_usage(config.history.abandoned) };
+        self.tasks.spawn("history monitor", Box::pin(store.clone().monitor()));
+        if !self.roles.has(Role::Scheduler) {
+            return;
+        }
+        self.tasks.spawn("history expiry", Box::pin(store.clone().run_expiry(config.engine.purge_interval.0)));
+        if config.history.move_records {
+            let policy = self.policy_manager.effective.subscribe();
+            let record_retention = move || policy.borrow().record_retention;
+            let mover = Mover::new(store.clone(), self.vault.clone(), config.history.move_after.0, record_retention);
+            self.tasks.spawn("history mover", Box::pin(mover.run()));
+        }
+    }
+
+    /// Reports records in a history store that this node does not know, or forgets them if it was abandoned.
+    fn check_history_usage(&self, is_abandoned: bool) {
+        let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
+        let check = async move {
+            if is_abandoned {
+                if let Err(error) = HistoryUsage::clear(&vault).await {
+                    recorder.record(&TelemetryEvent::StoreUnavailable { operation: "write", error });
+                }
+            } else if let Ok(Some(HistoryUsage { until })) = HistoryUsage::load(&vault, now).await {
+                let event = MaintenanceEvent::History(HistoryEvent::NotConfigured { until });
+                recorder.record(&TelemetryEvent::Maintenance(event));
+            }
+        };
+        self.tasks.spawn("history check", Box::pin(check));
+    }
+}

@@ -1,0 +1,83 @@
+//! The `[history]` section: the Postgres database that finished records move to.
+
+use std::path::PathBuf;
+
+use belfry_core::text::duration::ConfigDuration;
+use belfry_store_postgres::PostgresOptions;
+use secrecy::{ExposeSecret as _, SecretString};
+use serde::{Deserialize, Serialize};
+
+const MAX_MOVE_AFTER_SECS: u64 = 30 * 24 * 3_600;
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct HistoryConfig {
+    /// May contain a password, unless it is in the configuration file; never printed.
+    #[serde(default, skip_serializing)]
+    pub url: Option<SecretString>,
+    pub url_file: Option<PathBuf>,
+    /// Loaded from `password_file` or set by an environment variable; never printed.
+    #[serde(default, skip_serializing)]
+    pub password: Option<SecretString>,
+    pub password_file: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
+    /// Contents of `ca_file`.
+    #[serde(skip)]
+    pub ca: Option<String>,
+    pub move_after: ConfigDuration,
+    pub move_records: bool,
+    pub max_connections: u16,
+    pub abandoned: bool,
+}
+
+fn expose(secret: Option<&SecretString>) -> Option<&str> {
+    secret.map(|secret| secret.expose_secret())
+}
+
+impl HistoryConfig {
+    /// Returns how to connect, or `None` if history is off.
+    #[must_use]
+    pub fn postgres_options(&self) -> Option<PostgresOptions> {
+        let mut options = PostgresOptions::new(expose(self.url.as_ref())?);
+        options.password = expose(self.password.as_ref()).map(str::to_owned);
+        options.ca_pem.clone_from(&self.ca);
+        options.max_connections = self.max_connections.into();
+        Some(options)
+    }
+
+    /// Whether the URL has a password, before the host or as a parameter.
+    pub(super) fn url_has_password(&self) -> bool {
+        let url = expose(self.url.as_ref()).unwrap_or_default();
+        let login = url.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
+        login.is_some_and(|login| login.contains(':')) || url.contains("password=")
+    }
+
+    pub(super) fn has_same_settings(&self, other: &Self) -> bool {
+        let plain = |config: &Self| (config.move_after, config.move_records, config.max_connections, config.abandoned);
+        expose(self.url.as_ref()) == expose(other.url.as_ref())
+            && expose(self.password.as_ref()) == expose(other.password.as_ref())
+            && self.ca == other.ca
+            && plain(self) == plain(other)
+    }
+
+    /// Returns each invalid key with what is expected.
+    pub(super) fn validate(&self) -> Vec<(String, String)> {
+        let has_url = self.url.is_some() || self.url_file.is_some();
+        let checks = [
+            (self.move_after <= ConfigDuration::from_secs(MAX_MOVE_AFTER_SECS), "move_after", "must be at most 30d"),
+            ((2..=256).contains(&self.max_connections), "max_connections", "must be from 2 to 256"),
+            (has_url || self.password_file.is_none(), "password_file", "requires url"),
+            (has_url || self.ca_file.is_none(), "ca_file", "requires url"),
+            (!has_url || !self.abandoned, "abandoned", "cannot be combined with url"),
+        ];
+        let mut problems: Vec<(&str, &str)> =
+            checks.into_iter().filter(|(passed, ..)| !passed).map(|(_, key, message)| (key, message)).collect();
+        if let Some(Err(invalid)) = self.postgres_options().map(|options| options.validate())
+            && problems.iter().all(|(key, _)| *key != invalid.field)
+        {
+            let key = if invalid.field == "url" && self.url_file.is_some() { "url_file" } else { invalid.field };
+            problems.push((key, invalid.reason));
+        }
+        problems.into_iter().map(|(key, message)| (format!("history.{key}"), message.to_owned())).collect()
+    }
+}
