@@ -36,7 +36,7 @@ fn read_gzip_lines(files: &[PathBuf]) -> Vec<String> {
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
-fn archived_records(folder: &Path) -> Vec<Value> {
+pub(super) fn archived_records(folder: &Path) -> Vec<Value> {
     wait_until("all files are closed", TIMEOUT, || list_files(folder, ".open").is_empty().then_some(()));
     read_gzip_lines(&list_files(folder, ".jsonl.gz")).iter().map(|line| serde_json::from_str(line).unwrap()).collect()
 }

@@ -1,6 +1,7 @@
-//! End-to-end tests of reconciliation, archiving and erasure, with running servers and the `belfry` binary.
+//! End-to-end tests of reconciliation, archiving, history and erasure, with running servers and the `belfry` binary.
 
 mod archive;
+mod history;
 mod privacy;
 mod provider_logs;
 mod reconcile;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use belfry_domain::delivery::State;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 
-use super::on_every_store;
+use super::{on_every_store, with_every_record_moved};
 use crate::fixture::{ended, intent, next_revision, requeued};
 use crate::harness::{Harness, in_redis};
 
@@ -13,6 +13,11 @@ on_every_store!(
     a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it,
     each_outcome_is_stored_once_per_sink_until_it_is_published,
     a_sink_that_no_node_registers_is_dropped
+);
+
+with_every_record_moved!(
+    a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it,
+    each_outcome_is_stored_once_per_sink_until_it_is_published,
 );
 
 impl Harness {
@@ -24,7 +29,7 @@ impl Harness {
     }
 
     async fn unpublished_states(&self, sink: &str) -> Vec<&'static str> {
-        let changes = self.store.fetch_changes(sink, "node").await.unwrap();
+        let changes = self.records().fetch_changes(sink, "node").await.unwrap();
         assert_eq!(changes.lag, changes.entries.iter().filter(|(_, record)| record.is_some()).count() as u64);
         changes.entries.iter().map(|(change, _)| change.state.name()).collect()
     }
@@ -45,7 +50,7 @@ async fn each_outcome_is_stored_once_per_sink_until_it_is_published(h: Harness) 
         h.apply(&updated).await;
         h.apply(&requeued(&h, &updated)).await;
     }
-    let (change, _) = h.store.fetch_changes("a", "node").await.unwrap().entries[1];
+    let (change, _) = h.records().fetch_changes("a", "node").await.unwrap().entries[1];
     assert_eq!((change.delivery, change.rev, change.at), (failed.id, failed.rev, Some(h.now())));
     for _ in 0..2 {
         h.store.mark_published("a", vec![change]).await.unwrap();
@@ -66,7 +71,7 @@ async fn a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it(h: Harnes
     h.apply(&seen).await;
     h.apply(&next_revision(&seen, State::Accepted)).await;
     assert_eq!(h.unpublished_states("a").await, ["queued", "accepted"]);
-    let entries = h.store.fetch_changes("a:seen", "node").await.unwrap().entries;
+    let entries = h.records().fetch_changes("a:seen", "node").await.unwrap().entries;
     let changes: Vec<_> = entries.iter().map(|(change, _)| *change).collect();
     assert_eq!(changes.iter().map(|change| (change.rev, change.at)).collect::<Vec<_>>(), [(seen.rev, Some(h.now()))]);
     h.store.mark_published("a:seen", changes).await.unwrap();
@@ -91,6 +96,6 @@ async fn another_node_takes_over_once_the_first_stops_polling() {
     h.create(intent(&h, "k")).await;
     for (step_ms, node, expected) in [(0, "one", 1), (4_999, "other", 0), (1, "other", 1), (0, "one", 0)] {
         h.clock.step(step_ms);
-        assert_eq!(h.store.fetch_changes("a", node).await.unwrap().entries.len(), expected);
+        assert_eq!(h.records().fetch_changes("a", node).await.unwrap().entries.len(), expected);
     }
 }

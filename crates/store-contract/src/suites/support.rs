@@ -9,7 +9,7 @@ use belfry_core::ports::support::{CapUsage, DuplicateRequest, MAX_STORED_DUPLICA
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, KeyKind, Lane, NotificationId, Priority, State, UnixMs, derive_key};
 
-use super::on_every_store;
+use super::{on_every_store, with_every_record_moved};
 use crate::fixture::{DEDUP_WINDOW_MS, acme, ended, in_lane, intent, next_revision, notification_id, query_all};
 use crate::harness::{Harness, START};
 
@@ -21,8 +21,14 @@ on_every_store!(
     waiting_deliveries_are_listed_by_provider,
 );
 
+with_every_record_moved!(
+    notifications_are_found_by_event_id_and_trace_id,
+    a_provider_ref_finds_its_deliveries_in_any_assignment_order,
+);
+
 async fn search_ids(h: &Harness, query: SearchQuery) -> Vec<NotificationId> {
-    h.store.search(query).await.unwrap().records.iter().map(|record| record.notification.id).collect()
+    h.finish_and_move(&query).await;
+    h.records().search(query).await.unwrap().records.iter().map(|record| record.notification.id).collect()
 }
 
 async fn the_latest_duplicates_are_stored_and_purged_with_their_record(h: Harness) {
@@ -43,7 +49,7 @@ async fn the_latest_duplicates_are_stored_and_purged_with_their_record(h: Harnes
     let mut conflicting_intent = intent(&h, "k");
     conflicting_intent.notification.fingerprint.request_hash = "1e".repeat(32);
     h.accept(conflicting_intent).await;
-    assert_eq!(h.store.list_duplicates(notification_id("k")).await.unwrap(), expected[3..]);
+    assert_eq!(h.records().list_duplicates(notification_id("k")).await.unwrap(), expected[3..]);
 
     h.claim_and_finish(1, State::Delivered).await;
     h.clock.step(2 * DEDUP_WINDOW_MS);
@@ -51,7 +57,7 @@ async fn the_latest_duplicates_are_stored_and_purged_with_their_record(h: Harnes
         h.store.purge(PurgeRequest { now: h.now(), record_retention: Duration::ZERO, limit: 10 }).await.unwrap();
     assert_eq!(purge_counts.records, 1);
     h.create(intent(&h, "k")).await;
-    assert_eq!(h.store.list_duplicates(notification_id("k")).await.unwrap(), []);
+    assert_eq!(h.records().list_duplicates(notification_id("k")).await.unwrap(), []);
 }
 
 async fn notifications_are_found_by_event_id_and_trace_id(h: Harness) {

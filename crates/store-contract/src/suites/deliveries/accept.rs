@@ -8,7 +8,7 @@ use crate::fixture::{
     acme, claim_request, due_in, ended, in_collapse_group, in_lane, intent, intent_for, notification_id,
 };
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     an_accepted_intent_reads_back,
@@ -23,6 +23,8 @@ on_every_store!(
     collapse_versions_are_raised_and_never_lowered,
     a_newly_due_delivery_wakes_a_waiter,
 );
+
+with_every_record_moved!(a_new_intent_may_be_scheduled_or_ended_already,);
 
 fn expect_duplicate(result: AcceptResult) -> NotificationRecord {
     match result {
@@ -39,7 +41,7 @@ async fn an_accepted_intent_reads_back(h: Harness) {
     assert_eq!(record.notification, intent.notification);
     assert_eq!(record.deliveries, intent.deliveries);
     assert_eq!(record.duplicate_count, 0);
-    assert_eq!(h.store.get_inputs(intent.notification.id).await.unwrap(), Some(intent.inputs));
+    assert_eq!(h.records().get_inputs(intent.notification.id).await.unwrap(), Some(intent.inputs));
 }
 
 async fn the_message_key_is_the_same_at_accept_read_and_claim(h: Harness) {
@@ -72,7 +74,7 @@ async fn a_duplicate_gets_the_first_record_and_changes_only_its_count(h: Harness
         assert_eq!((&record.notification, &record.deliveries), (&original.notification, &original.deliveries));
         assert_eq!(h.load_record("k").await.unwrap(), record);
     }
-    assert_eq!(h.store.get_inputs(notification_id("k")).await.unwrap(), Some(original.inputs.clone()));
+    assert_eq!(h.records().get_inputs(notification_id("k")).await.unwrap(), Some(original.inputs.clone()));
     // A duplicate gets the record in its current state.
     let settled_delivery = h.claim_and_finish(1, State::Accepted).await;
     assert_eq!(expect_duplicate(h.accept(original).await).deliveries, [settled_delivery]);
@@ -109,7 +111,7 @@ async fn two_owners_with_one_key_are_two_intents(h: Harness) {
     h.create(intent_for(&h, "k", "other", 1)).await;
     let other_id = NotificationId::from_idempotency_key("other", "live", "keys", "k");
     assert_ne!(other_id, notification_id("k"));
-    assert_eq!(h.store.read(&acme(), other_id).await.unwrap(), None);
+    assert_eq!(h.records().read(&acme(), other_id).await.unwrap(), None);
     assert_eq!(h.load_record("k").await.unwrap().duplicate_count, 0);
 }
 

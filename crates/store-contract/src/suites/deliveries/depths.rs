@@ -3,7 +3,7 @@ use belfry_domain::{Delivery, Lane, Priority, State, UnixMs};
 
 use crate::fixture::{PARKED, claim_request, due_in, ended, in_lane, intent, intent_for, main_lane, requeued};
 use crate::harness::{Harness, START};
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     lane_depths_count_due_waiting_and_sending_deliveries,
@@ -11,9 +11,11 @@ on_every_store!(
     a_rerouted_delivery_counts_in_its_new_lane
 );
 
+with_every_record_moved!(unknown_and_parked_are_counted,);
+
 /// Returns the depths without empty lanes, which a store may list.
 pub async fn non_empty_depths(h: &Harness) -> QueueDepths {
-    let mut depths = h.store.queue_depths().await.unwrap();
+    let mut depths = h.records().queue_depths().await.unwrap();
     depths.lanes.retain(|lane| lane.waiting + lane.sending > 0);
     depths.lanes.sort_by(|a, b| a.lane.cmp(&b.lane));
     depths

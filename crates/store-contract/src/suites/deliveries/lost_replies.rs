@@ -5,7 +5,7 @@ use belfry_domain::State;
 
 use crate::fixture::{LEASE_MS, claim_request, ended, intent, next_revision, requeued};
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     accept_twice,
@@ -19,6 +19,8 @@ on_every_store!(
     reclaim_twice,
     purge_and_probe_twice,
 );
+
+with_every_record_moved!(settle_twice, apply_twice,);
 
 async fn accept_twice(h: Harness) {
     h.create(intent(&h, "k")).await;

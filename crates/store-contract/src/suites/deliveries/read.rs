@@ -3,7 +3,7 @@ use belfry_domain::{Delivery, DeliveryId, State, UnixMs};
 
 use crate::fixture::{acme, claim_request, ended, intent_for, next_revision, notification_id};
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     only_the_owner_reads_a_record,
@@ -14,15 +14,17 @@ on_every_store!(
     a_probe_is_written_and_read,
 );
 
+with_every_record_moved!(receipts_are_overdue_when_their_window_has_closed,);
+
 async fn only_the_owner_reads_a_record(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 1)).await;
     let delivery = h.load_record("k").await.unwrap().deliveries.remove(0);
     for (tenant, environment) in [("acme", "test"), ("other", "live"), ("", "")] {
         let foreign_owner = Owner { tenant: tenant.into(), environment: environment.into() };
-        assert_eq!(h.store.read(&foreign_owner, notification_id("k")).await.unwrap(), None);
-        assert_eq!(h.store.read_by_delivery(&foreign_owner, delivery.id).await.unwrap(), None);
+        assert_eq!(h.records().read(&foreign_owner, notification_id("k")).await.unwrap(), None);
+        assert_eq!(h.records().read_by_delivery(&foreign_owner, delivery.id).await.unwrap(), None);
     }
-    assert_eq!(h.store.read(&acme(), notification_id("absent")).await.unwrap(), None);
+    assert_eq!(h.records().read(&acme(), notification_id("absent")).await.unwrap(), None);
 }
 
 async fn a_record_is_found_by_each_of_its_deliveries(h: Harness) {
@@ -30,7 +32,7 @@ async fn a_record_is_found_by_each_of_its_deliveries(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 3)).await;
     let record = h.load_record("k").await.unwrap();
     for delivery in &record.deliveries {
-        assert_eq!(h.store.read_by_delivery(&acme(), delivery.id).await.unwrap().as_ref(), Some(&record));
+        assert_eq!(h.records().read_by_delivery(&acme(), delivery.id).await.unwrap().as_ref(), Some(&record));
     }
 }
 
@@ -38,15 +40,15 @@ async fn load_leaves_out_what_is_absent(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 2)).await;
     let mut stored = h.load_record("k").await.unwrap().deliveries;
     let absent_id = DeliveryId::new(notification_id("k"), "email", "nobody");
-    let mut loaded = h.store.load(vec![stored[1].id, absent_id, stored[0].id]).await.unwrap();
+    let mut loaded = h.records().load(vec![stored[1].id, absent_id, stored[0].id]).await.unwrap();
     loaded.sort_by_key(|delivery| delivery.id);
     stored.sort_by_key(|delivery| delivery.id);
     assert_eq!(loaded, stored);
-    assert_eq!(h.store.load(Vec::new()).await.unwrap(), []);
+    assert_eq!(h.records().load(Vec::new()).await.unwrap(), []);
 }
 
 async fn absent_inputs_are_none(h: Harness) {
-    assert_eq!(h.store.get_inputs(notification_id("absent")).await.unwrap(), None);
+    assert_eq!(h.records().get_inputs(notification_id("absent")).await.unwrap(), None);
 }
 
 async fn receipts_are_overdue_when_their_window_has_closed(h: Harness) {
@@ -60,7 +62,7 @@ async fn receipts_are_overdue_when_their_window_has_closed(h: Harness) {
         awaiting_receipt.push(next);
     }
     let overdue_deadlines = |ms, limit| {
-        let (store, now) = (h.store.clone(), UnixMs(h.now().0 + ms));
+        let (store, now) = (h.records(), UnixMs(h.now().0 + ms));
         async move {
             let deliveries = store.list_receipt_overdue(now, limit).await.unwrap();
             deliveries.into_iter().map(|delivery| delivery.receipt_until.unwrap().0 - now.0 + ms).collect::<Vec<_>>()

@@ -8,7 +8,7 @@ use crate::fixture::{
     query_by_recipient, to_recipient, with_template,
 };
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     results_are_paged_newest_first,
@@ -26,15 +26,29 @@ on_every_store!(
     a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range,
 );
 
+with_every_record_moved!(
+    results_are_paged_newest_first,
+    all_filters_must_match,
+    an_address_finds_each_record_once,
+    a_recipient_filter_finds_that_recipients_notifications,
+    the_state_filter_uses_the_state_of_the_notification,
+    search_never_returns_another_owners_notifications,
+    search_filters_by_template_version_and_accept_time,
+    search_by_ids_returns_them_in_the_given_order,
+);
+
 fn record_ids(records: &[belfry_domain::notification::NotificationRecord]) -> Vec<NotificationId> {
     records.iter().map(|record| record.notification.id).collect()
 }
 
 /// Collects the ids from all pages, and asserts that no page exceeds the limit.
 async fn search_all(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> {
+    if query.state.is_none() {
+        h.finish_and_move(&query).await;
+    }
     let mut found_ids = Vec::new();
     for _ in 0..1_000 {
-        let page = h.store.search(query.clone()).await.unwrap();
+        let page = h.records().search(query.clone()).await.unwrap();
         assert!(page.records.len() <= usize::from(query.limit));
         found_ids.extend(record_ids(&page.records));
         match page.next_cursor {
@@ -53,7 +67,7 @@ async fn results_are_paged_newest_first(h: Harness) {
         // Results are ordered by arrival, whatever the clock does.
         h.clock.step(if n % 2 == 0 { 10 } else { -50 });
     }
-    let page = h.store.search(SearchQuery { limit: 3, ..query_all(acme()) }).await.unwrap();
+    let page = h.records().search(SearchQuery { limit: 3, ..query_all(acme()) }).await.unwrap();
     assert_eq!(record_ids(&page.records), expected[..3]);
     // A notification accepted in between does not shift the pages.
     h.create(intent(&h, "late")).await;
@@ -128,7 +142,7 @@ async fn a_recipient_filter_finds_that_recipients_notifications(h: Harness) {
     );
     let address_hash = Some(format!("{:064x}", 2));
     assert_eq!(search_all(&h, SearchQuery { address_hash, ..query_by_recipient("user-42") }).await, [k3, k1, k0]);
-    let page = h.store.search(SearchQuery { limit: 2, ..query_by_recipient("user-42") }).await.unwrap();
+    let page = h.records().search(SearchQuery { limit: 2, ..query_by_recipient("user-42") }).await.unwrap();
     assert_eq!(page.records[0].notification.recipient.as_deref(), Some("user-42"));
     assert_eq!(search_all(&h, SearchQuery { after: page.next_cursor, ..query_by_recipient("user-42") }).await, [k0]);
     let owner = Owner { environment: "test".into(), ..acme() };
@@ -193,7 +207,7 @@ async fn a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
         assert_eq!((found_ids[0], found_ids[119]), (notification_id("k119"), notification_id("k0")));
     }
     // A cursor at the very end yields an empty last page.
-    let page = h.store.search(SearchQuery { limit: 100, after: Some(0), ..query_all(acme()) }).await.unwrap();
+    let page = h.records().search(SearchQuery { limit: 100, after: Some(0), ..query_all(acme()) }).await.unwrap();
     assert_eq!((page.records.len(), page.next_cursor), (0, None));
 }
 
@@ -257,13 +271,13 @@ async fn search_by_ids_returns_them_in_the_given_order(h: Harness) {
     let query = || SearchQuery { ids: Some(vec![id_a, absent_id, foreign_id, id_b, id_c]), ..query_all(acme()) };
     assert_eq!(search_all(&h, query()).await, [id_a, id_b, id_c]);
     // A page checks at most `limit` ids, whether or not they are found.
-    let first_page = h.store.search(SearchQuery { limit: 3, ..query() }).await.unwrap();
+    let first_page = h.records().search(SearchQuery { limit: 3, ..query() }).await.unwrap();
     assert_eq!((record_ids(&first_page.records), first_page.next_cursor), (vec![id_a], Some(3)));
     for limit in [1, 2, 4, 5] {
         assert_eq!(search_all(&h, SearchQuery { limit, ..query() }).await, [id_a, id_b, id_c], "{limit}");
     }
     assert_eq!(search_all(&h, SearchQuery { class: Some("receipt".into()), ..query() }).await, [id_c]);
-    let page_beyond_end = h.store.search(SearchQuery { after: Some(u64::MAX), ..query() }).await.unwrap();
+    let page_beyond_end = h.records().search(SearchQuery { after: Some(u64::MAX), ..query() }).await.unwrap();
     assert_eq!((page_beyond_end.records.len(), page_beyond_end.next_cursor), (0, None));
     assert_eq!(search_all(&h, SearchQuery { ids: Some(Vec::new()), ..query() }).await, []);
     // Many ids, spread over all shards.
@@ -282,18 +296,18 @@ async fn a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range(h: 
         h.store.accept(batch).await.unwrap();
     }
     let rare_query = SearchQuery { class: Some("rare".into()), ..query_all(acme()) };
-    let page = h.store.search(rare_query.clone()).await.unwrap();
+    let page = h.records().search(rare_query.clone()).await.unwrap();
     assert!(page.records.is_empty() && page.next_cursor.is_some(), "{:?}", page.next_cursor);
     assert_eq!(search_all(&h, rare_query).await, [notification_id("first")]);
     // The scan allows for a node's clock having been up to a day behind, and stops at records older than that.
     let accepted_from = |ms: i64| SearchQuery { accepted_from: Some(UnixMs(start.0 + ms)), ..query_all(acme()) };
-    let page_within_skew = h.store.search(accepted_from(DAY_MS)).await.unwrap();
+    let page_within_skew = h.records().search(accepted_from(DAY_MS)).await.unwrap();
     assert!(
         page_within_skew.records.is_empty() && page_within_skew.next_cursor.is_some(),
         "{:?}",
         page_within_skew.next_cursor
     );
-    let page_beyond_skew = h.store.search(accepted_from(DAY_MS + 1)).await.unwrap();
+    let page_beyond_skew = h.records().search(accepted_from(DAY_MS + 1)).await.unwrap();
     assert!(
         page_beyond_skew.records.is_empty() && page_beyond_skew.next_cursor.is_none(),
         "{:?}",
@@ -324,9 +338,9 @@ async fn a_phone_number_finds_the_latest_sms_of_each_owner(h: Harness) {
         chat.deliveries[0].channel = ChannelKind::Chat;
         h.create(chat).await;
     }
-    let latest_sms = h.store.latest_sms_to("ann").await.unwrap();
+    let latest_sms = h.records().latest_sms_to("ann").await.unwrap();
     let mut latest_sms: Vec<_> = latest_sms.into_iter().map(|(owner, sms)| (owner.tenant, sms.id)).collect();
     latest_sms.sort();
     assert_eq!(latest_sms, expected);
-    assert!(h.store.latest_sms_to("nobody").await.unwrap().is_empty());
+    assert!(h.records().latest_sms_to("nobody").await.unwrap().is_empty());
 }

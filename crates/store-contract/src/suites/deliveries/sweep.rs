@@ -3,7 +3,7 @@ use belfry_domain::{State, UnixMs};
 
 use crate::fixture::{LEASE, LEASE_MS, claim_request, ended, intent, intent_for, next_revision, requeued};
 use crate::harness::{Harness, START};
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     held_claims_are_listed_in_order_of_lease_expiry,
@@ -14,6 +14,11 @@ on_every_store!(
     reclaim_on_an_older_rev_returns_the_newer_record,
     after_a_reclaim_the_old_worker_is_stale,
     a_clock_that_steps_back_ends_no_claim_early,
+);
+
+with_every_record_moved!(
+    reclaim_rejects_a_claim_that_was_renewed_or_settled_since,
+    after_a_reclaim_the_old_worker_is_stale,
 );
 
 async fn active_claims(h: &Harness) -> Vec<ActiveClaim> {

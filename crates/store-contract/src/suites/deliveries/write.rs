@@ -7,7 +7,7 @@ use belfry_domain::{Delivery, DeliveryId, Lane, Priority, State};
 
 use crate::fixture::{acme, claim_request, ended, intent, intent_for, next_revision, query_all, requeued};
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::suites::{on_every_store, with_every_record_moved};
 
 on_every_store!(
     mark_attempted_records_that_the_call_is_about_to_be_made,
@@ -24,6 +24,13 @@ on_every_store!(
     each_item_of_a_batch_succeeds_or_fails_independently,
     an_item_of_a_batch_sees_the_writes_of_earlier_items,
     each_claim_of_a_batch_has_its_own_fence_and_lease,
+    a_notification_has_the_state_of_its_least_finished_delivery,
+);
+
+with_every_record_moved!(
+    settle_ends_the_claim_with_the_state,
+    apply_compares_the_rev,
+    writes_to_a_missing_delivery_report_not_found,
     a_notification_has_the_state_of_its_least_finished_delivery,
 );
 
@@ -172,8 +179,8 @@ async fn writes_to_a_missing_delivery_report_not_found(h: Harness) {
     assert_eq!(h.mark_attempted(&claim, 1).await, WriteResult::NotFound);
     assert_eq!(h.apply(&next).await, WriteResult::NotFound);
     assert!(!h.renew(&claim).await);
-    assert_eq!(h.store.load(vec![next.id]).await.unwrap(), []);
-    assert_eq!(h.store.read_by_delivery(&acme(), next.id).await.unwrap(), None);
+    assert_eq!(h.records().load(vec![next.id]).await.unwrap(), []);
+    assert_eq!(h.records().read_by_delivery(&acme(), next.id).await.unwrap(), None);
 }
 
 async fn each_item_of_a_batch_succeeds_or_fails_independently(h: Harness) {
@@ -209,8 +216,8 @@ async fn an_item_of_a_batch_sees_the_writes_of_earlier_items(h: Harness) {
         [WriteResult::Done, WriteResult::Done, WriteResult::Stale, WriteResult::Done]
     );
     let query = SearchQuery { state: Some(StateName::Accepted), ..query_all(acme()) };
-    assert_eq!(h.store.search(query).await.unwrap().records.len(), 1);
-    assert!(h.store.queue_depths().await.unwrap().lanes.iter().all(|lane| lane.waiting + lane.sending == 0));
+    assert_eq!(h.records().search(query).await.unwrap().records.len(), 1);
+    assert!(h.records().queue_depths().await.unwrap().lanes.iter().all(|lane| lane.waiting + lane.sending == 0));
 }
 
 /// All deliveries belong to one notification, so one script claims them. There are more of them than fit in Redis's

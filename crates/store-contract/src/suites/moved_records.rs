@@ -1,0 +1,326 @@
+//! Runs the record suites again with every finished record moved at once, and tests what only a store with history
+//! does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
+use belfry_core::observe::store_health::NoopHealthListener;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, WriteResult};
+use belfry_core::ports::history::UpsertResult;
+use belfry_core::ports::retention::{RecordVersion, RetentionStore as _};
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::delivery::StateName;
+use belfry_domain::{Delivery, NotificationId, State, UnixMs};
+use belfry_history::ArchiveView;
+use belfry_history::memory::MemoryHistory;
+use belfry_store_postgres::{PostgresHistory, PostgresOptions};
+use belfry_store_redis::client::RedisClient;
+use belfry_store_redis::keys::KeyNames;
+use belfry_store_redis::{Clocks, RedisStore, StoreClock};
+use belfry_store_sqlite::InlineStore;
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::redis::{shared, unique_node_marker};
+
+use super::with_every_record_moved;
+use crate::fixture::{
+    KEEP_CONTENT_MS, PARKED, acme, as_sms, ended, intent, next_revision, notification_id, query_all,
+    query_by_recipient, requeued, to_recipient,
+};
+use crate::harness::{Harness, ManualClock};
+use crate::moved::{HistoryParts, RECORD_RETENTION};
+
+with_every_record_moved!(
+    a_moved_record_is_read_whole_and_its_duplicates_are_counted,
+    a_write_restores_the_record_with_its_content,
+    one_cursor_pages_through_both_stores,
+    the_latest_sms_is_found_in_either_store,
+    content_and_record_expire_separately,
+    content_without_retention_is_never_copied,
+    an_erased_record_cannot_be_stored_again,
+    a_journal_entry_finds_its_moved_record,
+);
+
+async fn run_all_suites(new_harness: &dyn Fn() -> Harness) {
+    run_with_history(new_harness).await;
+    super::deliveries::run_with_history(new_harness).await;
+    super::journal::run_with_history(new_harness).await;
+    super::support::run_with_history(new_harness).await;
+}
+
+fn in_memory_with(history: &Arc<MemoryHistory>, has_archive: bool) -> Harness {
+    let clock = ManualClock::new();
+    Harness::with_history(InlineStore::open(clock.clone()), history.clone(), &clock, has_archive)
+}
+
+#[tokio::test]
+async fn the_suites_pass_on_sqlite_with_history_in_memory() {
+    run_all_suites(&|| in_memory_with(&Arc::default(), false)).await;
+}
+
+/// One test for all cases, because starting Postgres costs more than any of them.
+#[tokio::test]
+async fn the_suites_pass_on_redis_with_history_in_postgres() {
+    let postgres = PostgresServer::start();
+    let new_harness = || {
+        let (database, clock) = (postgres.create_database(), ManualClock::new());
+        let mut options = PostgresOptions::new(postgres.url_of(&database));
+        options.timeout = Duration::from_secs(600);
+        let live = RedisStore::new(
+            RedisClient::from_url(&shared()).unwrap(),
+            KeyNames::new(format!("moved-{database}"), 4),
+            Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) },
+            Arc::new(NoopHealthListener),
+            unique_node_marker(),
+        );
+        Harness::with_history(live, Arc::new(PostgresHistory::new(&options).unwrap()), &clock, false)
+    };
+    run_all_suites(&new_harness).await;
+}
+
+fn parts(h: &Harness) -> &HistoryParts {
+    h.history_parts().unwrap()
+}
+
+fn step(h: &Harness, duration: Duration) {
+    h.clock.step(duration.as_millis().try_into().unwrap());
+}
+
+async fn is_live(h: &Harness, key: &str) -> bool {
+    h.store.read(&acme(), notification_id(key)).await.unwrap().is_some()
+}
+
+async fn found_ids(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> {
+    let mut ids = Vec::new();
+    loop {
+        let page = h.records().search(query.clone()).await.unwrap();
+        assert!(page.records.len() <= usize::from(query.limit));
+        ids.extend(page.records.iter().map(|record| record.notification.id));
+        query.after = page.next_cursor;
+        if query.after.is_none() {
+            return ids;
+        }
+    }
+}
+
+async fn a_moved_record_is_read_whole_and_its_duplicates_are_counted(h: Harness) {
+    let id = notification_id("k");
+    h.create(intent(&h, "k")).await;
+    h.accept(intent(&h, "k")).await;
+    let delivered = h.claim_and_finish(1, State::Delivered).await;
+    assert!(!is_live(&h, "k").await);
+    let AcceptResult::Duplicate(record) = h.accept(intent(&h, "k")).await else { panic!("expected the record") };
+    assert_eq!((record.duplicate_count, &record.deliveries[0]), (2, &delivered));
+    let mut other_request = intent(&h, "k");
+    other_request.notification.fingerprint.request_hash = "1e".repeat(32);
+    assert!(matches!(h.accept(other_request).await, AcceptResult::Duplicate(same) if same == record));
+    assert_eq!(h.records().read_by_delivery(&acme(), delivered.id).await.unwrap(), Some(*record));
+    assert_eq!(h.records().list_duplicates(id).await.unwrap().len(), 2);
+    assert_eq!(h.records().get_inputs(id).await.unwrap(), Some(intent(&h, "k").inputs));
+    assert!(!is_live(&h, "k").await, "neither a read nor a duplicate restores the record");
+}
+
+async fn a_write_restores_the_record_with_its_content(h: Harness) {
+    let blob = AttachmentBlob { id: AttachmentId::new(&acme(), b"invoice"), content: b"invoice".as_slice().into() };
+    let mut new = to_recipient(intent(&h, "k"), "anna");
+    new.attachments = vec![blob.clone()];
+    let (id, inputs) = (new.notification.id, new.inputs.clone());
+    h.create(new).await;
+    let parked = h.claim_and_finish(1, PARKED).await;
+    assert_eq!(h.records().get_attachments(id, vec![blob.id]).await.unwrap(), [Some(b"invoice".to_vec())]);
+    assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 1);
+
+    assert_eq!(h.apply(&requeued(&h, &parked)).await, WriteResult::Done);
+    assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 0);
+    assert_eq!(h.store.get_attachments(id, vec![blob.id]).await.unwrap(), [Some(b"invoice".to_vec())]);
+    let in_state = |state| SearchQuery { state: Some(state), ..query_by_recipient("anna") };
+    assert_eq!(found_ids(&h, in_state(StateName::Parked)).await, [], "the outdated row must not match");
+    assert_eq!(found_ids(&h, in_state(StateName::Queued)).await, [id]);
+    assert_eq!(found_ids(&h, query_all(acme())).await, [id]);
+
+    let claim = h.claim_one(2).await;
+    assert_eq!(claim.inputs, Some(inputs));
+    h.settle(&claim, &ended(&h, &claim.delivery, State::Delivered)).await;
+    assert_eq!(found_ids(&h, in_state(StateName::Delivered)).await, [id]);
+    assert!(!is_live(&h, "k").await);
+}
+
+async fn one_cursor_pages_through_both_stores(h: Harness) {
+    let mut ids = Vec::new();
+    for index in 0..14 {
+        let new = intent(&h, &format!("k{index}"));
+        let cancelled = ended(&h, &new.deliveries[0], State::Cancelled);
+        ids.insert(0, new.notification.id);
+        h.create(new).await;
+        if index % 3 > 0 {
+            h.apply(&cancelled).await;
+        }
+        // This record is in both stores.
+        if index == 7 {
+            h.apply(&requeued(&h, &cancelled)).await;
+        }
+        h.clock.step(1);
+    }
+    for limit in [1, 2, 5, 14, 100] {
+        assert_eq!(found_ids(&h, SearchQuery { limit, ..query_all(acme()) }).await, ids, "{limit}");
+    }
+    let first_page = h.records().search(SearchQuery { limit: 4, ..query_all(acme()) }).await.unwrap();
+    h.finish_and_move(&query_all(acme())).await;
+    let rest = found_ids(&h, SearchQuery { after: first_page.next_cursor, ..query_all(acme()) }).await;
+    assert_eq!(rest, ids[first_page.records.len()..], "a cursor stays valid when records move");
+}
+
+async fn the_latest_sms_is_found_in_either_store(h: Harness) {
+    for key in ["older", "newer"] {
+        let sms = as_sms(intent(&h, key), "ann");
+        let delivery = sms.deliveries[0].clone();
+        h.create(sms).await;
+        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), delivery)]);
+        let accepted = h.claim_and_finish(h.now().0.unsigned_abs(), State::Accepted).await;
+        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), accepted)]);
+        h.clock.step(1);
+    }
+}
+
+async fn content_and_record_expire_separately(h: Harness) {
+    for (nonce, key, state) in [(1, "sent", State::Delivered), (2, "failed", State::Failed)] {
+        h.create(intent(&h, key)).await;
+        h.claim_and_finish(nonce, state).await;
+    }
+    let keep_content = Duration::from_millis(KEEP_CONTENT_MS);
+    step(&h, keep_content);
+    assert_eq!(h.records().get_inputs(notification_id("sent")).await.unwrap(), None);
+    assert!(h.records().get_inputs(notification_id("failed")).await.unwrap().is_some());
+
+    // The deduplication window has closed by now, but the record still makes a request a duplicate.
+    step(&h, RECORD_RETENTION - keep_content - Duration::from_millis(1));
+    let purge_request = || PurgeRequest { now: h.now(), record_retention: RECORD_RETENTION, limit: 100 };
+    h.records().purge(purge_request()).await.unwrap();
+    assert!(matches!(h.accept(intent(&h, "sent")).await, AcceptResult::Duplicate(_)));
+    h.clock.step(1);
+    assert_eq!((h.load_record("sent").await, found_ids(&h, query_all(acme())).await), (None, vec![]));
+    assert_eq!(h.records().search_including_expired(query_all(acme())).await.unwrap().records.len(), 2);
+
+    step(&h, Duration::from_secs(2 * 86_400));
+    h.records().purge(purge_request()).await.unwrap();
+    parts(&h).combined.expire_once().await.unwrap();
+    assert_eq!(parts(&h).history.get(&[notification_id("sent")]).await.unwrap(), [None]);
+    h.create(intent(&h, "sent")).await;
+}
+
+async fn content_without_retention_is_never_copied(h: Harness) {
+    let mut code = intent(&h, "code");
+    code.notification.keep_content_ms = 0;
+    h.create(code).await;
+    let claim = h.claim_one(1).await;
+    let receipt_until = Some(UnixMs(h.now().0 + 60_000));
+    h.settle(&claim, &Delivery { receipt_until, ..next_revision(&claim.delivery, State::Accepted) }).await;
+    let entry = parts(&h).history.get_entries(&[notification_id("code")]).await.unwrap().remove(0).unwrap();
+    assert_eq!(entry.content, None);
+}
+
+async fn an_erased_record_cannot_be_stored_again(h: Harness) {
+    let ids = [notification_id("k")];
+    h.create(to_recipient(intent(&h, "k"), "anna")).await;
+    let accepted = h.claim_and_finish(1, State::Accepted).await;
+    let outdated_version = RecordVersion::from_record(&h.load_record("k").await.unwrap());
+    let delivered = next_revision(&accepted, State::Delivered);
+    h.apply(&delivered).await;
+    assert_eq!(h.records().tombstone_records(vec![outdated_version]).await.unwrap(), [false]);
+
+    let slow_movers_copy = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+    let version = RecordVersion::from_record(&slow_movers_copy.row.record);
+    for _ in 0..2 {
+        assert_eq!(h.records().tombstone_records(vec![version]).await.unwrap(), [true]);
+    }
+    assert_eq!(parts(&h).history.upsert(&[slow_movers_copy]).await.unwrap(), [UpsertResult::Erased]);
+    assert_eq!(parts(&h).history.get_entries(&ids).await.unwrap(), [None]);
+    assert_eq!(found_ids(&h, query_by_recipient("anna")).await, []);
+    assert_eq!(h.apply(&next_revision(&delivered, State::Bounced)).await, WriteResult::NotFound);
+    assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
+}
+
+async fn a_journal_entry_finds_its_moved_record(h: Harness) {
+    h.store.register_sinks(vec!["sink".into()], Duration::from_secs(60)).await.unwrap();
+    h.create(intent(&h, "k")).await;
+    h.claim_and_finish(1, State::Delivered).await;
+    let entries = h.records().fetch_changes("sink", "node").await.unwrap().entries;
+    let records: Vec<_> = entries.into_iter().map(|(_, record)| record).collect();
+    assert_eq!(records, vec![Some(h.load_record("k").await.unwrap()); 2]);
+}
+
+#[tokio::test]
+async fn an_outage_affects_only_moved_records() {
+    let history = Arc::new(MemoryHistory::default());
+    let h = in_memory_with(&history, false);
+    h.create(intent(&h, "moved")).await;
+    let parked = h.claim_and_finish(1, PARKED).await;
+    let version = RecordVersion::from_record(&h.load_record("moved").await.unwrap());
+    h.records().queue_depths().await.unwrap();
+    history.set_available(false);
+
+    let store = h.records();
+    assert!(matches!(store.read(&acme(), version.id).await, Err(StoreError::Unavailable(_))));
+    assert!(store.load(vec![parked.id]).await.is_err() && store.search(query_all(acme())).await.is_err());
+    assert!(store.apply(vec![requeued(&h, &parked)]).await.is_err());
+    assert!(store.tombstone_records(vec![version]).await.is_err());
+    assert_eq!(store.queue_depths().await.unwrap().parked_count, 1, "the last known count is reported");
+    assert_eq!(h.load_record("absent").await, None);
+
+    let results = store.accept(vec![intent(&h, "moved"), intent(&h, "new")]).await.unwrap();
+    assert!(matches!(results[..], [AcceptResult::Tombstoned(_), AcceptResult::Created]));
+    let claim = h.claim_one(2).await;
+    assert_eq!(h.settle_in_place(&claim, &ended(&h, &claim.delivery, State::Accepted)).await, WriteResult::Done);
+    assert!(parts(&h).mover.move_once().await.is_err() && is_live(&h, "new").await);
+
+    history.set_available(true);
+    parts(&h).combined.probe_history().await.unwrap();
+    h.clock.step(60_000);
+    h.move_finished().await;
+    assert_eq!(history.entries().len(), 2);
+    assert!(matches!(h.accept(intent(&h, "moved")).await, AcceptResult::Duplicate(_)));
+}
+
+#[tokio::test]
+async fn a_restored_backup_learns_of_moved_and_erased_records() {
+    let history = Arc::new(MemoryHistory::default());
+    let (original, backup) = (in_memory_with(&history, false), in_memory_with(&history, false));
+    backup.create(intent(&backup, "erased")).await;
+    let claim = backup.claim_one(1).await;
+    backup.settle_in_place(&claim, &ended(&backup, &claim.delivery, State::Delivered)).await;
+    for (nonce, key) in [(1, "erased"), (2, "later")] {
+        original.create(intent(&original, key)).await;
+        original.claim_and_finish(nonce, State::Delivered).await;
+    }
+    let version = RecordVersion::from_record(&original.load_record("erased").await.unwrap());
+    original.records().tombstone_records(vec![version]).await.unwrap();
+
+    parts(&backup).combined.rebuild_tombstones(|reason| panic!("{reason}")).await.unwrap();
+    assert_eq!(backup.load_record("erased").await, None);
+    assert!(matches!(backup.accept(intent(&backup, "erased")).await, AcceptResult::Tombstoned(_)));
+    assert!(matches!(backup.accept(intent(&backup, "later")).await, AcceptResult::Duplicate(_)));
+    backup.create(intent(&backup, "new")).await;
+    let one_by_one = SearchQuery { limit: 1, ..query_all(acme()) };
+    assert_eq!(found_ids(&backup, one_by_one).await, ["new", "later"].map(notification_id));
+}
+
+#[tokio::test]
+async fn an_expired_row_stays_until_it_is_archived() {
+    let history = Arc::new(MemoryHistory::default());
+    let h = in_memory_with(&history, true);
+    h.create(intent(&h, "k")).await;
+    h.claim_and_finish(1, State::Delivered).await;
+    let record = h.load_record("k").await.unwrap();
+    let (archive, lease) = (ArchiveView::new(parts(&h).combined.clone()), Duration::from_secs(10));
+    for (elapsed, expected_count) in [(lease, 0), (RECORD_RETENTION, 1), (Duration::ZERO, 0), (lease, 1)] {
+        step(&h, elapsed);
+        parts(&h).combined.expire_once().await.unwrap();
+        let request = PurgeRequest { now: h.now(), record_retention: RECORD_RETENTION, limit: 10 };
+        let offered = archive.purge_keeping_records(request, lease).await.unwrap().records;
+        assert_eq!(offered, vec![record.clone(); expected_count]);
+    }
+    assert_eq!(history.entries()[0].content, None, "content does not wait for the archive");
+    assert_eq!(archive.tombstone_records(vec![RecordVersion::from_record(&record)]).await.unwrap(), [true]);
+    assert_eq!(history.entries(), []);
+}
