@@ -88,7 +88,7 @@ impl AppComponents {
 
     /// Unreachable in practice: without the `oidc` feature, configuration validation rejects `[oidc]`.
     #[cfg(not(feature = "oidc"))]
-    fn issuer(&self, _: OidcConfig) -> Option<Box<dyn IdentityProvider>> {
+    fn identity_provider(&self, _: OidcConfig) -> Option<Box<dyn IdentityProvider>> {
         None
     }
 
