@@ -15,6 +15,7 @@ pub mod mail_server;
 pub mod moto;
 pub mod policy;
 pub mod ports;
+pub mod postgres;
 pub mod programs;
 pub mod redis;
 pub mod rng;

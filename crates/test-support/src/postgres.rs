@@ -1,0 +1,189 @@
+//! Real Postgres and PgBouncer servers on loopback ports. Each exits with the process that started it, however that
+//! process ends. Starting Postgres takes about a second of CPU, so prefer several databases to several servers.
+
+use std::fs;
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::ports::free_ports;
+use crate::wait::wait_until;
+
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Makes a server cheap. Without `fsync`, a commit still survives a crash of the server, though not of the machine.
+const TEST_SETTINGS: &str = "
+fsync = off
+autovacuum = off
+shared_buffers = 16MB
+dynamic_shared_memory_type = mmap
+";
+
+/// Runs a command as an unprivileged user who owns the current folder, because neither server runs as root.
+const UNPRIVILEGED: &str = r#"
+export PATH="$PATH:/usr/sbin"
+if [ "$(id -u)" -eq 0 ]; then
+  chown -R nobody .
+  set -- setpriv --reuid nobody --regid nogroup --clear-groups "$@"
+fi
+"#;
+
+/// Runs a command until standard input is closed, and then sends it the signal `$0`.
+const UNTIL_STDIN_CLOSES: &str = r#"
+"$@" >>log 2>&1 </dev/null &
+read -r _
+kill "-$0" "$!"
+wait
+"#;
+
+/// Returns the path of a program of the newest Postgres that is installed.
+fn program(name: &str) -> PathBuf {
+    let versions = fs::read_dir("/usr/lib/postgresql").expect("Postgres is not installed: run scripts/prepare");
+    let paths = versions.map(|version| version.unwrap().path().join("bin").join(name));
+    paths.filter(|path| path.exists()).max().expect("Postgres is not installed: run scripts/prepare")
+}
+
+fn unprivileged(folder: &Path, script: &str, script_name: &str) -> Command {
+    let mut command = Command::new("bash");
+    command.arg("-c").arg(format!("{UNPRIVILEGED}{script}")).arg(script_name).current_dir(folder).env("LC_ALL", "C");
+    command
+}
+
+/// A running server, which is stopped on drop.
+struct Process(Child);
+
+impl Process {
+    fn start(folder: &Path, stop_signal: &str, server: &Path, args: &[&str]) -> Self {
+        let mut command = unprivileged(folder, UNTIL_STDIN_CLOSES, stop_signal);
+        command.arg(server).args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        Self(command.spawn().expect("failed to run bash"))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // Waiting closes the script's standard input.
+        self.0.wait().ok();
+    }
+}
+
+/// A server whose superuser is `postgres`.
+pub struct PostgresServer {
+    process: Option<Process>,
+    folder: TempDir,
+    port: u16,
+    database_count: AtomicU32,
+}
+
+impl PostgresServer {
+    /// Starts a server that trusts every connection.
+    pub fn start() -> Self {
+        Self::start_with("", &[])
+    }
+
+    /// Starts a server with more lines of `postgresql.conf`, and with files in its data folder, given by name and
+    /// content. A `pg_hba.conf` must trust the user `postgres`.
+    pub fn start_with(settings: &str, files: &[(&str, &str)]) -> Self {
+        let (folder, [port]) = (tempfile::tempdir().unwrap(), free_ports());
+        let output = unprivileged(folder.path(), r#"exec "$@""#, "initdb")
+            .arg(program("initdb"))
+            .args(["-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync"])
+            .output()
+            .expect("failed to run bash");
+        assert!(output.status.success(), "initdb failed: {output:?}");
+        let data = folder.path().join("data");
+        let listen = format!("listen_addresses = '127.0.0.1'\nport = {port}\nunix_socket_directories = ''");
+        fs::write(data.join("postgresql.conf"), format!("{listen}{TEST_SETTINGS}{settings}\n")).unwrap();
+        for (name, content) in files {
+            fs::write(data.join(name), content).unwrap();
+            fs::set_permissions(data.join(name), fs::Permissions::from_mode(0o600)).unwrap();
+        }
+        let mut server = Self { process: None, folder, port, database_count: AtomicU32::new(0) };
+        server.restart();
+        server
+    }
+
+    /// Stops the server as a crash would: without a checkpoint, and without finishing any transaction.
+    pub fn stop(&mut self) {
+        self.process = None;
+    }
+
+    /// Stops the server if it is running, and starts it with the same data and port.
+    pub fn restart(&mut self) {
+        self.stop();
+        self.process = Some(Process::start(self.folder.path(), "QUIT", &program("postgres"), &["-D", "data"]));
+        let description = format!("Postgres starts in {}", self.folder.path().display());
+        wait_until(&description, START_TIMEOUT, || self.psql("postgres", "SELECT 1").status.success().then_some(()));
+    }
+
+    pub const fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Returns the URL of the database `postgres`.
+    pub fn url(&self) -> String {
+        self.url_of("postgres")
+    }
+
+    pub fn url_of(&self, database: &str) -> String {
+        format!("postgres://postgres@127.0.0.1:{}/{database}", self.port)
+    }
+
+    /// Creates an empty database and returns its name.
+    pub fn create_database(&self) -> String {
+        let name = format!("test_{}", self.database_count.fetch_add(1, Ordering::Relaxed));
+        self.sql(&format!("CREATE DATABASE {name}"));
+        name
+    }
+
+    /// Runs statements in the database `postgres`. Returns one line per row, with `|` between columns.
+    pub fn sql(&self, statements: &str) -> String {
+        self.sql_in("postgres", statements)
+    }
+
+    pub fn sql_in(&self, database: &str, statements: &str) -> String {
+        let output = self.psql(database, statements);
+        assert!(output.status.success(), "{statements}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    }
+
+    fn psql(&self, database: &str, statements: &str) -> Output {
+        let mut command = Command::new(program("psql"));
+        command.args(["-qAtXw", "-v", "ON_ERROR_STOP=1", "-c", statements]).arg(self.url_of(database));
+        command.output().expect("failed to run psql")
+    }
+}
+
+/// PgBouncer in transaction mode. It resets a server connection after every transaction, so a client that relies on
+/// session state fails every time.
+pub struct PgBouncer {
+    _process: Process,
+    _folder: TempDir,
+    port: u16,
+}
+
+impl PgBouncer {
+    pub fn start(server: &PostgresServer) -> Self {
+        let (folder, [port]) = (tempfile::tempdir().unwrap(), free_ports());
+        let config = format!(
+            "[databases]\n* = host=127.0.0.1 port={} user=postgres\n\
+             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n\
+             pool_mode = transaction\ndefault_pool_size = 2\nserver_reset_query_always = 1\n",
+            server.port
+        );
+        fs::write(folder.path().join("pgbouncer.ini"), config).unwrap();
+        let process = Process::start(folder.path(), "KILL", Path::new("pgbouncer"), &["pgbouncer.ini"]);
+        let description = "PgBouncer starts (scripts/prepare installs it)";
+        wait_until(description, START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port)).ok());
+        Self { _process: process, _folder: folder, port }
+    }
+
+    pub fn url_of(&self, database: &str) -> String {
+        format!("postgres://postgres@127.0.0.1:{}/{database}", self.port)
+    }
+}
