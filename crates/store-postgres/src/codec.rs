@@ -1,0 +1,136 @@
+//! The encoding of records, inputs and duplicate logs. The first byte names the format.
+//!
+//! Records and duplicate logs are JSON with the same stable field names as in SQLite.
+
+use belfry_core::ports::support::DuplicateRequest;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{Key, NotificationId, UnixMs};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::{Error, Result};
+
+/// The text itself.
+const FORMAT_PLAIN: u8 = 0;
+/// The text's length (four bytes, big endian) and an LZ4 block compressed with [`DICTIONARY`].
+const FORMAT_LZ4: u8 = 1;
+/// Text that most records share. It must never change; a new dictionary needs a new format.
+const DICTIONARY: &[u8] = include_bytes!("dictionary-1.txt");
+/// Longer texts are not compressed, so a greater length is corrupt.
+const MAX_COMPRESSED_TEXT_BYTES: usize = 64 << 20;
+
+/// A duplicate request's time, entry point and requester.
+type StoredDuplicate = (UnixMs, String, Option<String>);
+
+pub(crate) fn encode_text(text: &str) -> Vec<u8> {
+    if text.len() <= MAX_COMPRESSED_TEXT_BYTES {
+        let block = lz4_flex::block::compress_with_dict(text.as_bytes(), DICTIONARY);
+        if block.len() + 4 < text.len() {
+            return [&[FORMAT_LZ4][..], &(text.len() as u32).to_be_bytes(), &block].concat();
+        }
+    }
+    [&[FORMAT_PLAIN][..], text.as_bytes()].concat()
+}
+
+pub(crate) fn decode_text(bytes: &[u8]) -> Result<String> {
+    let text = match bytes {
+        [FORMAT_PLAIN, text @ ..] => Some(text.to_vec()),
+        [FORMAT_LZ4, rest @ ..] => decompress(rest),
+        _ => return Err(Error::Corrupt("a value in an unknown format")),
+    };
+    text.and_then(|text| String::from_utf8(text).ok()).ok_or(Error::Corrupt("a damaged value"))
+}
+
+fn decompress(bytes: &[u8]) -> Option<Vec<u8>> {
+    let (length, block) = bytes.split_first_chunk::<4>()?;
+    let length = Some(u32::from_be_bytes(*length) as usize).filter(|length| *length <= MAX_COMPRESSED_TEXT_BYTES)?;
+    lz4_flex::block::decompress_with_dict(block, length, DICTIONARY).ok()
+}
+
+fn encode_json(value: &impl Serialize) -> Result<Vec<u8>> {
+    serde_json::to_string(value).map(|json| encode_text(&json)).map_err(|_| Error::Corrupt("a record"))
+}
+
+/// The parser's message is dropped, because it quotes values.
+fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    serde_json::from_str(&decode_text(bytes)?).map_err(|_| Error::Corrupt("a record"))
+}
+
+pub(crate) fn encode_record(record: &NotificationRecord) -> Result<Vec<u8>> {
+    encode_json(record)
+}
+
+pub(crate) fn decode_record(bytes: &[u8]) -> Result<NotificationRecord> {
+    decode_json(bytes)
+}
+
+/// An empty log is stored as NULL.
+pub(crate) fn encode_duplicates(duplicates: &[DuplicateRequest]) -> Result<Option<Vec<u8>>> {
+    let stored: Vec<StoredDuplicate> = duplicates
+        .iter()
+        .map(|request| (request.at, request.entry_point.name().to_owned(), request.requested_by.clone()))
+        .collect();
+    (!stored.is_empty()).then(|| encode_json(&stored)).transpose()
+}
+
+/// Omits requests whose entry point only a newer version knows.
+pub(crate) fn decode_duplicates(bytes: Option<&[u8]>) -> Result<Vec<DuplicateRequest>> {
+    let stored: Vec<StoredDuplicate> = bytes.map(decode_json).transpose()?.unwrap_or_default();
+    let to_request = |(at, entry_point, requested_by): StoredDuplicate| {
+        Some(DuplicateRequest { at, entry_point: entry_point.parse().ok()?, requested_by })
+    };
+    Ok(stored.into_iter().filter_map(to_request).collect())
+}
+
+pub(crate) fn encode_ids(ids: &[NotificationId]) -> Vec<&[u8]> {
+    ids.iter().map(|id| id.0.as_bytes().as_slice()).collect()
+}
+
+pub(crate) fn decode_id(bytes: &[u8]) -> Result<NotificationId> {
+    bytes.try_into().map(|bytes| NotificationId(Key::from_bytes(bytes))).map_err(|_| Error::Corrupt("an id"))
+}
+
+#[cfg(test)]
+mod tests {
+    use belfry_core::ports::StoreError;
+    use belfry_domain::timeline::EntryPoint;
+    use sha2::{Digest, Sha256};
+
+    use super::*;
+
+    fn decode(bytes: &[u8]) -> std::result::Result<String, StoreError> {
+        Ok(decode_text(bytes)?)
+    }
+
+    #[test]
+    fn stored_formats_never_change() {
+        assert_eq!(belfry_domain::hex(&Sha256::digest(DICTIONARY)[..8]), "7026d046f26cf20f");
+        assert_eq!(decode(b"\x00text").unwrap(), "text");
+        // A copy of the dictionary's last eight bytes, and five literal ones.
+        assert_eq!(decode(b"\x01\x00\x00\x00\x0d\x04\x08\x00\x50 more").unwrap(), "eats\":0} more");
+
+        let log = decode_duplicates(Some(&b"\x00[[5,\"http\",\"key_1\"],[6,\"newer\",null]]"[..]));
+        let expected =
+            DuplicateRequest { at: UnixMs(5), entry_point: EntryPoint::Http, requested_by: Some("key_1".into()) };
+        assert_eq!(log.ok(), Some(vec![expected]));
+    }
+
+    #[test]
+    fn text_round_trips_in_the_shorter_format() {
+        for (text, format) in
+            [(String::new(), FORMAT_PLAIN), ("a\0ü".into(), FORMAT_PLAIN), ("ab".repeat(99), FORMAT_LZ4)]
+        {
+            let encoded = encode_text(&text);
+            assert_eq!((encoded[0], decode(&encoded).unwrap()), (format, text));
+        }
+    }
+
+    #[test]
+    fn damaged_values_are_corrupt() {
+        for bytes in
+            [&b""[..], b"\x07text", b"\x00\xff", b"\x01\x00", b"\x01\xff\xff\xff\xff\x00", b"\x01\x00\x00\x00\x09\xf0"]
+        {
+            assert!(matches!(decode(bytes), Err(StoreError::Corrupt(_))), "{bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Errors, and their conversion to messages that contain no stored data or credentials.
+
+use std::error::Error as _;
+
+use belfry_core::ports::StoreError;
+use tokio_postgres::error::SqlState;
+
+/// The SQLSTATE classes whose messages describe the server, the connection or the schema. Others may quote a value.
+const CLASSES_WITHOUT_VALUES: [&str; 11] = ["08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "55", "57"];
+
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+pub(crate) enum Error {
+    Driver(tokio_postgres::Error),
+    /// What was being waited for.
+    Timeout(&'static str),
+    /// What could not be decoded or encoded.
+    Corrupt(&'static str),
+    /// The schema version that this build cannot use.
+    NewerSchema(i32),
+}
+
+impl Error {
+    pub fn has_code(&self, code: &SqlState) -> bool {
+        matches!(self, Self::Driver(error) if error.code() == Some(code))
+    }
+}
+
+impl From<tokio_postgres::Error> for Error {
+    fn from(error: tokio_postgres::Error) -> Self {
+        Self::Driver(error)
+    }
+}
+
+impl From<Error> for StoreError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe(&error))),
+            Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}")),
+            Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres")),
+            Error::NewerSchema(version) => Self::Unavailable(format!(
+                "Postgres: the history schema has version {version}, which needs a newer version of Belfry"
+            )),
+        }
+    }
+}
+
+/// Leaves out the server's detail fields, which quote rows.
+fn describe(error: &tokio_postgres::Error) -> String {
+    let Some(db_error) = error.as_db_error() else {
+        return error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));
+    };
+    let code = db_error.code().code();
+    if CLASSES_WITHOUT_VALUES.iter().any(|class| code.starts_with(class)) {
+        format!("{} (SQLSTATE {code})", db_error.message())
+    } else {
+        format!("a statement failed with SQLSTATE {code}; see the server's log")
+    }
+}

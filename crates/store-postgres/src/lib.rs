@@ -1,0 +1,25 @@
+//! The history store: finished records in Postgres 14 or later.
+//!
+//! Every call is one transaction and leaves no session state, so PgBouncer in transaction mode works. The tables are
+//! described in `migrations/`, and the design in `docs/decisions/0053-postgres-history-store.md`.
+
+mod attachments;
+mod codec;
+mod error;
+mod expiry;
+mod migrations;
+mod options;
+mod partitions;
+mod pool;
+mod read;
+mod search;
+mod sql;
+mod store;
+mod terms;
+mod tls;
+mod tombstones;
+mod update;
+mod upsert;
+
+pub use options::{InvalidOption, PostgresOptions};
+pub use store::PostgresHistory;

@@ -1,0 +1,48 @@
+//! Creates and upgrades the schema.
+
+use tokio_postgres::types::Type;
+
+use crate::error::{Error, Result};
+use crate::pool::{Lock, Pool, Priority};
+
+struct Migration {
+    version: i32,
+    /// Whether builds that do not know this migration must refuse the schema.
+    is_breaking: bool,
+    statements: &'static str,
+}
+
+/// Append only. They run in one transaction under the usual timeout, so none may rewrite or index a large table.
+const MIGRATIONS: &[Migration] =
+    &[Migration { version: 1, is_breaking: true, statements: include_str!("migrations/1.sql") }];
+
+const CREATE_TABLE: &str = "
+    CREATE TABLE belfry_migrations (
+        version integer PRIMARY KEY, is_breaking boolean NOT NULL, applied_at timestamptz NOT NULL DEFAULT now())";
+
+/// Applies the migrations that the database lacks. Nodes that start together take turns.
+pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
+    let transaction = pool.begin(Priority::Request).await?;
+    transaction.lock(Lock::Schema).await?;
+    if !transaction.table_exists("belfry_migrations").await? {
+        transaction.execute_script(CREATE_TABLE).await?;
+    }
+    let mut applied_version = 0;
+    for row in transaction.query("SELECT version, is_breaking FROM belfry_migrations", &[]).await? {
+        let (version, is_breaking): (i32, bool) = (row.try_get(0)?, row.try_get(1)?);
+        if is_breaking && MIGRATIONS.iter().all(|migration| migration.version < version) {
+            return Err(Error::NewerSchema(version));
+        }
+        applied_version = applied_version.max(version);
+    }
+    for migration in MIGRATIONS {
+        if migration.version > applied_version {
+            transaction.execute_script(migration.statements).await?;
+            let insert = "INSERT INTO belfry_migrations (version, is_breaking) VALUES ($1, $2)";
+            transaction
+                .execute(insert, &[(&migration.version, Type::INT4), (&migration.is_breaking, Type::BOOL)])
+                .await?;
+        }
+    }
+    transaction.commit().await
+}

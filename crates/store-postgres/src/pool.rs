@@ -1,0 +1,219 @@
+//! A bounded connection pool that hands out transactions.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use belfry_domain::NotificationId;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::task::JoinSet;
+use tokio_postgres::config::SslMode as DriverMode;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Config, Row};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use crate::error::{Error, Result};
+use crate::options::{InvalidOption, PostgresOptions};
+use crate::sql;
+use crate::tls::{self, SslMode};
+
+/// Every statement is written for index scans and nested loops. The planner would often choose otherwise for a
+/// partition that has no statistics yet, or a key that is far more common than most. A record is deleted from the live
+/// store once it is committed here, so commits wait for the disk even if the server's default does not.
+const TRANSACTION_SETTINGS: &str = "
+    SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_sort = off;
+    SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; SET LOCAL enable_material = off;
+    SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0;
+    SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'";
+
+/// A statement's parameter with its type, which lets the driver use an unnamed statement and one round trip.
+pub(crate) type Param<'a> = (&'a (dyn ToSql + Sync), Type);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    /// A request is waiting for the result.
+    Request,
+    /// Limited to half of the connections.
+    Background,
+}
+
+/// The first key of a transaction-level advisory lock. Take them in this order.
+#[derive(Clone, Copy)]
+pub(crate) enum Lock {
+    /// Migrations and the creation of partitions.
+    Schema = 0x4245_4c01,
+    Expiry = 0x4245_4c02,
+    /// All rows of one notification id.
+    Notification = 0x4245_4c03,
+    /// Adding and deleting attachments.
+    Attachments = 0x4245_4c04,
+}
+
+struct Connection {
+    client: Client,
+    /// Dropping it closes the socket.
+    _driver: JoinSet<()>,
+}
+
+pub(crate) struct Pool {
+    config: Config,
+    ssl_mode: SslMode,
+    tls: MakeRustlsConnect,
+    timeout: Duration,
+    begin_statements: String,
+    slots: Semaphore,
+    background_slots: Semaphore,
+    idle: Mutex<Vec<Connection>>,
+}
+
+impl Pool {
+    pub fn new(options: &PostgresOptions) -> std::result::Result<Self, InvalidOption> {
+        let (config, ssl_mode) = options.parse()?;
+        // The server enforces the timeout too, so that a statement or a hung node's locks do not outlive the call.
+        let timeout_ms = i32::try_from(options.timeout.as_millis()).unwrap_or(i32::MAX);
+        Ok(Self {
+            config,
+            ssl_mode,
+            tls: tls::connector(ssl_mode, options.ca_pem.as_deref())?,
+            timeout: options.timeout,
+            begin_statements: format!(
+                "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout_ms}; \
+                 SET LOCAL idle_in_transaction_session_timeout = {timeout_ms}; {TRANSACTION_SETTINGS}"
+            ),
+            slots: Semaphore::new(options.max_connections),
+            background_slots: Semaphore::new(options.max_connections / 2),
+            idle: Mutex::default(),
+        })
+    }
+
+    pub async fn begin(&self, priority: Priority) -> Result<Transaction<'_>> {
+        let begin = async {
+            let background_slot = match priority {
+                Priority::Request => None,
+                Priority::Background => self.background_slots.acquire().await.ok(),
+            };
+            let slot = self.slots.acquire().await.ok();
+            let connection = self.begin_on_any_connection().await?;
+            Ok::<_, Error>(Transaction { pool: self, connection, _slots: [slot, background_slot] })
+        };
+        tokio::time::timeout(self.timeout, begin).await.map_err(|_| Error::Timeout("a connection"))?
+    }
+
+    /// Discards idle connections that have broken, so that the first call after a restart of the server succeeds.
+    async fn begin_on_any_connection(&self) -> Result<Connection> {
+        while let Some(connection) = self.take_idle() {
+            if connection.client.batch_execute(&self.begin_statements).await.is_ok() {
+                return Ok(connection);
+            }
+        }
+        let (first_mode, second_mode) = self.ssl_mode.attempts();
+        let connection = match (self.connect(first_mode).await, second_mode) {
+            (Err(error), Some(mode)) if error.has_code(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
+                self.connect(mode).await.map_err(|_| error)?
+            }
+            (result, _) => result?,
+        };
+        connection.client.batch_execute(&self.begin_statements).await?;
+        Ok(connection)
+    }
+
+    async fn connect(&self, mode: DriverMode) -> Result<Connection> {
+        let mut config = self.config.clone();
+        config.ssl_mode(mode);
+        let (client, connection) = config.connect(self.tls.clone()).await?;
+        let mut driver = JoinSet::new();
+        // If the connection fails, so does the client's next call.
+        driver.spawn(async move {
+            connection.await.ok();
+        });
+        Ok(Connection { client, _driver: driver })
+    }
+
+    fn take_idle(&self) -> Option<Connection> {
+        self.idle_connections().pop()
+    }
+
+    fn idle_connections(&self) -> MutexGuard<'_, Vec<Connection>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// An open transaction. Only [`Self::commit`] returns the connection to the pool. After an error or a cancellation it
+/// is closed, which rolls the transaction back.
+pub(crate) struct Transaction<'a> {
+    pool: &'a Pool,
+    connection: Connection,
+    _slots: [Option<SemaphorePermit<'a>>; 2],
+}
+
+impl Transaction<'_> {
+    pub async fn query(&self, statement: &str, params: &[Param<'_>]) -> Result<Vec<Row>> {
+        self.with_timeout(self.connection.client.query_typed(statement, params)).await
+    }
+
+    pub async fn query_one(&self, statement: &str, params: &[Param<'_>]) -> Result<Row> {
+        self.query(statement, params).await?.pop().ok_or(Error::Corrupt("a query result"))
+    }
+
+    /// Returns the number of rows affected.
+    pub async fn execute(&self, statement: &str, params: &[Param<'_>]) -> Result<u64> {
+        self.with_timeout(self.connection.client.execute_typed(statement, params)).await
+    }
+
+    /// Runs several statements that have no parameters.
+    pub async fn execute_script(&self, statements: &str) -> Result<()> {
+        self.with_timeout(self.connection.client.batch_execute(statements)).await
+    }
+
+    pub async fn table_exists(&self, name: &str) -> Result<bool> {
+        Ok(!self.query(sql::FIND_TABLE, &[(&name, Type::TEXT)]).await?.is_empty())
+    }
+
+    /// Waits for the lock. Later statements see everything that its previous holder committed.
+    pub async fn lock(&self, lock: Lock) -> Result<()> {
+        self.lock_keys(lock, vec![0]).await
+    }
+
+    pub async fn try_lock(&self, lock: Lock) -> Result<bool> {
+        Ok(self.query_one(sql::TRY_LOCK, &[(&(lock as i32), Type::INT4)]).await?.try_get(0)?)
+    }
+
+    /// Excludes other writers of these ids, whether or not they have a row yet.
+    pub async fn lock_notifications(&self, ids: &[NotificationId]) -> Result<()> {
+        let lock_key = |id: &NotificationId| {
+            let [.., first, second, third, fourth] = *id.0.as_bytes();
+            i32::from_be_bytes([first, second, third, fourth])
+        };
+        let keys = ids.iter().map(lock_key).collect();
+        self.lock_keys(Lock::Notification, keys).await
+    }
+
+    async fn lock_keys(&self, lock: Lock, mut keys: Vec<i32>) -> Result<()> {
+        // A common order prevents deadlocks.
+        keys.sort_unstable();
+        self.query(sql::LOCK, &[(&(lock as i32), Type::INT4), (&keys, Type::INT4_ARRAY)]).await.map(drop)
+    }
+
+    pub async fn commit(self) -> Result<()> {
+        self.execute_script("COMMIT").await?;
+        self.pool.idle_connections().push(self.connection);
+        Ok(())
+    }
+
+    async fn with_timeout<T>(
+        &self,
+        call: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
+    ) -> Result<T> {
+        let Ok(result) = tokio::time::timeout(self.pool.timeout, call).await else {
+            // If the server has vanished, each idle connection would take as long to fail.
+            self.pool.idle_connections().clear();
+            return Err(Error::Timeout("a statement"));
+        };
+        let is_standby = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION);
+        if result.as_ref().is_err_and(is_standby) {
+            // After a failover, only new connections find the new primary.
+            self.pool.idle_connections().clear();
+        }
+        Ok(result?)
+    }
+}

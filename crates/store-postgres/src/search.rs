@@ -1,0 +1,86 @@
+//! Search: scans the index of the most selective filter, newest first, and applies the other filters along the way. One
+//! call examines a bounded number of records.
+
+use belfry_core::ports::history::HistoryPage;
+use belfry_core::ports::search::{MAX_SCANNED_RECORDS, SearchQuery};
+use belfry_domain::UnixMs;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+
+use crate::error::Result;
+use crate::pool::{Param, Priority, Transaction};
+use crate::read::readable_rows;
+use crate::sql;
+use crate::store::PostgresHistory;
+use crate::terms::Terms;
+
+/// The length of a period in `belfry_accept_periods`. It is part of the stored format.
+const PERIOD_MS: i64 = 300_000;
+
+pub(crate) const fn period_of(accepted_at_ms: i64) -> i64 {
+    accepted_at_ms.div_euclid(PERIOD_MS)
+}
+
+/// Returns the first and last accept times that the query allows.
+fn time_range(query: &SearchQuery) -> (i64, i64) {
+    let last = query.accepted_until.map_or(i64::MAX, |until| until.0.saturating_sub(1));
+    (query.accepted_from.map_or(i64::MIN, |from| from.0), last)
+}
+
+/// Returns the lowest and highest positions that can match. The range may be empty.
+async fn position_range(transaction: &Transaction<'_>, query: &SearchQuery) -> Result<(i64, i64)> {
+    let below_cursor = query.after.and_then(|after| i64::try_from(after).ok()).map_or(i64::MAX, |after| after - 1);
+    if query.accepted_from.is_none() && query.accepted_until.is_none() {
+        return Ok((0, below_cursor));
+    }
+    let (first_ms, last_ms) = time_range(query);
+    let (first, last) = (period_of(first_ms), period_of(last_ms));
+    let row = transaction.query_one(sql::POSITIONS_OF_PERIODS, &[(&first, Type::INT8), (&last, Type::INT8)]).await?;
+    let (lowest, highest): (Option<i64>, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
+    Ok((lowest.unwrap_or(0), highest.unwrap_or(-1).min(below_cursor)))
+}
+
+/// Builds a page from up to `limit + 1` results of [`sql::search`].
+fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<HistoryPage> {
+    let has_extra_row = rows.len() > limit;
+    rows.truncate(limit);
+    let Some(last) = rows.last() else { return Ok(HistoryPage::default()) };
+    let (last_position, reached_scan_limit): (i64, bool) = (last.try_get("position")?, last.try_get(4)?);
+    let mut matches = readable_rows(&rows);
+    matches.retain(|row| query.matches(&row.record));
+    let next_cursor = (has_extra_row || reached_scan_limit).then_some(last_position.cast_unsigned());
+    Ok(HistoryPage { rows: matches, next_cursor })
+}
+
+impl PostgresHistory {
+    pub(crate) async fn search_page(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
+        let terms = Terms::of_query(query);
+        let excluded: Vec<i64> = query.excluded_classes.iter().map(|class| terms.class_attribute(class)).collect();
+        let (candidates, index_key) = match terms.keys.first() {
+            Some(key) => (sql::CANDIDATES_BY_KEY, *key),
+            None => (sql::CANDIDATES_BY_OWNER, terms.owner),
+        };
+        let (first_ms, last_ms) = time_range(query);
+        let limit = query.limit.clamp(1, 100);
+        let (scan_limit, row_limit) = (MAX_SCANNED_RECORDS as i64, i64::from(limit) + 1);
+
+        let transaction = self.begin(Priority::Request).await?;
+        let (lowest_position, highest_position) = position_range(&transaction, query).await?;
+        let params: [Param<'_>; 11] = [
+            (&index_key, Type::INT8),
+            (&lowest_position, Type::INT8),
+            (&highest_position, Type::INT8),
+            (&now.0, Type::INT8),
+            (&scan_limit, Type::INT8),
+            (&terms.keys, Type::INT8_ARRAY),
+            (&terms.attributes, Type::INT8_ARRAY),
+            (&excluded, Type::INT8_ARRAY),
+            (&first_ms, Type::INT8),
+            (&last_ms, Type::INT8),
+            (&row_limit, Type::INT8),
+        ];
+        let rows = transaction.query(&sql::search(candidates), &params).await?;
+        transaction.commit().await?;
+        to_page(query, rows, usize::from(limit))
+    }
+}

@@ -1,0 +1,135 @@
+//! The store, and its implementation of [`HistoryStore`].
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::history::{
+    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryPage, HistoryRow, HistoryStore, MovedDuplicate,
+    RowVersion, TombstonePage, UpsertResult,
+};
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::{DeliveryId, NotificationId, UnixMs};
+use tokio_postgres::Row;
+
+use crate::options::{InvalidOption, PostgresOptions};
+use crate::partitions::PartitionCache;
+use crate::pool::{Param, Pool, Priority, Transaction};
+use crate::{error, migrations};
+
+pub struct PostgresHistory {
+    pub(crate) pool: Pool,
+    pub(crate) partitions: PartitionCache,
+    is_migrated: AtomicBool,
+}
+
+impl PostgresHistory {
+    /// Creates the store without connecting. The first call that reaches the server migrates the schema.
+    ///
+    /// # Errors
+    /// The first invalid setting.
+    pub fn new(options: &PostgresOptions) -> Result<Self, InvalidOption> {
+        Ok(Self {
+            pool: Pool::new(options)?,
+            partitions: PartitionCache::default(),
+            is_migrated: AtomicBool::new(false),
+        })
+    }
+
+    pub(crate) async fn ensure_migrated(&self) -> error::Result<()> {
+        if !self.is_migrated.load(Ordering::Acquire) {
+            migrations::migrate(&self.pool).await?;
+            self.is_migrated.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn begin(&self, priority: Priority) -> error::Result<Transaction<'_>> {
+        self.ensure_migrated().await?;
+        self.pool.begin(priority).await
+    }
+
+    /// Runs one statement in a transaction of its own.
+    pub(crate) async fn query(&self, priority: Priority, sql: &str, params: &[Param<'_>]) -> error::Result<Vec<Row>> {
+        let transaction = self.begin(priority).await?;
+        let rows = transaction.query(sql, params).await?;
+        transaction.commit().await?;
+        Ok(rows)
+    }
+}
+
+/// Runs the call, unless its batch is empty.
+async fn unless_empty<I, T: Default>(
+    batch: &[I],
+    call: impl Future<Output = error::Result<T>>,
+) -> Result<T, StoreError> {
+    if batch.is_empty() { Ok(T::default()) } else { Ok(call.await?) }
+}
+
+#[async_trait]
+impl HistoryStore for PostgresHistory {
+    async fn probe(&self) -> Result<(), StoreError> {
+        Ok(self.begin(Priority::Request).await?.commit().await?)
+    }
+
+    async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>, StoreError> {
+        unless_empty(entries, self.upsert_entries(entries)).await
+    }
+
+    async fn get(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
+        unless_empty(ids, self.read_rows(ids)).await
+    }
+
+    async fn get_by_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
+        unless_empty(ids, self.read_rows_by_delivery(ids)).await
+    }
+
+    async fn get_entries(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryEntry>>, StoreError> {
+        unless_empty(ids, self.read_entries(ids)).await
+    }
+
+    async fn record_duplicates(&self, batch: &[MovedDuplicate]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
+        unless_empty(batch, self.count_duplicates(batch)).await
+    }
+
+    async fn search(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage, StoreError> {
+        Ok(self.search_page(query, now).await?)
+    }
+
+    async fn latest_sms_to(&self, address_hash: &str, now: UnixMs) -> Result<Vec<HistoryRow>, StoreError> {
+        Ok(self.read_latest_sms(address_hash, now).await?)
+    }
+
+    async fn mark_restored(&self, rows: &[RowVersion]) -> Result<(), StoreError> {
+        unless_empty(rows, self.mark_rows_restored(rows)).await
+    }
+
+    async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<HistoryRow>, StoreError> {
+        Ok(self.read_receipt_overdue(now, limit).await?)
+    }
+
+    async fn attention_counts(&self, now: UnixMs) -> Result<AttentionCounts, StoreError> {
+        Ok(self.read_attention_counts(now).await?)
+    }
+
+    async fn erase(&self, markers: &[ErasureMarker]) -> Result<(), StoreError> {
+        unless_empty(markers, self.erase_rows(markers)).await
+    }
+
+    async fn expire(&self, request: ExpireRequest) -> Result<(), StoreError> {
+        Ok(self.delete_expired(request).await?)
+    }
+
+    async fn lease_expired(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>, StoreError> {
+        Ok(self.lease_expired_rows(now, lease, limit).await?)
+    }
+
+    async fn delete(&self, rows: &[RowVersion]) -> Result<(), StoreError> {
+        unless_empty(rows, self.delete_rows(rows)).await
+    }
+
+    async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage, StoreError> {
+        Ok(self.tombstone_page(after, now).await?)
+    }
+}

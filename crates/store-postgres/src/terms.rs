@@ -1,0 +1,144 @@
+//! Search terms: 64-bit hashes of an owner, a field and a value. They are stored, so the hash and the field names must
+//! never change. A collision only costs time, because results are checked against the records themselves.
+
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::delivery::StateName;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::{ChannelKind, DeliveryId};
+use sha2::{Digest, Sha256};
+
+/// The states that are indexed: those that operators search for and few records have.
+const INDEXED_STATES: [StateName; 4] = [StateName::Parked, StateName::Unknown, StateName::Failed, StateName::Bounced];
+
+fn hash(parts: &[&[u8]]) -> i64 {
+    let mut hasher = Sha256::new();
+    for part in parts {
+        hasher.update((part.len() as u64).to_be_bytes());
+        hasher.update(part);
+    }
+    first_eight_bytes(&hasher.finalize())
+}
+
+fn first_eight_bytes(bytes: &[u8]) -> i64 {
+    bytes.first_chunk::<8>().map_or(0, |chunk| i64::from_be_bytes(*chunk))
+}
+
+/// A delivery id is a hash already.
+pub(crate) fn delivery_key(id: DeliveryId) -> i64 {
+    first_eight_bytes(id.0.as_bytes())
+}
+
+/// The same for all owners.
+pub(crate) fn sms_key(address_hash: &str) -> i64 {
+    hash(&[b"sms", address_hash.as_bytes()])
+}
+
+/// The terms that a record has, or that a query requires.
+pub(crate) struct Terms {
+    pub owner: i64,
+    /// Indexed terms. In a query, the most selective comes first.
+    pub keys: Vec<i64>,
+    /// Terms that many records share, which are only filtered on.
+    pub attributes: Vec<i64>,
+}
+
+impl Terms {
+    pub fn of_record(record: &NotificationRecord) -> Self {
+        let notification = &record.notification;
+        let mut terms = Self::for_owner(&notification.tenant, &notification.environment);
+        for delivery in &record.deliveries {
+            terms.keys.push(delivery_key(delivery.id));
+            if delivery.channel == ChannelKind::Sms {
+                terms.keys.push(sms_key(&delivery.address_hash));
+            }
+            terms.add_key("provider_ref", delivery.provider_ref.as_deref());
+            terms.add_key("address", delivery.original_address_hash.as_deref().or(Some(&delivery.address_hash)));
+            terms.add_attribute("channel", Some(delivery.channel.name()));
+        }
+        terms.add_key("event", notification.event_id.as_deref());
+        terms.add_key("trace", notification.trace_id());
+        terms.add_key("recipient", notification.recipient.as_deref());
+        terms.add_key("reference", notification.reference.as_deref());
+        terms.add_key("group", notification.group.as_deref());
+        terms.add_state(record.state());
+        let template = notification.template.as_ref();
+        terms.add_attribute("class", Some(&notification.class));
+        terms.add_attribute("workflow", notification.workflow.as_ref().map(|origin| origin.name.as_str()));
+        terms.add_attribute("requested_by", notification.requested_by.as_deref());
+        terms.add_attribute("template", template.map(|template| template.name.as_str()));
+        terms.add_attribute("template_version", template.map(|template| template.version.as_str()));
+        for list in [&mut terms.keys, &mut terms.attributes] {
+            list.sort_unstable();
+            list.dedup();
+        }
+        terms
+    }
+
+    pub fn of_query(query: &SearchQuery) -> Self {
+        let Owner { tenant, environment } = &query.owner;
+        let mut terms = Self::for_owner(tenant, environment);
+        terms.add_key("provider_ref", query.provider_ref.as_deref());
+        terms.add_key("event", query.event_id.as_deref());
+        terms.add_key("trace", query.trace_id.as_deref());
+        terms.add_key("address", query.address_hash.as_deref());
+        terms.add_key("recipient", query.recipient.as_ref().map(|recipient| recipient.name.as_str()));
+        terms.add_key("reference", query.reference.as_deref());
+        terms.add_key("group", query.group.as_deref());
+        if let Some(state) = query.state {
+            terms.add_state(state);
+        }
+        terms.add_attribute("channel", query.channel.map(ChannelKind::name));
+        terms.add_attribute("class", query.class.as_deref());
+        terms.add_attribute("workflow", query.workflow.as_deref());
+        terms.add_attribute("requested_by", query.requested_by.as_deref());
+        terms.add_attribute("template", query.template.as_deref());
+        terms.add_attribute("template_version", query.template_version.as_deref());
+        terms
+    }
+
+    /// Returns the attribute that records of this class have.
+    pub fn class_attribute(&self, class: &str) -> i64 {
+        self.term("class", class)
+    }
+
+    fn for_owner(tenant: &str, environment: &str) -> Self {
+        Self { owner: hash(&[tenant.as_bytes(), environment.as_bytes()]), keys: Vec::new(), attributes: Vec::new() }
+    }
+
+    fn term(&self, field: &str, value: &str) -> i64 {
+        hash(&[&self.owner.to_be_bytes(), field.as_bytes(), value.as_bytes()])
+    }
+
+    fn add_key(&mut self, field: &str, value: Option<&str>) {
+        let term = value.map(|value| self.term(field, value));
+        self.keys.extend(term);
+    }
+
+    fn add_attribute(&mut self, field: &str, value: Option<&str>) {
+        let term = value.map(|value| self.term(field, value));
+        self.attributes.extend(term);
+    }
+
+    fn add_state(&mut self, state: StateName) {
+        if INDEXED_STATES.contains(&state) {
+            self.add_key("state", Some(state.name()));
+        } else {
+            self.add_attribute("state", Some(state.name()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_hashes_never_change() {
+        let terms = Terms::for_owner("acme", "live");
+        assert_eq!(
+            [terms.owner, terms.class_attribute("receipt"), sms_key("0a")],
+            [-3_627_422_773_685_916_449, 5_046_129_717_620_391_021, 3_935_591_135_006_651_256]
+        );
+    }
+}

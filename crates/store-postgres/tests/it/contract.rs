@@ -1,0 +1,257 @@
+//! The contract of [`HistoryStore`], run on every implementation.
+
+use std::time::Duration;
+
+use belfry_core::ports::history::{
+    AttentionCounts, HistoryEntry, HistoryStore, MovedDuplicate, RebuiltTombstone, RowVersion, UpsertResult,
+};
+use belfry_core::ports::support::{DuplicateRequest, MAX_STORED_DUPLICATES};
+use belfry_domain::delivery::ParkReason;
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::{ChannelKind, State, UnixMs};
+use belfry_history::memory::MemoryHistory;
+use belfry_test_support::postgres::{PgBouncer, PostgresServer};
+
+use crate::contract_search as search;
+use crate::fixture::{
+    DAY, HOUR, at, delivery, entry, entry_with, expire, id, load, marker, open, positions, put, record_with,
+    with_attachments,
+};
+
+/// Runs each case on an empty store.
+async fn run_contract<S: HistoryStore>(empty_store: impl Fn() -> S) {
+    entries_round_trip(&empty_store()).await;
+    the_higher_revision_wins(&empty_store()).await;
+    a_reused_id_finds_the_latest_row(&empty_store()).await;
+    duplicates_are_counted_if_the_request_matches(&empty_store()).await;
+    restored_rows_need_no_attention_until_they_move_again(&empty_store()).await;
+    erasure_deletes_and_blocks(&empty_store()).await;
+    content_and_rows_expire_separately(&empty_store()).await;
+    expired_rows_wait_for_the_archive(&empty_store()).await;
+    search::every_filter_finds_its_record(&empty_store()).await;
+    search::the_latest_sms_is_found_for_each_owner(&empty_store()).await;
+
+    let store = empty_store();
+    let many_entries: Vec<HistoryEntry> = (1..=2_100).map(search::numbered_entry).collect();
+    put(&store, &many_entries).await;
+    search::pages_continue_without_gaps(&store).await;
+    all_tombstones_are_listed(&store, &many_entries).await;
+}
+
+#[tokio::test]
+async fn in_memory() {
+    run_contract(MemoryHistory::default).await;
+}
+
+#[tokio::test]
+async fn in_postgres() {
+    let server = PostgresServer::start();
+    run_contract(|| open(&server.url_of(&server.create_database()))).await;
+}
+
+#[tokio::test]
+async fn behind_pgbouncer() {
+    let server = PostgresServer::start();
+    let pgbouncer = PgBouncer::start(&server);
+    run_contract(|| open(&pgbouncer.url_of(&server.create_database()))).await;
+}
+
+fn duplicate_request(ms: i64) -> DuplicateRequest {
+    DuplicateRequest { at: at(ms), entry_point: EntryPoint::Batch, requested_by: Some("key \0 1".into()) }
+}
+
+async fn entries_round_trip(store: &dyn HistoryStore) {
+    let mut full = with_attachments(entry(1), &["terms", "invoice"]);
+    let record = &mut full.row.record;
+    record.notification.reference = Some("NUL \0, quote ', ü".into());
+    record.deliveries.push(delivery(&record.notification, ChannelKind::Sms, "phone"));
+    full.duplicates = vec![duplicate_request(5)];
+    let bare = entry_with(2, |entry| {
+        (entry.row.expires_at, entry.row.position) = (UnixMs(i64::MAX), (1 << 63) - 1);
+        (entry.content, entry.content_expires_at) = (None, UnixMs(i64::MAX));
+    });
+    put(store, &[full.clone(), bare.clone()]).await;
+    put(store, &[]).await;
+
+    let ids = [id(2), id(3), id(1), id(2)];
+    let expected = [Some(bare.clone()), None, Some(full.clone()), Some(bare)];
+    assert_eq!(store.get_entries(&ids).await.unwrap(), expected);
+    assert_eq!(store.get(&ids).await.unwrap(), expected.map(|entry| entry.map(|entry| entry.row)));
+    let deliveries = &full.row.record.deliveries;
+    let delivery_ids = [deliveries[1].id, entry(3).row.record.deliveries[0].id, deliveries[0].id];
+    assert_eq!(store.get_by_delivery(&delivery_ids).await.unwrap(), [Some(full.row.clone()), None, Some(full.row)]);
+}
+
+async fn the_higher_revision_wins(store: &dyn HistoryStore) {
+    let revision = |revision: u64, expiry_days: i64| {
+        let entry = entry_with(1, |entry| {
+            (entry.row.revision, entry.row.expires_at) = (revision, at(expiry_days * DAY));
+            entry.row.record.notification.reference = Some(format!("expires after {expiry_days}"));
+            entry.duplicates = vec![duplicate_request(expiry_days)];
+        });
+        with_attachments(entry, &["shared", &expiry_days.to_string()])
+    };
+    for (written, expected) in [((2, 15), (2, 15)), ((4, 9), (4, 9)), ((3, 20), (4, 9)), ((4, 21), (4, 9))] {
+        put(store, &[revision(written.0, written.1)]).await;
+        assert_eq!(load(store, 1).await, Some(revision(expected.0, expected.1)));
+        assert_eq!(search::find(store, |_| ()).await, [1]);
+    }
+    assert!(search::find(store, |query| query.reference = Some("expires after 15".into())).await.is_empty());
+}
+
+async fn a_reused_id_finds_the_latest_row(store: &dyn HistoryStore) {
+    let later = entry_with(1, |entry| {
+        (entry.row.position, entry.row.revision, entry.row.record.notification.created_at) = (7, 1, at(DAY));
+        entry.content.as_mut().unwrap().inputs = "later".into();
+    });
+    put(store, std::slice::from_ref(&later)).await;
+    put(store, &[entry(1)]).await;
+    assert_eq!(search::find(store, |_| ()).await, [7, 1]);
+    assert_eq!(load(store, 1).await.as_ref(), Some(&later));
+    let by_delivery = store.get_by_delivery(&[later.row.record.deliveries[0].id]).await.unwrap();
+    assert_eq!(by_delivery[0].as_ref(), Some(&later.row));
+
+    store.erase(&[marker(&entry(1))]).await.unwrap();
+    put(store, std::slice::from_ref(&later)).await;
+    assert_eq!(search::find(store, |_| ()).await, [7]);
+    assert_eq!(load(store, 1).await, Some(later));
+}
+
+async fn duplicates_are_counted_if_the_request_matches(store: &dyn HistoryStore) {
+    put(store, &[entry(1)]).await;
+    let duplicate = |number: u64, hash: &str, ms: i64| MovedDuplicate {
+        id: id(number),
+        request_hash: hash.repeat(32),
+        request: duplicate_request(ms),
+    };
+    let batch = [duplicate(1, "0f", 0), duplicate(1, "aa", 0), duplicate(2, "0f", 0), duplicate(1, "0f", 1)];
+    let rows = store.record_duplicates(&batch).await.unwrap();
+    let counts: Vec<_> = rows.iter().map(|row| row.as_ref().map(|row| row.record.duplicate_count)).collect();
+    assert_eq!(counts, [Some(1), Some(1), None, Some(2)]);
+
+    let batch: Vec<_> = (2..20).map(|ms| duplicate(1, "0f", ms)).collect();
+    store.record_duplicates(&batch).await.unwrap();
+    let stored = load(store, 1).await.unwrap();
+    assert_eq!((stored.row.record.duplicate_count, stored.row.revision), (20, 2));
+    let expected_log: Vec<_> = (20 - MAX_STORED_DUPLICATES as i64..20).map(duplicate_request).collect();
+    assert_eq!(stored.duplicates, expected_log);
+}
+
+async fn restored_rows_need_no_attention_until_they_move_again(store: &dyn HistoryStore) {
+    let in_state = |number: u64, state: State, ended_at: Option<UnixMs>, receipt_ms: i64| {
+        record_with(number, |record| {
+            let delivery = &mut record.deliveries[0];
+            (delivery.state, delivery.ended_at, delivery.receipt_until) = (state, ended_at, Some(at(receipt_ms)));
+        })
+    };
+    let entries = [
+        in_state(1, State::Accepted, None, 20),
+        in_state(2, State::Accepted, None, 10),
+        in_state(3, State::Accepted, None, 21),
+        in_state(4, State::Accepted, Some(at(5)), 5),
+        in_state(5, State::Unknown, Some(at(3)), 0),
+        in_state(6, State::Unknown, Some(at(4)), 0),
+        in_state(7, State::Parked { reason: ParkReason::Poison }, Some(at(1)), 0),
+    ];
+    let all_counts = AttentionCounts { unknown_count: 2, oldest_unknown_at: Some(at(3)), parked_count: 1 };
+    for _ in 0..2 {
+        put(store, &entries).await;
+        assert_eq!(positions(&store.list_receipt_overdue(at(20), 10).await.unwrap()), [2, 1]);
+        assert_eq!(positions(&store.list_receipt_overdue(at(20), 1).await.unwrap()), [2]);
+        assert_eq!(store.attention_counts(at(20)).await.unwrap(), all_counts);
+        assert_eq!(store.attention_counts(at(15 * DAY)).await.unwrap(), AttentionCounts::default());
+
+        let other_revision = RowVersion { revision: 1, ..entries[6].row.version() };
+        store.mark_restored(&[entries[1].row.version(), entries[4].row.version(), other_revision]).await.unwrap();
+        assert_eq!(positions(&store.list_receipt_overdue(at(20), 10).await.unwrap()), [1]);
+        let counts = AttentionCounts { unknown_count: 1, oldest_unknown_at: Some(at(4)), parked_count: 1 };
+        assert_eq!(store.attention_counts(at(20)).await.unwrap(), counts);
+        assert!(load(store, 2).await.is_some());
+    }
+}
+
+async fn erasure_deletes_and_blocks(store: &dyn HistoryStore) {
+    let (erased, kept) = (with_attachments(entry(1), &["shared", "own"]), with_attachments(entry(2), &["shared"]));
+    put(store, &[erased.clone(), kept.clone()]).await;
+    store.erase(&[marker(&erased), marker(&entry(3)), marker(&erased)]).await.unwrap();
+    store.erase(&[marker(&erased)]).await.unwrap();
+
+    let newer_revision = entry_with(1, |entry| entry.row.revision = 9);
+    let results = store.upsert(&[newer_revision, entry(4), entry(3)]).await.unwrap();
+    assert_eq!(results, [UpsertResult::Erased, UpsertResult::Stored, UpsertResult::Erased]);
+    assert_eq!(store.get_entries(&[id(1), id(2), id(3)]).await.unwrap(), [None, Some(kept), None]);
+    assert_eq!(store.get_by_delivery(&[erased.row.record.deliveries[0].id]).await.unwrap(), [None]);
+    assert_eq!(search::find(store, |_| ()).await, [4, 2]);
+
+    expire(store, 15 * DAY - 1, false).await;
+    assert_eq!(store.upsert(&[entry(3)]).await.unwrap(), [UpsertResult::Erased]);
+    expire(store, 16 * DAY, false).await;
+    put(store, &[entry(3)]).await;
+}
+
+async fn content_and_rows_expire_separately(store: &dyn HistoryStore) {
+    let held = entry_with(2, |entry| (entry.row.expires_at, entry.content_expires_at) = (at(400 * DAY), at(400 * DAY)));
+    let (usual, held) = (with_attachments(entry(1), &["shared"]), with_attachments(held, &["shared"]));
+    put(store, &[usual.clone(), held.clone()]).await;
+
+    expire(store, 3 * DAY - 1, false).await;
+    assert_eq!(load(store, 1).await.as_ref(), Some(&usual));
+    expire(store, 3 * DAY, false).await;
+    assert_eq!(load(store, 1).await, Some(HistoryEntry { content: None, ..usual }));
+    expire(store, 15 * DAY - 1, false).await;
+    assert!(load(store, 1).await.is_some());
+    expire(store, 16 * DAY, false).await;
+    assert_eq!(store.get_entries(&[id(1), id(2)]).await.unwrap(), [None, Some(held)]);
+
+    // A record may have expired before it is moved.
+    put(store, &[entry(3)]).await;
+    assert_eq!(load(store, 3).await, Some(entry(3)));
+    expire(store, 16 * DAY, false).await;
+    assert_eq!(load(store, 3).await, None);
+}
+
+async fn expired_rows_wait_for_the_archive(store: &dyn HistoryStore) {
+    const LEASE: Duration = Duration::from_secs(3_600);
+    put(store, &[entry(1), entry(2), entry(3)]).await;
+    assert!(store.lease_expired(at(15 * DAY - 1), LEASE, 10).await.unwrap().is_empty());
+    expire(store, 20 * DAY, true).await;
+    assert_eq!(load(store, 1).await, Some(HistoryEntry { content: None, ..entry(1) }));
+    assert!(store.get_by_delivery(&[entry(1).row.record.deliveries[0].id]).await.unwrap()[0].is_some());
+
+    let first = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
+    let second = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
+    assert_eq!((first.len(), second.len()), (2, 1));
+    assert!(store.lease_expired(at(20 * DAY + HOUR - 1), LEASE, 10).await.unwrap().is_empty());
+
+    let other_revision = RowVersion { revision: 1, ..first[1].version() };
+    store.delete(&[first[0].version(), other_revision, second[0].version()]).await.unwrap();
+    assert_eq!(store.lease_expired(at(20 * DAY + HOUR), LEASE, 10).await.unwrap(), first[1..]);
+    // Deleting leaves no marker.
+    put(store, &[entry(first[0].position)]).await;
+}
+
+async fn list_tombstones(store: &dyn HistoryStore, now: UnixMs) -> Vec<RebuiltTombstone> {
+    let (mut tombstones, mut cursor) = (Vec::new(), None::<String>);
+    loop {
+        let page = store.scan_tombstones(cursor.as_deref(), now).await.unwrap();
+        tombstones.extend(page.tombstones);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            tombstones.sort_by_key(|rebuilt| rebuilt.position);
+            return tombstones;
+        }
+    }
+}
+
+async fn all_tombstones_are_listed(store: &dyn HistoryStore, entries: &[HistoryEntry]) {
+    let erased = marker(&entries[0]);
+    store.erase(std::slice::from_ref(&erased)).await.unwrap();
+    let mut expected = vec![RebuiltTombstone { tombstone: erased.tombstone, moved_revision: None, position: 0 }];
+    expected.extend(entries[1..].iter().map(|entry| RebuiltTombstone {
+        tombstone: entry.row.moved_tombstone().tombstone,
+        moved_revision: Some(entry.row.revision),
+        position: entry.row.position,
+    }));
+    assert!(list_tombstones(store, at(2 * DAY)).await == expected);
+    assert!(list_tombstones(store, at(16 * DAY)).await.is_empty());
+}

@@ -1,0 +1,121 @@
+//! What is in the tables.
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::history::{HistoryEntry, HistoryStore};
+use belfry_core::ports::search::SearchQuery;
+use belfry_store_postgres::PostgresHistory;
+use belfry_test_support::postgres::PostgresServer;
+
+use crate::contract_search::{find, numbered_entry};
+use crate::fixture::{
+    DAY, at, entry, entry_with, expire, id, load, marker, open, owner, positions, put, with_attachments,
+};
+
+struct Database<'a> {
+    server: &'a PostgresServer,
+    name: String,
+    store: PostgresHistory,
+}
+
+impl<'a> Database<'a> {
+    fn create(server: &'a PostgresServer) -> Self {
+        let name = server.create_database();
+        Self { store: open(&server.url_of(&name)), server, name }
+    }
+
+    fn sql(&self, statements: &str) -> String {
+        self.server.sql_in(&self.name, statements)
+    }
+
+    /// Returns the numbers of records, keys, contents, attachments and their uses.
+    fn row_counts(&self) -> String {
+        let tables = ["records", "record_keys", "contents", "attachments", "attachment_uses"];
+        self.sql(&format!("SELECT {}", tables.map(|table| format!("(SELECT count(*) FROM belfry_{table})")).join(", ")))
+    }
+
+    fn partitions(&self) -> String {
+        self.sql(
+            "SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class WHERE relispartition AND relkind = 'r'",
+        )
+    }
+}
+
+#[tokio::test]
+async fn tables() {
+    let server = PostgresServer::start();
+    deleted_records_leave_nothing_behind(&Database::create(&server)).await;
+    a_held_record_keeps_only_its_own_day(&Database::create(&server)).await;
+    a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
+    a_damaged_row_fails_only_its_own_lookup(&Database::create(&server)).await;
+    errors_do_not_quote_values(&Database::create(&server)).await;
+    only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
+}
+
+async fn deleted_records_leave_nothing_behind(database: &Database<'_>) {
+    let store = &database.store;
+    let entries = [1, 2, 3].map(|number: u64| with_attachments(entry(number), &["shared", &number.to_string()]));
+    put(store, &entries).await;
+    assert_eq!(database.row_counts(), "3|6|3|4|6");
+    store.erase(&[marker(&entries[0])]).await.unwrap();
+    assert_eq!(database.row_counts(), "2|4|2|3|4");
+    store.delete(&[entries[1].row.version()]).await.unwrap();
+    assert_eq!(database.row_counts(), "1|2|1|2|2");
+    put(store, &[with_attachments(entry_with(3, |entry| entry.row.revision = 3), &["shared"])]).await;
+    assert_eq!(database.row_counts(), "1|2|1|1|1");
+    expire(store, 3 * DAY, true).await;
+    assert_eq!(database.row_counts(), "1|2|0|0|0");
+
+    expire(store, 16 * DAY, true).await;
+    assert_eq!(database.partitions(), "belfry_record_keys_20015 belfry_records_20015");
+    store.delete(&[store.get(&[id(3)]).await.unwrap()[0].as_ref().unwrap().version()]).await.unwrap();
+    expire(store, 16 * DAY, true).await;
+    assert_eq!(database.partitions(), "");
+    assert_eq!(database.sql("SELECT 1 FROM belfry_erasures UNION SELECT 1 FROM belfry_accept_periods"), "");
+}
+
+async fn a_held_record_keeps_only_its_own_day(database: &Database<'_>) {
+    put(&database.store, &[entry(1), entry_with(2, |entry| entry.row.expires_at = at(400 * DAY))]).await;
+    expire(&database.store, 16 * DAY, false).await;
+    assert_eq!(database.partitions(), "belfry_record_keys_20400 belfry_records_20400");
+}
+
+async fn a_search_scans_a_bounded_number_of_records(database: &Database<'_>) {
+    let entries: Vec<HistoryEntry> = (1..=2_100).map(numbered_entry).collect();
+    put(&database.store, &entries).await;
+    let query = SearchQuery { class: Some("alert".into()), ..SearchQuery::for_owner(owner("acme")) };
+    let page = database.store.search(&query, at(0)).await.unwrap();
+    assert_eq!((positions(&page.rows), page.next_cursor), (vec![2_100], Some(101)));
+
+    // A time range does not scan the records that came later.
+    let page = database.store.search(&SearchQuery { accepted_until: Some(at(5_000)), ..query }, at(0)).await.unwrap();
+    assert_eq!((positions(&page.rows), page.next_cursor), (vec![1], None));
+}
+
+async fn a_damaged_row_fails_only_its_own_lookup(database: &Database<'_>) {
+    let store = &database.store;
+    put(store, &[entry(1), entry(2)]).await;
+    database.sql(r#"UPDATE belfry_records SET body = '\x00'::bytea || '"ann@example.com"'::bytea WHERE position = 2"#);
+    assert_eq!(store.get(&[id(2)]).await, Err(StoreError::Corrupt("a record in Postgres".into())));
+    assert_eq!(find(store, |_| ()).await, [1]);
+    store.erase(&[marker(&entry(2))]).await.unwrap();
+    assert_eq!(load(store, 2).await, None);
+}
+
+async fn errors_do_not_quote_values(database: &Database<'_>) {
+    database.store.probe().await.unwrap();
+    // The server's message about this check quotes the state.
+    database.sql("ALTER TABLE belfry_records ADD CHECK (state::integer > 0)");
+    let error = database.store.upsert(&[entry(1)]).await.unwrap_err().to_string();
+    assert!(error.contains("22P02") && !error.contains("delivered"), "{error}");
+    assert_eq!(database.row_counts(), "0|0|0|0|0");
+}
+
+async fn only_a_breaking_migration_stops_an_older_build(database: &Database<'_>) {
+    database.store.probe().await.unwrap();
+    let url = database.server.url_of(&database.name);
+    database.sql("INSERT INTO belfry_migrations VALUES (1000, false)");
+    open(&url).probe().await.unwrap();
+    database.sql("INSERT INTO belfry_migrations VALUES (1001, true)");
+    let error = open(&url).get(&[id(1)]).await.unwrap_err().to_string();
+    assert!(error.contains("version 1001"), "{error}");
+}
