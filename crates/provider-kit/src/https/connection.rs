@@ -12,7 +12,7 @@ use h2::client::SendRequest;
 use h2::{Ping, PingPong};
 use http_body_util::Full;
 use hyper_util::rt::TokioIo;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::dial::{DialedStream, Duplex, OriginKey, dial};
@@ -35,7 +35,9 @@ pub(super) struct HttpsConnection {
     /// Set when a request got no response, so that the connection is pinged before it is reused.
     needs_ping: AtomicBool,
     close_signal: Notify,
-    closed: watch::Sender<bool>,
+    /// Read for every connection of the pool on every request, so it takes no lock.
+    is_closed: AtomicBool,
+    closed: Notify,
 }
 
 pub(super) enum RequestSender {
@@ -116,7 +118,8 @@ impl HttpsConnection {
             last_used_at: Mutex::new(Instant::now()),
             needs_ping: AtomicBool::new(false),
             close_signal: Notify::new(),
-            closed: watch::Sender::new(false),
+            is_closed: AtomicBool::new(false),
+            closed: Notify::new(),
         }
     }
 
@@ -139,14 +142,18 @@ impl HttpsConnection {
 
     /// Marks the connection as closed. Call this after its driver is dropped, when nothing more can be written.
     pub fn mark_closed(&self) {
-        self.closed.send_replace(true);
+        self.is_closed.store(true, Ordering::SeqCst);
+        self.closed.notify_waiters();
     }
 
     /// Closes the connection and waits until nothing more can be written.
     pub async fn close_and_wait(&self) {
+        // Subscribe before checking, so that a close in between is not missed.
+        let closed = self.closed.notified();
         self.close_signal.notify_one();
-        // This cannot fail, because the watch sender lives as long as `self`.
-        drop(self.closed.subscribe().wait_for(|closed| *closed).await);
+        if !self.is_closed() {
+            closed.await;
+        }
     }
 
     pub fn close(&self) {
@@ -154,7 +161,7 @@ impl HttpsConnection {
     }
 
     pub fn is_closed(&self) -> bool {
-        *self.closed.borrow()
+        self.is_closed.load(Ordering::SeqCst)
     }
 
     /// Whether the connection can take another stream.
@@ -186,8 +193,9 @@ impl HttpsConnection {
     }
 
     /// Whether the connection has been idle too long to be reused.
-    pub fn is_stale(&self, settings: &HttpsSettings) -> bool {
-        self.active_stream_count() == 0 && self.lock_last_used_at().elapsed() >= settings.idle_timeout
+    pub fn is_stale(&self, settings: &HttpsSettings, now: Instant) -> bool {
+        self.active_stream_count() == 0
+            && now.saturating_duration_since(*self.lock_last_used_at()) >= settings.idle_timeout
     }
 
     /// Records that a request sent at `sent_at` got no response. If nothing else was received since then, the
@@ -240,7 +248,7 @@ impl HttpsConnection {
                 Instant::now() + check_interval
             };
             sleep_until(next_check_at).await;
-            if self.is_stale(settings) || needs_keepalive && !self.check_alive(settings).await {
+            if self.is_stale(settings, Instant::now()) || needs_keepalive && !self.check_alive(settings).await {
                 return;
             }
         }

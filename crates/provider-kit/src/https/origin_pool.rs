@@ -129,9 +129,9 @@ impl OriginPool {
         let is_avoided = |connection: &Arc<HttpsConnection>| {
             avoided_connection.is_some_and(|avoided_connection| Arc::ptr_eq(connection, avoided_connection))
         };
-        let mut state = self.lock();
+        let (now, mut state) = (Instant::now(), self.lock());
         state.connections.retain(|connection| {
-            if connection.is_stale(settings) {
+            if connection.is_stale(settings, now) {
                 connection.close();
                 return false;
             }
@@ -140,9 +140,8 @@ impl OriginPool {
         let available_connections = state.connections.iter().filter(|connection| connection.has_capacity(settings));
         let best_connection =
             available_connections.min_by_key(|connection| (is_avoided(connection), connection.active_stream_count()));
-        let may_open = state.may_open_connection(settings);
         match best_connection {
-            Some(best_connection) if !is_avoided(best_connection) || !may_open => {
+            Some(best_connection) if !is_avoided(best_connection) || !state.may_open_connection(settings) => {
                 best_connection.acquire_stream();
                 let slot = StreamSlot { connection: best_connection.clone(), pool: self.clone() };
                 if best_connection.has_capacity(settings) {
@@ -159,7 +158,7 @@ impl OriginPool {
                 // Every task that was waiting for a connection receives the same error instead of trying again itself.
                 state.last_failure.as_ref().map_or(AcquireStep::Wait, |(error, _)| AcquireStep::Failed(error.clone()))
             }
-            _ if may_open => {
+            _ if state.may_open_connection(settings) => {
                 state.pending_connect_count += 1;
                 AcquireStep::Open(ConnectPermit(self.clone()))
             }
