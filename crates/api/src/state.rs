@@ -31,6 +31,7 @@ use belfry_templates::stored::StoredTemplates;
 use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::Definitions;
 use futures::future::BoxFuture;
+use futures::{FutureExt as _, TryFutureExt as _};
 
 use crate::problem::{Code, Problem};
 use crate::request::auth::KeyCache;
@@ -181,12 +182,12 @@ impl Api {
     ///
     /// # Errors
     /// 503 if the store is unavailable; 500 if it holds unreadable data.
-    pub async fn call_store<T>(
+    pub fn call_store<T>(
         &self,
         operation: &'static str,
         call: impl Future<Output = Result<T, StoreError>> + Send,
-    ) -> Result<T, Problem> {
-        self.call_store_raw(operation, call).await.map_err(|error| match error {
+    ) -> impl Future<Output = Result<T, Problem>> {
+        self.call_store_raw(operation, call).map_err(|error| match error {
             StoreError::Corrupt(_) => Problem::new(
                 Code::Internal,
                 "The store contains data that cannot be read; an operator must investigate.",
@@ -202,16 +203,18 @@ impl Api {
     ///
     /// # Errors
     /// [`StoreError`]. Unavailability has already been reported to telemetry.
-    pub async fn call_store_raw<T>(
+    pub fn call_store_raw<T>(
         &self,
         operation: &'static str,
         call: impl Future<Output = Result<T, StoreError>> + Send,
-    ) -> Result<T, StoreError> {
-        let timeout_error = StoreError::Unavailable("the store call timed out".into());
-        let result = tokio::time::timeout(self.deps.limits.store_deadline, call).await.unwrap_or(Err(timeout_error));
-        if let Err(error @ StoreError::Unavailable(_)) = &result {
-            self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
-        }
-        result
+    ) -> impl Future<Output = Result<T, StoreError>> {
+        // Not an async function, whose future would reserve space for `call` twice and be copied with every request.
+        tokio::time::timeout(self.deps.limits.store_deadline, call).map(move |result| {
+            let result = result.unwrap_or_else(|_| Err(StoreError::Unavailable("the store call timed out".into())));
+            if let Err(error @ StoreError::Unavailable(_)) = &result {
+                self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
+            }
+            result
+        })
     }
 }

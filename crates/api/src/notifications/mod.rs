@@ -170,7 +170,7 @@ async fn load_recipients(
     if recipient_names.is_empty() {
         return Ok(StoredRecipients::default());
     }
-    api.call_store("recipient", api.deps.intake.load_stored_recipients(caller, recipient_names)).await
+    api.call_store("recipient", Box::pin(api.deps.intake.load_stored_recipients(caller, recipient_names))).await
 }
 
 pub(super) async fn run_blocking<T: Send + 'static>(

@@ -40,6 +40,6 @@ pub(crate) async fn load_brands_and_templates(
     };
     let (brand_ids, template_names) =
         if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES { run_blocking(find_names).await? } else { find_names()? };
-    let brands = api.call_store("brand", intake.load_brands(caller, brand_ids)).await?;
-    Ok((brands, api.call_store("template", intake.load_templates(owner, template_names)).await?))
+    let brands = api.call_store("brand", Box::pin(intake.load_brands(caller, brand_ids))).await?;
+    Ok((brands, api.call_store("template", Box::pin(intake.load_templates(owner, template_names))).await?))
 }
