@@ -55,12 +55,12 @@ impl Drop for ServiceSlotGuard<'_> {
 }
 
 fn service_key(provider: &str, service: &UpstreamService) -> String {
-    format!("{provider} {}", service.key)
+    [provider, " ", &service.key].concat()
 }
 
 /// Returns the semaphore key shared by all of a provider's unproven services.
 fn unproven_key(provider: &str) -> String {
-    format!("{provider} unproven")
+    [provider, " unproven"].concat()
 }
 
 impl ServiceLimiter {
@@ -81,7 +81,8 @@ impl ServiceLimiter {
 
     /// Returns when the service last responded. Starts tracking it from `now` if it is new.
     fn last_response_at(&self, key: &str, now: MonotonicTime) -> MonotonicTime {
-        *self.lock_last_response_times().entry(key.to_owned()).or_insert(now)
+        let mut times = self.lock_last_response_times();
+        times.get(key).copied().unwrap_or_else(|| *times.entry(key.to_owned()).or_insert(now))
     }
 
     fn is_unproven(&self, provider: &str, service: &UpstreamService) -> bool {

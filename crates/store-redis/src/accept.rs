@@ -8,7 +8,7 @@ use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, MAX_BATCH_ITEMS, NewNotification};
 use belfry_core::ports::support::DuplicateRequest;
 use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{NotificationId, UnixMs};
+use belfry_domain::{NotificationId, Priority, UnixMs};
 use redis::Value;
 use tokio::sync::{mpsc, oneshot};
 
@@ -22,6 +22,10 @@ use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
 const QUEUE_CAPACITY: usize = 256;
 /// Maximum bytes per round trip, unless a single item is larger.
 const MAX_BATCH_BYTES: usize = 256 << 10;
+/// A batch of this many items does not wait for more.
+const FULL_BATCH_ITEMS: usize = 16;
+/// Maximum number of times that a batch lets other tasks run.
+const MAX_FILL_ROUNDS: usize = 4;
 
 /// An encoded notification that is waiting to be stored.
 pub(super) struct AcceptItem {
@@ -65,10 +69,29 @@ pub(super) async fn run_shard_batches(
 ) {
     let mut pending = Vec::new();
     while receiver.recv_many(&mut pending, MAX_BATCH_ITEMS).await > 0 {
+        fill_batch(&mut receiver, &mut pending).await;
         let Some(store) = store.upgrade() else { return };
         while !pending.is_empty() {
             let batch: Vec<ShardAcceptRequest> = pending.drain(..batch_len(&pending)).collect();
             store.accept_requests(shard, batch).await;
+        }
+    }
+}
+
+/// Lets the tasks that are ready add their requests, because a script call costs Redis as much as several items. There
+/// is no timer, so this takes time only on a busy node.
+async fn fill_batch(receiver: &mut mpsc::Receiver<ShardAcceptRequest>, pending: &mut Vec<ShardAcceptRequest>) {
+    for _ in 0..MAX_FILL_ROUNDS {
+        let items = || pending.iter().flat_map(|request| &request.items);
+        let is_urgent = |delivery: &WaitingDelivery| delivery.lane.priority == Priority::High;
+        if items().count() >= FULL_BATCH_ITEMS || items().flat_map(|item| &item.waiting_deliveries).any(is_urgent) {
+            return;
+        }
+        tokio::task::yield_now().await;
+        let previous_len = pending.len();
+        pending.extend(std::iter::from_fn(|| receiver.try_recv().ok()).take(FULL_BATCH_ITEMS));
+        if pending.len() == previous_len {
+            return;
         }
     }
 }

@@ -9,12 +9,15 @@ use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
 pub struct KeyNames {
     prefix: String,
     shard_count: u16,
+    /// The start of each shard's key names.
+    shard_prefixes: Vec<String>,
 }
 
 impl KeyNames {
     #[must_use]
-    pub const fn new(prefix: String, shard_count: u16) -> Self {
-        Self { prefix, shard_count }
+    pub fn new(prefix: String, shard_count: u16) -> Self {
+        let shard_prefixes = (0..shard_count).map(|shard| format!("{prefix}:{{{shard}}}:")).collect();
+        Self { prefix, shard_count, shard_prefixes }
     }
 
     #[must_use]
@@ -80,7 +83,7 @@ impl KeyNames {
     /// Key of a cap's ledger.
     #[must_use]
     pub fn ledger(&self, ledger: &Key) -> Vec<u8> {
-        self.key_in_shard(self.shard_of(ledger), &[b"cap", ledger.as_bytes().as_slice()].concat())
+        self.key_with_id(b"cap", ledger)
     }
 
     /// Keys of an owner's dead tokens in a shard: the sorted index and the hash of reports.
@@ -93,7 +96,7 @@ impl KeyNames {
     /// Key of the suppressions of one address.
     #[must_use]
     pub fn address_suppressions(&self, address: &Key) -> Vec<u8> {
-        self.key_in_shard(self.shard_of(address), &[b"sup".as_slice(), address.as_bytes()].concat())
+        self.key_with_id(b"sup", address)
     }
 
     /// Key of an owner's suppression list in a shard.
@@ -105,13 +108,13 @@ impl KeyNames {
     /// Key of an encrypted document, or of a list of them.
     #[must_use]
     pub fn document(&self, key: &Key) -> Vec<u8> {
-        self.key_in_shard(self.shard_of(key), &[b"vault".as_slice(), key.as_bytes()].concat())
+        self.key_with_id(b"vault", key)
     }
 
     /// Key of a recipient's preferences.
     #[must_use]
     pub fn preferences(&self, recipient: &Key) -> Vec<u8> {
-        self.key_in_shard(self.shard_of(recipient), &[b"pref".as_slice(), recipient.as_bytes()].concat())
+        self.key_with_id(b"pref", recipient)
     }
 
     /// Key of the digest slots sorted by due time. The script derives its other key names from it.
@@ -203,14 +206,15 @@ impl KeyNames {
     }
 
     fn record_key(&self, kind: u8, id: &Key) -> Vec<u8> {
-        let mut name = self.key_in_shard(self.shard_of(id), &[kind]);
-        name.extend(id.as_bytes());
-        name
+        self.key_with_id(&[kind], id)
+    }
+
+    /// Returns the key of an id, in the id's shard.
+    fn key_with_id(&self, kind: &[u8], id: &Key) -> Vec<u8> {
+        [self.shard_prefixes[usize::from(self.shard_of(id))].as_bytes(), kind, id.as_bytes()].concat()
     }
 
     fn key_in_shard(&self, shard: u16, name: &[u8]) -> Vec<u8> {
-        let mut key = format!("{}:{{{shard}}}:", self.prefix).into_bytes();
-        key.extend(name);
-        key
+        [self.shard_prefixes[usize::from(shard)].as_bytes(), name].concat()
     }
 }

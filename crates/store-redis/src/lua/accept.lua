@@ -174,8 +174,7 @@ end
 if ordinal > first then
   write(root .. 'pos', int(position))
   write(root .. 'ord', int(ordinal))
-  local gap_from, gap_to = phone_index_gap()
-  store_phone_index_gap(gap_from, gap_to, ordinal)
+  count_phone_indexed(first, ordinal)
   for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
 end
 return { finish(), position, answers, table.concat(claims) }

@@ -169,8 +169,8 @@ local function finish()
     call_chunked('ZADD', root .. 'q:' .. key, scored(queue.members))
     advance_ring(queue)
   end
-  call_chunked('ZREM', root .. 'leases', names(released))
-  add_scored(root .. 'leases', scored(leased))
+  if next(released) then call_chunked('ZREM', root .. 'leases', names(released)) end
+  if next(leased) then add_scored(root .. 'leases', scored(leased)) end
   if mover_seen_at then add_scored(root .. 'changed', scored(changed)) end
   for name, by in pairs(counted) do
     if by ~= 0 then call('HINCRBY', root .. 'counts', name, int(by)) end
