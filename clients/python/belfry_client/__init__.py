@@ -1,7 +1,11 @@
 """A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region."""
 
+from .async_client import AsyncBelfry, AsyncMailbox
 from .client import Accepted, Belfry, Mailbox, Triggered
 from .errors import BelfryError, NoAnswer, NotFollowed, Refused
+from .results import CodeSent
 from .transport import Retry
+from .webhooks import InvalidWebhook, Webhook, WebhookVerifier
 
 __all__ = ["Accepted", "Belfry", "BelfryError", "Mailbox", "NoAnswer", "NotFollowed", "Refused", "Retry", "Triggered"]
+__all__ += ["AsyncBelfry", "AsyncMailbox", "CodeSent", "InvalidWebhook", "Webhook", "WebhookVerifier"]

@@ -1,71 +1,22 @@
 import copy
 import math
-import re
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from datetime import datetime
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Self
-from urllib.parse import quote
 
 import httpx
 
-from .errors import BelfryError, NoAnswer, NotFollowed, Refused
+from ._operations import Intent as Intent
+from ._sync_methods import SyncMethods
+from .errors import NoAnswer, Refused
 from .generated import AuthenticatedClient
-from .generated.models import (
-    Cancellation,
-    NewNotification,
-    NewTopicNotification,
-    NewTrigger,
-    Notification,
-    OutboxMessage,
-    Subscriber,
-    Topic,
-    Trigger,
-    WorkflowCancellation,
-    WorkflowRun,
-)
+from .generated.models import OutboxMessage
+from .results import Accepted as Accepted
+from .results import Triggered as Triggered
 from .transport import AsyncTransport, Homes, Retry, Transport
 
-Intent = NewNotification | Mapping[str, Any]
 
-
-@dataclass(frozen=True)
-class Accepted:
-    """It is durable."""
-
-    id: str
-    #: As in the first answer; `read` says how it stands now.
-    state: str
-    remembered_until: datetime
-    #: The server knew it already, perhaps from an earlier attempt of this very call.
-    replayed: bool
-    #: The address of the region that has it, for `at`.
-    home: str
-
-
-@dataclass(frozen=True)
-class Triggered:
-    """A trigger that the server has stored durably. `replayed` and `home` are as in `Accepted`."""
-
-    id: str
-    workflow: str
-    version: str
-    replayed: bool
-    home: str
-
-
-@dataclass
-class _Open:
-    """An item of a batch that has no result yet."""
-
-    at: int
-    item: dict[str, Any]
-    hops: int = 0
-    failures: int = 0
-
-
-class Belfry:
+class Belfry(SyncMethods):
     """
     `homes`: the API key for each other region, by its address. Once one is named, the client goes to no region that is
     not. Without any it goes wherever the server says that is https, with `api_key`.
@@ -123,133 +74,6 @@ class Belfry:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def send(self, key: str, intent: Intent) -> Accepted:
-        """`key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats."""
-        response = self.http.post("/v1/notifications", headers={"Idempotency-Key": _checked(key)}, json=_plain(intent))
-        replayed = response.headers.get("idempotency-replayed") == "true"
-        return _accepted(_body(response), replayed, response.extensions["belfry_home"])
-
-    def send_batch(self, items: Iterable[tuple[str, Intent]]) -> list[Accepted | BelfryError]:
-        """Up to 1,000 keys with their intents; their results in the same order.
-
-        Items of other regions are sent there, and those that the store could not take just now are sent again, without
-        the rest. Where a call fails as a whole, each of its items has that error.
-        """
-        every = [_Open(at, {**_plain(intent), "key": _checked(key)}) for at, (key, intent) in enumerate(items)]
-        results: dict[int, Accepted | BelfryError] = {}
-        due = {self._home: every} if every else {}
-        while due:
-            now, due, longest = due, {}, 0.0
-            for home, part in now.items():
-                try:
-                    answered, told = self.at(home)._send_part([one.item for one in part])
-                except BelfryError as error:
-                    results |= {one.at: error for one in part}
-                    continue
-                for one, result in zip(part, told):
-                    results[one.at] = result
-                    if not isinstance(result, Refused):
-                        continue
-                    try:
-                        to, wait = self._next_for(one, result, answered)
-                    except (Refused, NotFollowed) as error:
-                        results[one.at] = error
-                        continue
-                    longest = max(longest, wait)
-                    due.setdefault(to, []).append(one)
-            time.sleep(longest)
-        return [results[one.at] for one in every]
-
-    def _next_for(self, one: _Open, refused: Refused, answered: str) -> tuple[str, float]:
-        """Where an item goes next and after how long; raises what it ends with."""
-        if refused.elsewhere is not None:
-            one.hops += 1
-            return self._homes.follow(refused.elsewhere, one.hops - 1), 0
-        one.failures += 1
-        wait = self._retry.wait(one.failures, refused, True)
-        if wait is None:
-            raise refused
-        return answered, wait
-
-    def _send_part(self, items: list[dict[str, Any]]) -> tuple[str, list[Accepted | Refused]]:
-        response = self.http.post("/v1/notifications/batch", json={"items": items})
-        told, home = _body(response).get("data", []), response.extensions["belfry_home"]
-        if [one.get("key") for one in told] != [item["key"] for item in items]:
-            raise NoAnswer from ValueError("the batch results do not match the items that were sent")
-        return home, [
-            _accepted(one["notification"], one["replayed"], home)
-            if "notification" in one
-            else Refused(one["status"], one.get("problem", {}))
-            for one in told
-        ]
-
-    def read(self, id: str) -> Notification:
-        """`not_found` also where it is another region's: see `at`."""
-        return Notification.from_dict(_body(self.http.get(f"/v1/notifications/{quote(id, safe='')}")))
-
-    def cancel(self, id: str, why: str) -> Cancellation:
-        response = self.http.post(f"/v1/notifications/{quote(id, safe='')}/cancel", json={"why": why})
-        return Cancellation.from_dict(_body(response))
-
-    def search(self, filters: Mapping[str, Any]) -> Iterator[Notification]:
-        """Every notification that matches, newest first. Pages are fetched as they are read."""
-        items = _paginate(lambda cursor: self.http.post("/v1/notifications/search", json={**filters, **cursor}))
-        return map(Notification.from_dict, items)
-
-    def paginate(self, path: str, params: Mapping[str, Any] | None = None) -> Iterator[dict[str, Any]]:
-        """Every item of a list that is read with GET, such as `/v1/suppressions`."""
-        return _paginate(lambda cursor: self.http.get(path, params={**(params or {}), **cursor}))
-
-    def subscribe(self, topic: str, recipients: list[str]) -> int:
-        """Subscribes up to 1,000 recipients, and returns how many were not subscribers before."""
-        return _body(self.http.post(f"/v1/topics/{quote(topic, safe='')}/subscribers", json={"add": recipients}))["added"]
-
-    def unsubscribe(self, topic: str, recipients: list[str]) -> int:
-        """Unsubscribes up to 1,000 recipients, and returns how many were subscribers."""
-        return _body(self.http.post(f"/v1/topics/{quote(topic, safe='')}/subscribers", json={"remove": recipients}))["removed"]
-
-    def topics(self) -> Iterator[Topic]:
-        """The topics that have subscribers, by name."""
-        return map(Topic.from_dict, self.paginate("/v1/topics"))
-
-    def subscribers(self, topic: str) -> Iterator[Subscriber]:
-        """A topic's subscribers, by id."""
-        return map(Subscriber.from_dict, self.paginate(f"/v1/topics/{quote(topic, safe='')}/subscribers"))
-
-    def notify_topic(self, topic: str, key: str, notification: NewTopicNotification | Mapping[str, Any]) -> Triggered:
-        """Sends one notification to each subscriber. `key` must be the same on every retry."""
-        return self._post_trigger(f"/v1/topics/{quote(topic, safe='')}/notifications", key, notification)
-
-    def trigger(self, workflow: str, key: str, trigger: NewTrigger | Mapping[str, Any]) -> Triggered:
-        """Triggers a workflow. `key` identifies the event, such as `comment-9`, and must be the same on every retry."""
-        return self._post_trigger(f"/v1/workflows/{quote(workflow, safe='')}/trigger", key, trigger)
-
-    def _post_trigger(self, path: str, key: str, body: NewTrigger | NewTopicNotification | Mapping[str, Any]) -> Triggered:
-        fields = dict(body) if isinstance(body, Mapping) else body.to_dict()
-        response = self.http.post(path, headers={"Idempotency-Key": _checked(key)}, json=fields)
-        receipt, replayed = _body(response), response.headers.get("idempotency-replayed") == "true"
-        try:
-            return Triggered(receipt["id"], receipt["workflow"], receipt["version"], replayed, response.extensions["belfry_home"])
-        except (KeyError, TypeError) as cause:
-            raise NoAnswer from cause
-
-    def cancel_workflow(self, workflow: str, cancel_key: str, recipients: list[str] | None = None) -> WorkflowCancellation:
-        """Cancels the runs of the triggers that have `cancel_key`: all of them, or those of `recipients`."""
-        body = {"cancel_key": cancel_key, **({} if recipients is None else {"recipients": recipients})}
-        response = self.http.post(f"/v1/workflows/{quote(workflow, safe='')}/cancel", json=body)
-        return WorkflowCancellation.from_dict(_body(response))
-
-    def read_trigger(self, id: str) -> Trigger:
-        """Also raises `not_found` if the trigger is in another region: see `at`."""
-        return Trigger.from_dict(_body(self.http.get(f"/v1/triggers/{quote(id, safe='')}")))
-
-    def runs(self, trigger_id: str) -> Iterator[WorkflowRun]:
-        """A trigger's runs."""
-        return map(WorkflowRun.from_dict, self.paginate(f"/v1/triggers/{quote(trigger_id, safe='')}/runs"))
-
-    def read_run(self, id: str) -> WorkflowRun:
-        return WorkflowRun.from_dict(_body(self.http.get(f"/v1/runs/{quote(id, safe='')}")))
-
     def mailbox(self, to: str) -> "Mailbox":
         """For your own tests: what would have been sent to one address."""
         return Mailbox(self.http, to, self._timeout)
@@ -304,21 +128,3 @@ def _body(response: httpx.Response) -> dict[str, Any]:
         return response.json()
     except ValueError as cause:
         raise NoAnswer from cause
-
-
-def _accepted(told: dict[str, Any], replayed: bool, home: str) -> Accepted:
-    try:
-        return Accepted(told["id"], told["state"], datetime.fromisoformat(told["remembered_until"]), replayed, home)
-    except (KeyError, TypeError, ValueError) as cause:
-        raise NoAnswer from cause
-
-
-def _plain(intent: Intent) -> dict[str, Any]:
-    return intent.to_dict() if isinstance(intent, NewNotification) else dict(intent)
-
-
-def _checked(key: str) -> str:
-    """In a header, quotes around a key are taken away; in a batch they would be part of it."""
-    if not re.fullmatch(r"[!#-~][!-~]{0,254}", key):
-        raise ValueError("an idempotency key must be 1 to 255 visible ASCII characters and must not start with a double quote")
-    return key

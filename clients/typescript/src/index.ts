@@ -2,13 +2,18 @@
 
 import createClient, { type Client } from "openapi-fetch";
 
+import { type CallOptions, checked, paginate, unwrap } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
-import type { components, paths } from "./schema.js";
+import type { components, paths } from "../generated/schema.js";
+import { RecipientMethods } from "./recipients.js";
 import { type Options, Transport, pause } from "./transport.js";
 
 export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
-export type { components, paths } from "./schema.js";
+export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
+export { type CallOptions, paginate, unwrap } from "./calls.js";
+export type * from "./recipients.js";
+export { InvalidWebhook, type Webhook, type WebhookHeaders, WebhookVerifier } from "./webhooks.js";
 
 type Schemas = components["schemas"];
 export type Intent = Schemas["NewNotification"];
@@ -30,10 +35,6 @@ export type Accepted = Schemas["Taken"] & {
   home: string;
 };
 
-export interface CallOptions {
-  signal?: AbortSignal;
-}
-
 /** An item of a batch that has no result yet. */
 interface Open {
   at: number;
@@ -42,7 +43,7 @@ interface Open {
   failures: number;
 }
 
-export class Belfry {
+export class Belfry extends RecipientMethods {
   /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
   readonly api: Client<paths>;
   readonly #options: Options;
@@ -51,10 +52,15 @@ export class Belfry {
 
   /** `home`: the region to begin at, as `at` does. */
   constructor(options: Options, home?: string) {
+    super();
     this.#options = options;
     this.#transport = new Transport(options);
     this.#home = this.#transport.follow(home ?? options.url);
     this.api = createClient<paths>({ baseUrl: this.#home, fetch: (request) => this.#transport.call(this.#home, request) });
+  }
+
+  protected homeOf(response: Response): string {
+    return this.#transport.answeredBy.get(response)!;
   }
 
   /** The same client, beginning at another region: where `Accepted.home` says that a notification is. */
@@ -256,30 +262,6 @@ export class Mailbox {
     for await (const message of all) messages.push(message);
     return messages.sort((one, other) => one.seq - other.seq);
   }
-}
-
-/** Yields the items of a list, following `next_cursor` to the end. A page may be empty although later ones are not. */
-export async function* paginate<T>(
-  fetchPage: (cursor: string | undefined) => Promise<{ data: T[]; next_cursor?: string | null }>,
-): AsyncGenerator<T> {
-  let cursor: string | undefined;
-  do {
-    const page = await fetchPage(cursor);
-    yield* page.data;
-    cursor = page.next_cursor ?? undefined;
-  } while (cursor);
-}
-
-/** What a call of `api` answered; throws `Refused` where that is no success. */
-export function unwrap<T>(answer: { data?: T; error?: unknown; response: Response }): T {
-  if (!answer.response.ok) throw Refused.of(answer.response, answer.error);
-  return answer.data as T;
-}
-
-/** In a header, quotes around a key are taken away; in a batch they would be part of it. */
-function checked(key: string): string {
-  if (typeof key === "string" && /^[!#-~][!-~]{0,254}$/.test(key)) return key;
-  throw new TypeError("an idempotency key must be 1 to 255 visible ASCII characters and must not start with a double quote");
 }
 
 function ours(error: unknown): BelfryError {

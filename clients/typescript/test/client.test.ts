@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { Belfry, BelfryError, type Intent, NoAnswer, NotFollowed, type Options, Refused, unwrap } from "../src/index.js";
+import { Belfry, BelfryError, type Intent, NoAnswer, NotFollowed, type Options, Refused, unwrap } from "belfry-client";
 
 const [url, apiKey, other, otherKey] = ["URL", "API_KEY", "OTHER_URL", "OTHER_API_KEY"].map(
   (name) => process.env[`BELFRY_TEST_${name}`] ?? assert.fail("run by `cargo test --test it clients::typescript`"),

@@ -19,6 +19,8 @@ use tokio::runtime::Runtime;
 use crate::server::{KEY, LiveServer};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const WEBHOOK_CONFIG: &str = "[channels.webhook]\nproviders = ['p']\n\
+    [providers.p]\nkind = 'webhook'\nallow_http = true\nallow_networks = ['127.0.0.1/32']\n";
 
 fn fast_retry_builder(url: &str, api_key: &str) -> Builder {
     Client::builder(url, api_key).timeout(TIMEOUT).retry(Retry { base: Duration::from_millis(1), ..Retry::default() })

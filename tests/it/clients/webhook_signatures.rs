@@ -9,10 +9,7 @@ use belfry_test_support::programs::{python, stdout_of};
 use http::HeaderMap;
 use serde_json::{Value, json};
 
-use super::TestRegion;
-
-const CONFIG: &str = "[channels.webhook]\nproviders = ['p']\n\
-    [providers.p]\nkind = 'webhook'\nallow_http = true\nallow_networks = ['127.0.0.1/32']\n";
+use super::{TestRegion, WEBHOOK_CONFIG};
 
 fn with_header(headers: &HeaderMap, name: &'static str, value: &str) -> HeaderMap {
     let mut headers = headers.clone();
@@ -22,7 +19,7 @@ fn with_header(headers: &HeaderMap, name: &'static str, value: &str) -> HeaderMa
 
 #[test]
 fn a_webhook_verifies_only_with_the_old_or_new_key_during_rotation() {
-    let region = TestRegion::start(CONFIG);
+    let region = TestRegion::start(WEBHOOK_CONFIG);
     let (server, stub) = (&region.server, HttpStub::start(&region.server.runtime));
     let extract_key = |response: Value| response["key"].as_str().unwrap().to_owned();
     let create_endpoint = |name: &str, signing: &str| {

@@ -1,0 +1,224 @@
+"""The API calls that `Belfry` and `AsyncBelfry` offer as methods, with the same names and arguments."""
+
+from collections.abc import Mapping, Sequence
+from datetime import timedelta
+from typing import Any, Unpack
+from uuid import uuid4
+
+from . import params
+from ._calls import Call, Listing, checked_key, json_as, json_body, no_content, path, receipt_as
+from .generated import models
+from .results import Accepted, CodeSent, Triggered
+
+Intent = models.NewNotification | Mapping[str, Any]
+
+# Notifications
+
+
+def send(key: str, intent: Intent | None = None, **fields: Unpack[params.NewNotification]) -> Call[Accepted]:
+    """Sends a notification. `key` identifies it, such as `order-42/shipped`, and must be the same on every retry."""
+    return Call("POST", "/v1/notifications", receipt_as(Accepted.parse), json_body(fields, intent), checked_key(key))
+
+
+def read(id: str) -> Call[models.Notification]:
+    """Reads a notification. Also raises `not_found` if it is in another region: see `at`."""
+    return Call("GET", path("/v1/notifications/{id}", id=id), json_as(models.Notification.from_dict))
+
+
+def cancel(id: str, why: str) -> Call[models.Cancellation]:
+    """Cancels the deliveries of a notification that have not been sent yet."""
+    url = path("/v1/notifications/{id}/cancel", id=id)
+    return Call("POST", url, json_as(models.Cancellation.from_dict), {"why": why})
+
+
+def search(filters: Mapping[str, Any]) -> Listing[models.Notification]:
+    """Every notification that matches, newest first. Pages are fetched as they are read."""
+    return Listing("/v1/notifications/search", models.Notification.from_dict, json_body({}, filters), "POST")
+
+
+def paginate(path: str, params: Mapping[str, Any] | None = None) -> Listing[dict[str, Any]]:
+    """Every item of a list that is read with GET, such as `/v1/suppressions`."""
+    return Listing(path, dict, params)
+
+
+# Workflows
+
+
+def trigger(
+    workflow: str,
+    key: str,
+    trigger: models.NewTrigger | Mapping[str, Any] | None = None,
+    **fields: Unpack[params.NewTrigger],
+) -> Call[Triggered]:
+    """Triggers a workflow. `key` identifies the event, such as `comment-9`, and must be the same on every retry."""
+    url = path("/v1/workflows/{workflow}/trigger", workflow=workflow)
+    return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, trigger), checked_key(key))
+
+
+def cancel_workflow(
+    workflow: str, cancel_key: str, recipients: Sequence[str] | None = None
+) -> Call[models.WorkflowCancellation]:
+    """Cancels the runs of the triggers that have `cancel_key`: all of them, or those of `recipients`."""
+    url = path("/v1/workflows/{workflow}/cancel", workflow=workflow)
+    body = json_body({"cancel_key": cancel_key, "recipients": recipients})
+    return Call("POST", url, json_as(models.WorkflowCancellation.from_dict), body)
+
+
+def read_trigger(id: str) -> Call[models.Trigger]:
+    """Reads a trigger's progress. Also raises `not_found` if it is in another region: see `at`."""
+    return Call("GET", path("/v1/triggers/{id}", id=id), json_as(models.Trigger.from_dict))
+
+
+def runs(trigger_id: str) -> Listing[models.WorkflowRun]:
+    """A trigger's runs."""
+    return Listing(path("/v1/triggers/{trigger_id}/runs", trigger_id=trigger_id), models.WorkflowRun.from_dict)
+
+
+def read_run(id: str) -> Call[models.WorkflowRun]:
+    """Reads a run, step by step."""
+    return Call("GET", path("/v1/runs/{id}", id=id), json_as(models.WorkflowRun.from_dict))
+
+
+# Topics
+
+
+def subscribe(topic: str, recipients: Sequence[str]) -> Call[int]:
+    """Subscribes up to 1,000 recipients, and returns how many were not subscribers before."""
+    url = path("/v1/topics/{topic}/subscribers", topic=topic)
+    return Call("POST", url, json_as(lambda body: int(body["added"])), {"add": recipients})
+
+
+def unsubscribe(topic: str, recipients: Sequence[str]) -> Call[int]:
+    """Unsubscribes up to 1,000 recipients, and returns how many were subscribers."""
+    url = path("/v1/topics/{topic}/subscribers", topic=topic)
+    return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients})
+
+
+def topics() -> Listing[models.Topic]:
+    """The topics that have subscribers, by name."""
+    return Listing("/v1/topics", models.Topic.from_dict)
+
+
+def subscribers(topic: str) -> Listing[models.Subscriber]:
+    """A topic's subscribers, by id."""
+    return Listing(path("/v1/topics/{topic}/subscribers", topic=topic), models.Subscriber.from_dict)
+
+
+def notify_topic(
+    topic: str,
+    key: str,
+    notification: models.NewTopicNotification | Mapping[str, Any] | None = None,
+    **fields: Unpack[params.NewTopicNotification],
+) -> Call[Triggered]:
+    """Sends one notification to each subscriber. `key` must be the same on every retry."""
+    url = path("/v1/topics/{topic}/notifications", topic=topic)
+    return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, notification), checked_key(key))
+
+
+def recipient_topics(recipient: str) -> Listing[models.RecipientTopic]:
+    """The topics that the recipient subscribes to or has muted."""
+    return Listing(path("/v1/recipients/{recipient}/topics", recipient=recipient), models.RecipientTopic.from_dict)
+
+
+def mute_topic(recipient: str, topic: str) -> Call[None]:
+    """Stops a topic's notifications to the recipient, even if they are subscribed again."""
+    url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
+    return Call("PUT", url, no_content)
+
+
+def unmute_topic(recipient: str, topic: str) -> Call[None]:
+    """Reverses `mute_topic`."""
+    url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
+    return Call("DELETE", url, no_content)
+
+
+# Recipients and devices
+
+
+def put_recipient(id: str, **profile: Unpack[params.Profile]) -> Call[models.StoredRecipient]:
+    """Creates a recipient or replaces the whole profile. Registered devices are kept."""
+    url = path("/v1/recipients/{id}", id=id)
+    return Call("PUT", url, json_as(models.StoredRecipient.from_dict), json_body(profile))
+
+
+def read_recipient(id: str) -> Call[models.StoredRecipient]:
+    """Returns the profile and the devices, with addresses masked. Raises `not_found` for an unknown recipient."""
+    return Call("GET", path("/v1/recipients/{id}", id=id), json_as(models.StoredRecipient.from_dict))
+
+
+def delete_recipient(id: str) -> Call[None]:
+    """Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept."""
+    return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content)
+
+
+def register_device(recipient: str, device_id: str, **device: Unpack[params.Device]) -> Call[models.StoredDevice]:
+    """Registers a device for push notifications, or replaces the one that has `device_id`."""
+    url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
+    return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device))
+
+
+def remove_device(recipient: str, device_id: str) -> Call[None]:
+    """Removes a registered device."""
+    url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
+    return Call("DELETE", url, no_content)
+
+
+def recipient_token(
+    recipient: str, can: Sequence[params.TokenScope], *, lasts: timedelta | str | None = None
+) -> Call[models.RecipientToken]:
+    """Creates a token for the recipient's browser or app. It lasts at most an hour, by default 15 minutes."""
+    url = path("/v1/recipients/{recipient}/token", recipient=recipient)
+    duration = f"{int(lasts.total_seconds())}s" if isinstance(lasts, timedelta) else lasts
+    return Call("POST", url, json_as(models.RecipientToken.from_dict), json_body({"can": can, "lasts": duration}))
+
+
+# Preferences
+
+
+def read_preferences(recipient: str) -> Call[models.StoredPreferences]:
+    """Returns the recipient's own choices and, in `effective`, the result for each class."""
+    return Call("GET", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict))
+
+
+def put_preferences(recipient: str, **choices: Unpack[params.Preferences]) -> Call[models.StoredPreferences]:
+    """Replaces all of the recipient's choices."""
+    return Call("PUT", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict), json_body(choices))
+
+
+def update_preferences(recipient: str, **changes: Unpack[params.Preferences]) -> Call[models.StoredPreferences]:
+    """Changes the given choices and keeps the others."""
+    return Call("PATCH", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict), json_body(changes))
+
+
+def reset_preferences(recipient: str) -> Call[None]:
+    """Deletes the recipient's choices, so that the defaults apply."""
+    return Call("DELETE", _preferences_path(recipient), no_content)
+
+
+def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
+    """Creates a link to the hosted preferences page."""
+    url = f"{_preferences_path(recipient)}/link"
+    return Call("POST", url, json_as(models.PreferencesLink.from_dict), json_body(options))
+
+
+def _preferences_path(recipient: str) -> str:
+    return path("/v1/preferences/{recipient}", recipient=recipient)
+
+
+# One-time codes
+
+
+def send_code(key: str, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
+    """Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing."""
+    return Call("POST", "/v1/codes", receipt_as(CodeSent.parse), json_body(fields), checked_key(key))
+
+
+def check_code(*, recipient: str, purpose: str, code: str, key: str | None = None) -> Call[models.CodeChecked]:
+    """Checks a code that the user entered. A wrong code does not raise, so test `valid`.
+
+    Each call gets a random idempotency key. Pass `key` only to retry the same form submission yourself, and never
+    derive it from the code.
+    """
+    body = {"recipient": recipient, "purpose": purpose, "code": code}
+    key = str(uuid4()) if key is None else checked_key(key)
+    return Call("POST", "/v1/codes/check", json_as(models.CodeChecked.from_dict), body, key)

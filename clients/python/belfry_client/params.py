@@ -1,0 +1,142 @@
+"""Types of the keyword arguments and nested dictionaries that the clients take. Tests compare them with the API."""
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Any, Literal, Required, TypedDict
+
+Json = Mapping[str, Any]
+Channel = Literal["email", "sms", "push", "apns", "fcm", "web_push", "expo", "webhook", "chat", "inbox"]
+TokenScope = Literal["inbox", "preferences", "topics"]
+
+
+class Device(TypedDict, total=False):
+    kind: Required[Literal["apns", "fcm", "web_push", "expo"]]
+    token: str
+    subscription: Json
+    app: str
+    environment: str
+
+
+class CodeAddresses(TypedDict, total=False):
+    email: str
+    phone: str
+    devices: Sequence[Device]
+    locale: str
+    time_zone: str
+
+
+class Recipient(CodeAddresses, total=False):
+    recipient: str
+    chat: str
+    webhook: str
+
+
+Content = TypedDict(
+    "Content",
+    {
+        "subject": str,
+        "text": str,
+        "html": str,
+        "sms": str,
+        "push": Json,
+        "webhook": Any,
+        "from": str,
+        "reply_to": Sequence[str],
+        "cc": Sequence[str],
+        "bcc": Sequence[str],
+        "headers": Mapping[str, str],
+        "raw_headers": Sequence[Json],
+        "attachments": Sequence[Json],
+        "alternatives": Sequence[Json],
+    },
+    total=False,
+)
+
+
+class _Message(TypedDict, total=False):
+    class_: str
+    template: str | None
+    version: int | None
+    data: Json | None
+    content: Content | None
+    brand: str | None
+    channels: Sequence[Channel] | None
+    send_at: datetime | str | Json | None
+    expires_at: datetime | str | None
+    reference: str | None
+    metadata: Json | None
+    group: str | None
+    collapse: str | None
+    digest: str | None
+    scope: str | None
+
+
+class NewNotification(_Message, total=False):
+    to: Recipient
+    unique: str | None
+    intent_at: datetime | str | None
+
+
+class NewTopicNotification(_Message, total=False):
+    actor: str | None
+    exclude: Sequence[str] | None
+
+
+class TriggerAudience(TypedDict, total=False):
+    recipients: Sequence[str]
+    topics: Sequence[str]
+
+
+class NewTrigger(TypedDict, total=False):
+    to: TriggerAudience
+    data: Json | None
+    actor: str | None
+    exclude: Sequence[str] | None
+    cancel_key: str | None
+    brand: str | None
+
+
+class NewCode(TypedDict, total=False):
+    recipient: Required[str]
+    purpose: Required[str]
+    to: CodeAddresses | None
+    channels: Sequence[Literal["email", "sms", "push"]] | None
+    template: str | None
+    data: Json | None
+    brand: str | None
+    reference: str | None
+
+
+class Profile(TypedDict, total=False):
+    email: str | None
+    phone: str | None
+    locale: str | None
+    time_zone: str | None
+    attributes: Mapping[str, str] | None
+
+
+class Switches(TypedDict, total=False):
+    all: bool
+    apns: bool
+    chat: bool
+    email: bool
+    expo: bool
+    fcm: bool
+    inbox: bool
+    push: bool
+    sms: bool
+    web_push: bool
+    webhook: bool
+
+
+class Preferences(TypedDict, total=False):
+    #: Applies to every class, such as `{"sms": False}`.
+    every: Switches | None
+    #: By class or category.
+    categories: Mapping[str, Switches] | None
+
+
+class NewPreferencesLink(TypedDict, total=False):
+    locale: str | None
+    brand: str | None
+    until: datetime | str | None

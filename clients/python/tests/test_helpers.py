@@ -1,0 +1,186 @@
+"""The helper methods against the standalone server that `tests/it/clients` starts. Each test runs on both clients."""
+
+import asyncio
+import inspect
+import json
+import os
+import re
+import unittest
+from collections.abc import AsyncIterator, Iterator
+from datetime import UTC, datetime, timedelta
+
+import httpx
+from belfry_client import AsyncBelfry, Belfry, NoAnswer, Refused, Retry
+
+URL, API_KEY = (os.environ[f"BELFRY_TEST_STANDALONE_{name}"] for name in ("URL", "API_KEY"))
+TAKEN = {"id": "ntf_1", "state": "queued", "remembered_until": "2030-01-01T00:00:00.000Z"}
+
+
+class HelperTests:
+    """Subclasses provide `connect`, and `result`, which finishes a call of their client."""
+
+    def setUp(self):
+        self.belfry = self.connect(URL, API_KEY, timeout=60)
+        self.name = f"{type(self).__name__}-{self._testMethodName}".lower()
+        self.email = f"{self.name[:60]}@example.com"
+
+    def scripted(self, *responses):
+        requests = []
+
+        def respond(request):
+            requests.append(request)
+            status, body = responses[len(requests) - 1]
+            return httpx.Response(status, json=body)
+
+        transport = httpx.MockTransport(respond)
+        return self.connect("https://eu.example", "key", retry=Retry(base=0.001), transport=transport), requests
+
+    def test_keyword_arguments_and_a_dictionary_make_the_same_request(self):
+        belfry, result, later = self.belfry, self.result, datetime.now(UTC) + timedelta(hours=1)
+        shared = {"to": {"email": self.email}, "content": {"subject": "Hi", "text": "Hi"}, "reference": self.name}
+        first = result(belfry.send(self.name, class_="receipt", send_at=later, brand=None, **shared))
+        again = result(belfry.send(self.name, {"class": "receipt", "send_at": later.isoformat(), **shared}))
+        self.assertEqual((first.replayed, again.replayed, again.id), (False, True, first.id))
+        self.assertEqual(result(belfry.at(first.home).read(first.id)).state, "scheduled")
+        self.assertEqual([found.id for found in result(belfry.search({"reference": self.name}))], [first.id])
+        self.assertEqual(len(result(belfry.cancel(first.id, "a test")).cancelled), 1)
+        with self.assertRaisesRegex(ValueError, "send_at must be a datetime with a time zone"):
+            result(belfry.send("naive", class_="receipt", send_at=datetime(2030, 1, 1), **shared))
+
+    def test_a_brand_applies_to_a_notification_a_batch_item_and_a_code(self):
+        belfry, result, to = self.belfry, self.result, {"email": self.email}
+        result(belfry.http.put("/v1/brands/acme", json={"name": "Acme Rockets"})).raise_for_status()
+        result(belfry.send(self.name, class_="transactional", to=to, template="welcome", brand="acme"))
+        welcome = {"class": "transactional", "to": to, "template": "welcome"}
+        items = [(f"{self.name}-{brand}", {**welcome, "brand": brand}) for brand in ("acme", "missing")]
+        item, unknown = result(belfry.send_batch(items))
+        self.assertFalse(item.replayed)
+        self.assertRegex(str(unknown), "422.*/brand")
+        result(belfry.send_code(f"{self.name}-code", recipient=self.name, purpose="login", to=to, brand="acme"))
+
+        mailbox = belfry.mailbox(self.email)
+        for _ in range(3):
+            self.assertIn("Acme Rockets", json.dumps(result(mailbox.next(60)).message.to_dict()))
+        self.assertEqual(len(result(mailbox.all())), 3)
+        result(mailbox.clear())
+        self.assertRaises(TimeoutError, lambda: result(belfry.mailbox(self.email).next(0)))
+
+    def test_a_workflow_is_triggered_read_and_cancelled(self):
+        belfry, result = self.belfry, self.result
+        fields = {"to": {"recipients": [self.name]}, "data": {"order": 42}, "cancel_key": self.name}
+        with self.assertRaisesRegex(Refused, "/brand"):
+            result(belfry.trigger("reminder", self.name, brand="missing", **fields))
+        triggered = result(belfry.trigger("reminder", self.name, **fields))
+        deadline = datetime.now(UTC) + timedelta(minutes=1)
+        while "waiting" not in result(belfry.read_trigger(triggered.id)).runs:
+            self.assertLess(datetime.now(UTC), deadline, "the run did not start")
+        self.assertEqual(result(belfry.cancel_workflow("reminder", self.name)).runs_cancelled, 1)
+        (run,) = result(belfry.runs(triggered.id))
+        self.assertEqual(result(belfry.read_run(run.id)).state, "cancelled")
+
+    def test_a_code_is_sent_once_and_is_valid_once(self):
+        belfry, result, holder = self.belfry, self.result, {"recipient": self.name, "purpose": "login"}
+        sent, again = (result(belfry.send_code(self.name, to={"email": self.email}, **holder)) for _ in range(2))
+        self.assertEqual((again.notification.id, again.notification.replayed), (sent.notification.id, True))
+        self.assertIsInstance(sent.expires_at, datetime)
+        code = re.search(r"\d{6}", result(belfry.mailbox(self.email).next(60)).message.subject)[0]
+        wrong = "111111" if code == "000000" else "000000"
+        self.assertEqual([result(belfry.check_code(code=wrong, **holder)).tries_left for _ in range(2)], [4, 3])
+        checks = [result(belfry.check_code(code=code, key=key, **holder)) for key in ("submit", "submit", None)]
+        self.assertEqual([check.valid for check in checks], [True, True, False])
+
+    def test_a_recipient_and_their_devices_are_stored_read_and_deleted(self):
+        belfry, result, id = self.belfry, self.result, f"org:{self.email}"
+        result(belfry.put_recipient(id, email=self.email, phone=None, locale="sv", attributes={"plan": "pro"}))
+        self.assertEqual(result(belfry.register_device(id, "phone", kind="fcm", token=self.name)).standing, "live")
+        stored = result(belfry.read_recipient(id))
+        self.assertEqual((stored.id, stored.locale, [device.id for device in stored.devices]), (id, "sv", ["phone"]))
+        self.assertRaisesRegex(ValueError, "device_id", lambda: result(belfry.remove_device(id, "..")))
+        result(belfry.remove_device(id, "phone"))
+        self.assertEqual(result(belfry.read_recipient(id)).devices, [])
+        result(belfry.delete_recipient(id))
+        self.assertRaisesRegex(Refused, "not_found", lambda: result(belfry.read_recipient(id)))
+
+    def test_preferences_are_replaced_read_and_reset(self):
+        belfry, result = self.belfry, self.result
+        result(belfry.put_preferences(self.name, categories={"marketing": {"email": False}}))
+        self.assertIs(result(belfry.read_preferences(self.name)).categories["marketing"].email, False)
+        self.assertRegex(result(belfry.preferences_link(self.name, locale="de")).url, "/u/.+")
+        result(belfry.reset_preferences(self.name))
+        self.assertEqual(result(belfry.read_preferences(self.name)).categories.to_dict(), {})
+
+    def test_updating_preferences_keeps_the_other_choices(self):
+        self.result(self.belfry.put_preferences(self.name, categories={"marketing": {"email": False}}))
+        stored = self.result(self.belfry.update_preferences(self.name, every={"sms": False}))
+        self.assertEqual((stored.categories["marketing"].email, stored.every.sms), (False, False))
+
+    def test_topics_are_listed_across_pages_muted_and_notified(self):
+        belfry, result, topic = self.belfry, self.result, self.name
+        readers = [f"{topic}-{number}" for number in range(100, 350)]
+        self.assertEqual(result(belfry.subscribe(topic, readers)), 250)
+        self.assertEqual([found.recipient for found in result(belfry.subscribers(topic))], readers)
+        self.assertEqual(result(belfry.unsubscribe(topic, readers[1:])), 249)
+        self.assertIn(topic, [found.name for found in result(belfry.topics())])
+        for change, muted in ((belfry.mute_topic, True), (belfry.unmute_topic, False)):
+            result(change(readers[0], topic))
+            listed = result(belfry.recipient_topics(readers[0]))
+            self.assertEqual([(found.topic, found.muted) for found in listed], [(topic, muted)])
+        sent = belfry.notify_topic(topic, topic, class_="transactional", template="welcome", exclude=readers[:1])
+        self.assertEqual(result(sent).workflow, "@topic")
+
+    def test_a_recipient_token_reaches_only_what_it_was_created_for(self):
+        token = self.result(self.belfry.recipient_token(self.name, ["topics"], lasts=timedelta(hours=1)))
+        self.assertEqual((token.recipient, token.can), (self.name, ["topics"]))
+        browser = self.connect(URL, token.token, timeout=60)
+        self.assertEqual(self.result(browser.recipient_topics(self.name)), [])
+        self.assertRaisesRegex(Refused, "403", lambda: self.result(browser.read_preferences(self.name)))
+
+    def test_a_token_and_a_code_check_are_retried(self):
+        token = {"recipient": "ann", "token": "t", "can": ["inbox"], "expires_at": TAKEN["remembered_until"]}
+        checked = {"valid": True, "reason": "ok", "tries_left": 5}
+        belfry, requests = self.scripted((503, {}), (200, checked), (503, {}), (200, token), (200, []))
+        self.assertTrue(self.result(belfry.check_code(recipient="ann", purpose="login", code="123456")).valid)
+        self.assertEqual(requests[0].headers["idempotency-key"], requests[1].headers["idempotency-key"])
+        self.assertEqual(self.result(belfry.recipient_token("ann", ["inbox"], lasts=timedelta(minutes=5))).token, "t")
+        self.assertEqual(json.loads(requests[3].content), {"can": ["inbox"], "lasts": "300s"})
+        self.assertRaises(NoAnswer, lambda: self.result(belfry.read_recipient("ann")))
+
+    def test_batch_items_are_retried_and_redirected_one_by_one(self):
+        def accepted(key):
+            return {"key": key, "replayed": False, "notification": TAKEN}
+
+        def moved(key, home):
+            return {"key": key, "status": 421, "problem": {"code": "misdirected", "home": home}}
+
+        first = [{"key": "a", "status": 503}, moved("b", "https://us.example"), moved("c", "http://us.example")]
+        pages = [[*first, accepted("d")], [accepted("a")], [accepted("b")]]
+        belfry, _ = self.scripted(*((200, {"data": page}) for page in pages))
+        a, b, c, d = self.result(belfry.send_batch((key, {}) for key in "abcd"))
+        self.assertEqual([a.home, b.home, d.home], ["https://eu.example", "https://us.example", "https://eu.example"])
+        self.assertIn("not https", str(c))
+
+
+class Sync(HelperTests, unittest.TestCase):
+    def connect(self, *arguments, **options):
+        return self.enterContext(Belfry(*arguments, **options))
+
+    def result(self, value):
+        self.assertFalse(inspect.isawaitable(value))
+        return list(value) if isinstance(value, Iterator) else value
+
+
+class Async(HelperTests, unittest.TestCase):
+    def setUp(self):
+        self.runner = self.enterContext(asyncio.Runner())
+        super().setUp()
+
+    def connect(self, *arguments, **options):
+        belfry = self.result(AsyncBelfry(*arguments, **options).__aenter__())
+        self.addCleanup(lambda: self.result(belfry.__aexit__()))
+        return belfry
+
+    def result(self, value):
+        async def finish():
+            return [item async for item in value] if isinstance(value, AsyncIterator) else await value
+
+        return self.runner.run(finish())

@@ -1,0 +1,128 @@
+// The methods of `Belfry` that concern one recipient: profile, devices, preferences, topics, tokens and one-time codes.
+
+import type { Client } from "openapi-fetch";
+
+import type { components, paths } from "../generated/schema.js";
+import { type CallOptions, checked, inPath, paginate, unwrap } from "./calls.js";
+
+type Schemas = components["schemas"];
+export type Profile = Schemas["Profile"];
+export type StoredRecipient = Schemas["StoredRecipient"];
+export type Device = Schemas["Device"];
+export type StoredDevice = Schemas["StoredDevice"];
+export type Preferences = Schemas["Preferences"];
+export type StoredPreferences = Schemas["StoredPreferences"];
+export type RecipientTopic = Schemas["RecipientTopic"];
+export type RecipientToken = Schemas["RecipientToken"];
+export type TokenScope = RecipientToken["can"][number];
+export type NewCode = Schemas["NewCode"];
+export type CodeCheck = Schemas["CodeCheck"];
+export type CodeChecked = Schemas["CodeChecked"];
+
+/** A one-time code that is on its way. `replayed` and `home` are as in `Accepted`. */
+export type CodeSent = Schemas["CodeSent"] & { replayed: boolean; home: string };
+
+export abstract class RecipientMethods {
+  abstract readonly api: Client<paths>;
+
+  /** The URL of the region that sent `response`. */
+  protected abstract homeOf(response: Response): string;
+
+  /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
+  async putRecipient(id: string, profile: Profile, { signal }: CallOptions = {}): Promise<StoredRecipient> {
+    return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, signal }));
+  }
+
+  /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
+  async readRecipient(id: string, { signal }: CallOptions = {}): Promise<StoredRecipient> {
+    return unwrap(await this.api.GET("/v1/recipients/{id}", { params: inPath({ id }), signal }));
+  }
+
+  /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
+  async deleteRecipient(id: string, { signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), signal }));
+  }
+
+  /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
+  async registerDevice(recipient: string, deviceId: string, device: Device, { signal }: CallOptions = {}): Promise<StoredDevice> {
+    const params = inPath({ id: recipient, device: deviceId });
+    return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, signal }));
+  }
+
+  async removeDevice(recipient: string, deviceId: string, { signal }: CallOptions = {}): Promise<void> {
+    const params = inPath({ id: recipient, device: deviceId });
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, signal }));
+  }
+
+  /** Returns the recipient's own choices and, in `effective`, the result for each class. */
+  async readPreferences(recipient: string, { signal }: CallOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.GET("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+  }
+
+  /** Replaces all of the recipient's choices. */
+  async putPreferences(recipient: string, preferences: Preferences, { signal }: CallOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.PUT("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: preferences, signal }));
+  }
+
+  /** Changes the given choices and keeps the others. */
+  async updatePreferences(recipient: string, changes: Preferences, { signal }: CallOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.PATCH("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: changes, signal }));
+  }
+
+  /** Deletes the recipient's choices, so that the defaults apply. */
+  async resetPreferences(recipient: string, { signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+  }
+
+  /** Creates a link to the hosted preferences page. */
+  async preferencesLink(
+    recipient: string,
+    { signal, ...body }: Schemas["NewPreferencesLink"] & CallOptions = {},
+  ): Promise<Schemas["PreferencesLink"]> {
+    return unwrap(await this.api.POST("/v1/preferences/{id}/link", { params: inPath({ id: recipient }), body, signal }));
+  }
+
+  /** The topics that the recipient subscribes to or has muted. */
+  recipientTopics(recipient: string, { signal }: CallOptions = {}): AsyncGenerator<RecipientTopic> {
+    const params = inPath({ id: recipient });
+    return paginate(async (cursor) =>
+      unwrap(await this.api.GET("/v1/recipients/{id}/topics", { params: { ...params, query: { cursor } }, signal })),
+    );
+  }
+
+  /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
+  async muteTopic(recipient: string, topic: string, { signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.PUT("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+  }
+
+  async unmuteTopic(recipient: string, topic: string, { signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+  }
+
+  /** Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`. */
+  async recipientToken(
+    recipient: string,
+    can: readonly TokenScope[],
+    { lasts, signal }: CallOptions & { lasts?: string } = {},
+  ): Promise<RecipientToken> {
+    const params = inPath({ id: recipient });
+    return unwrap(await this.api.POST("/v1/recipients/{id}/token", { params, body: { can: [...can], lasts }, signal }));
+  }
+
+  /** Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing. */
+  async sendCode(key: string, code: NewCode, { signal }: CallOptions = {}): Promise<CodeSent> {
+    const params = { header: { "Idempotency-Key": checked(key) } };
+    const answer = await this.api.POST("/v1/codes", { params, body: code, signal });
+    const replayed = answer.response.headers.get("idempotency-replayed") === "true";
+    return { ...unwrap(answer), replayed, home: this.homeOf(answer.response) };
+  }
+
+  /**
+   * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
+   * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+   */
+  async checkCode(check: CodeCheck, { key = crypto.randomUUID(), signal }: CallOptions & { key?: string } = {}): Promise<CodeChecked> {
+    const params = { header: { "Idempotency-Key": checked(key) } };
+    return unwrap(await this.api.POST("/v1/codes/check", { params, body: check, signal }));
+  }
+}
