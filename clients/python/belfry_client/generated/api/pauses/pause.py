@@ -1,0 +1,275 @@
+from http import HTTPStatus
+from typing import Any
+
+import httpx
+
+from ... import errors
+from ...client import AuthenticatedClient, Client
+from ...models.new_pause import NewPause
+from ...models.pause import Pause
+from ...models.problem import Problem
+from ...types import Response
+
+
+def _get_kwargs(
+    *,
+    body: NewPause,
+) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+
+    _kwargs: dict[str, Any] = {
+        "method": "post",
+        "url": "/v1/pauses",
+    }
+
+    _kwargs["json"] = body.to_dict()
+
+    headers["Content-Type"] = "application/json"
+
+    _kwargs["headers"] = headers
+    return _kwargs
+
+
+def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Response) -> Pause | Problem | None:
+    if response.status_code == 200:
+        response_200 = Pause.from_dict(response.json())
+
+        return response_200
+
+    if response.status_code == 201:
+        response_201 = Pause.from_dict(response.json())
+
+        return response_201
+
+    if response.status_code == 400:
+        response_400 = Problem.from_dict(response.json())
+
+        return response_400
+
+    if response.status_code == 401:
+        response_401 = Problem.from_dict(response.json())
+
+        return response_401
+
+    if response.status_code == 403:
+        response_403 = Problem.from_dict(response.json())
+
+        return response_403
+
+    if response.status_code == 405:
+        response_405 = Problem.from_dict(response.json())
+
+        return response_405
+
+    if response.status_code == 406:
+        response_406 = Problem.from_dict(response.json())
+
+        return response_406
+
+    if response.status_code == 408:
+        response_408 = Problem.from_dict(response.json())
+
+        return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
+    if response.status_code == 413:
+        response_413 = Problem.from_dict(response.json())
+
+        return response_413
+
+    if response.status_code == 415:
+        response_415 = Problem.from_dict(response.json())
+
+        return response_415
+
+    if response.status_code == 422:
+        response_422 = Problem.from_dict(response.json())
+
+        return response_422
+
+    if response.status_code == 429:
+        response_429 = Problem.from_dict(response.json())
+
+        return response_429
+
+    if response.status_code == 500:
+        response_500 = Problem.from_dict(response.json())
+
+        return response_500
+
+    if response.status_code == 503:
+        response_503 = Problem.from_dict(response.json())
+
+        return response_503
+
+    if client.raise_on_unexpected_status:
+        raise errors.UnexpectedStatus(response.status_code, response.content)
+    else:
+        return None
+
+
+def _build_response(*, client: AuthenticatedClient | Client, response: httpx.Response) -> Response[Pause | Problem]:
+    return Response(
+        status_code=HTTPStatus(response.status_code),
+        content=response.content,
+        headers=response.headers,
+        parsed=_parse_response(client=client, response=response),
+    )
+
+
+def sync_detailed(
+    *,
+    client: AuthenticatedClient,
+    body: NewPause,
+) -> Response[Pause | Problem]:
+    """Pause deliveries
+
+     Matching notifications are still accepted, but wait. The pause takes effect on this node before the
+    response, and on
+    other nodes within a second or two. Provider calls in progress are not interrupted.
+
+    Safe to repeat: there is one pause per `what`, `name` and `tenant`, and the latest request sets its
+    other fields.
+    Classes that are `pause_exempt` are still sent unless the pause is `forced`; pausing such a class by
+    name without
+    `forced` is rejected. Requires an operator key, or a `live` key of the tenant, which holds only that
+    tenant's
+    messages.
+
+    Args:
+        body (NewPause): What to pause.
+
+    Raises:
+        errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
+        httpx.TimeoutException: If the request takes longer than Client.timeout.
+
+    Returns:
+        Response[Pause | Problem]
+    """
+
+    kwargs = _get_kwargs(
+        body=body,
+    )
+
+    response = client.get_httpx_client().request(
+        **kwargs,
+    )
+
+    return _build_response(client=client, response=response)
+
+
+def sync(
+    *,
+    client: AuthenticatedClient,
+    body: NewPause,
+) -> Pause | Problem | None:
+    """Pause deliveries
+
+     Matching notifications are still accepted, but wait. The pause takes effect on this node before the
+    response, and on
+    other nodes within a second or two. Provider calls in progress are not interrupted.
+
+    Safe to repeat: there is one pause per `what`, `name` and `tenant`, and the latest request sets its
+    other fields.
+    Classes that are `pause_exempt` are still sent unless the pause is `forced`; pausing such a class by
+    name without
+    `forced` is rejected. Requires an operator key, or a `live` key of the tenant, which holds only that
+    tenant's
+    messages.
+
+    Args:
+        body (NewPause): What to pause.
+
+    Raises:
+        errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
+        httpx.TimeoutException: If the request takes longer than Client.timeout.
+
+    Returns:
+        Pause | Problem
+    """
+
+    return sync_detailed(
+        client=client,
+        body=body,
+    ).parsed
+
+
+async def asyncio_detailed(
+    *,
+    client: AuthenticatedClient,
+    body: NewPause,
+) -> Response[Pause | Problem]:
+    """Pause deliveries
+
+     Matching notifications are still accepted, but wait. The pause takes effect on this node before the
+    response, and on
+    other nodes within a second or two. Provider calls in progress are not interrupted.
+
+    Safe to repeat: there is one pause per `what`, `name` and `tenant`, and the latest request sets its
+    other fields.
+    Classes that are `pause_exempt` are still sent unless the pause is `forced`; pausing such a class by
+    name without
+    `forced` is rejected. Requires an operator key, or a `live` key of the tenant, which holds only that
+    tenant's
+    messages.
+
+    Args:
+        body (NewPause): What to pause.
+
+    Raises:
+        errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
+        httpx.TimeoutException: If the request takes longer than Client.timeout.
+
+    Returns:
+        Response[Pause | Problem]
+    """
+
+    kwargs = _get_kwargs(
+        body=body,
+    )
+
+    response = await client.get_async_httpx_client().request(**kwargs)
+
+    return _build_response(client=client, response=response)
+
+
+async def asyncio(
+    *,
+    client: AuthenticatedClient,
+    body: NewPause,
+) -> Pause | Problem | None:
+    """Pause deliveries
+
+     Matching notifications are still accepted, but wait. The pause takes effect on this node before the
+    response, and on
+    other nodes within a second or two. Provider calls in progress are not interrupted.
+
+    Safe to repeat: there is one pause per `what`, `name` and `tenant`, and the latest request sets its
+    other fields.
+    Classes that are `pause_exempt` are still sent unless the pause is `forced`; pausing such a class by
+    name without
+    `forced` is rejected. Requires an operator key, or a `live` key of the tenant, which holds only that
+    tenant's
+    messages.
+
+    Args:
+        body (NewPause): What to pause.
+
+    Raises:
+        errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
+        httpx.TimeoutException: If the request takes longer than Client.timeout.
+
+    Returns:
+        Pause | Problem
+    """
+
+    return (
+        await asyncio_detailed(
+            client=client,
+            body=body,
+        )
+    ).parsed

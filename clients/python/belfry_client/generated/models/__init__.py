@@ -1,0 +1,545 @@
+"""Contains all the data models used in inputs/outputs"""
+
+from .after_send import AfterSend
+from .alertmanager_body import AlertmanagerBody
+from .alive import Alive
+from .alternative import Alternative
+from .api_key import ApiKey
+from .api_key_list import ApiKeyList
+from .apprise_body import AppriseBody
+from .apprise_target_body import AppriseTargetBody
+from .attachment import Attachment
+from .audience_column import AudienceColumn
+from .audience_taken import AudienceTaken
+from .audience_warning import AudienceWarning
+from .batch_item import BatchItem
+from .batch_item_data import BatchItemData
+from .batch_item_metadata import BatchItemMetadata
+from .batch_result import BatchResult
+from .batch_results import BatchResults
+from .brand import Brand
+from .brand_data import BrandData
+from .brand_page import BrandPage
+from .broadcast import Broadcast
+from .broadcast_local_time import BroadcastLocalTime
+from .broadcast_notification import BroadcastNotification
+from .broadcast_notification_content import BroadcastNotificationContent
+from .broadcast_notification_data import BroadcastNotificationData
+from .broadcast_notification_metadata import BroadcastNotificationMetadata
+from .broadcast_preview import BroadcastPreview
+from .broadcast_rate import BroadcastRate
+from .broadcasts import Broadcasts
+from .cancel import Cancel
+from .cancel_held import CancelHeld
+from .cancellation import Cancellation
+from .cancellation_page import CancellationPage
+from .channel_asked import ChannelAsked
+from .check import Check
+from .chosen_recipients import ChosenRecipients
+from .chosen_recipients_attributes import ChosenRecipientsAttributes
+from .cleared import Cleared
+from .code_addresses import CodeAddresses
+from .code_channel import CodeChannel
+from .code_check import CodeCheck
+from .code_checked import CodeChecked
+from .code_holder import CodeHolder
+from .code_sent import CodeSent
+from .code_status import CodeStatus
+from .content import Content
+from .content_headers import ContentHeaders
+from .corrected_run import CorrectedRun
+from .created_api_key import CreatedApiKey
+from .dead_event import DeadEvent
+from .dead_event_attributes import DeadEventAttributes
+from .dead_letter import DeadLetter
+from .dead_letter_page import DeadLetterPage
+from .dead_token import DeadToken
+from .dead_tokens import DeadTokens
+from .delivery import Delivery
+from .delivery_device import DeliveryDevice
+from .device import Device
+from .device_subscription import DeviceSubscription
+from .effective_preference import EffectivePreference
+from .effective_preference_channels import EffectivePreferenceChannels
+from .email import Email
+from .endpoint import Endpoint
+from .endpoint_failure import EndpointFailure
+from .endpoint_page import EndpointPage
+from .endpoint_secret import EndpointSecret
+from .erasure import Erasure
+from .event_source import EventSource
+from .event_source_list import EventSourceList
+from .export_page import ExportPage
+from .export_page_preferences import ExportPagePreferences
+from .exported_notification import ExportedNotification
+from .exported_notification_content import ExportedNotificationContent
+from .exported_notification_to import ExportedNotificationTo
+from .exported_workflow_run import ExportedWorkflowRun
+from .exported_workflow_run_data import ExportedWorkflowRunData
+from .exported_workflow_trigger import ExportedWorkflowTrigger
+from .exported_workflow_trigger_data import ExportedWorkflowTriggerData
+from .field_problem import FieldProblem
+from .filter_ import Filter
+from .grafana_body import GrafanaBody
+from .held import Held
+from .held_cancelled import HeldCancelled
+from .held_count import HeldCount
+from .held_delivery import HeldDelivery
+from .held_released import HeldReleased
+from .holding_pause import HoldingPause
+from .inbox_mark import InboxMark
+from .inbox_message import InboxMessage
+from .inbox_message_content import InboxMessageContent
+from .inbox_page import InboxPage
+from .inbox_token import InboxToken
+from .last_run import LastRun
+from .left_out import LeftOut
+from .link_form import LinkForm
+from .lint_finding import LintFinding
+from .local_send_at import LocalSendAt
+from .mailbox import Mailbox
+from .message_type_0 import MessageType0
+from .message_type_0_kind import MessageType0Kind
+from .message_type_1 import MessageType1
+from .message_type_1_kind import MessageType1Kind
+from .message_type_2 import MessageType2
+from .message_type_2_kind import MessageType2Kind
+from .message_type_3 import MessageType3
+from .message_type_3_kind import MessageType3Kind
+from .message_type_4 import MessageType4
+from .message_type_4_kind import MessageType4Kind
+from .message_type_5 import MessageType5
+from .message_type_5_kind import MessageType5Kind
+from .misbehave import Misbehave
+from .misbehaving import Misbehaving
+from .missed_runs import MissedRuns
+from .new_batch import NewBatch
+from .new_brand import NewBrand
+from .new_brand_data import NewBrandData
+from .new_broadcast import NewBroadcast
+from .new_cancellation import NewCancellation
+from .new_code import NewCode
+from .new_code_data import NewCodeData
+from .new_endpoint import NewEndpoint
+from .new_endpoint_auth import NewEndpointAuth
+from .new_endpoint_headers import NewEndpointHeaders
+from .new_erasure import NewErasure
+from .new_export import NewExport
+from .new_inbox_token import NewInboxToken
+from .new_key import NewKey
+from .new_notification import NewNotification
+from .new_notification_data import NewNotificationData
+from .new_notification_metadata import NewNotificationMetadata
+from .new_pause import NewPause
+from .new_preferences_link import NewPreferencesLink
+from .new_preview import NewPreview
+from .new_publication import NewPublication
+from .new_recipient_token import NewRecipientToken
+from .new_redrive import NewRedrive
+from .new_schedule import NewSchedule
+from .new_schedule_trigger import NewScheduleTrigger
+from .new_suppression import NewSuppression
+from .new_template import NewTemplate
+from .new_template_files import NewTemplateFiles
+from .new_template_preview import NewTemplatePreview
+from .new_template_preview_data import NewTemplatePreviewData
+from .new_template_preview_files import NewTemplatePreviewFiles
+from .new_template_test import NewTemplateTest
+from .new_template_test_data import NewTemplateTestData
+from .new_template_test_files import NewTemplateTestFiles
+from .new_topic_notification import NewTopicNotification
+from .new_topic_notification_data import NewTopicNotificationData
+from .new_topic_notification_metadata import NewTopicNotificationMetadata
+from .new_trigger import NewTrigger
+from .new_trigger_data import NewTriggerData
+from .new_workflow_cancellation import NewWorkflowCancellation
+from .next_run import NextRun
+from .notification import Notification
+from .notification_list import NotificationList
+from .notification_metadata import NotificationMetadata
+from .outbox_message import OutboxMessage
+from .outbox_messages import OutboxMessages
+from .pause import Pause
+from .pauses import Pauses
+from .perhaps_meant import PerhapsMeant
+from .preferences import Preferences
+from .preferences_categories import PreferencesCategories
+from .preferences_form import PreferencesForm
+from .preferences_link import PreferencesLink
+from .previewed_message import PreviewedMessage
+from .problem import Problem
+from .profile import Profile
+from .profile_attributes import ProfileAttributes
+from .progress_view import ProgressView
+from .published_template import PublishedTemplate
+from .push import Push
+from .push_action import PushAction
+from .push_apns import PushApns
+from .push_data import PushData
+from .push_expo import PushExpo
+from .push_fcm import PushFcm
+from .push_urgency import PushUrgency
+from .push_web_push import PushWebPush
+from .raw_header import RawHeader
+from .readiness import Readiness
+from .receipt import Receipt
+from .receipt_delivery import ReceiptDelivery
+from .recipient import Recipient
+from .recipient_token import RecipientToken
+from .recipient_topic import RecipientTopic
+from .recipient_topic_list import RecipientTopicList
+from .recipients_audience import RecipientsAudience
+from .redrive import Redrive
+from .redrive_list import RedriveList
+from .redrive_preview import RedrivePreview
+from .relayed import Relayed
+from .release_held import ReleaseHeld
+from .remembered import Remembered
+from .replay import Replay
+from .replayed import Replayed
+from .resolve import Resolve
+from .resolved_to import ResolvedTo
+from .rotation import Rotation
+from .row_problem import RowProblem
+from .run_failure import RunFailure
+from .run_notification import RunNotification
+from .run_step import RunStep
+from .saved_template import SavedTemplate
+from .schedule import Schedule
+from .schedule_page import SchedulePage
+from .scheduled_notification import ScheduledNotification
+from .scheduled_notification_data import ScheduledNotificationData
+from .scheduled_notification_metadata import ScheduledNotificationMetadata
+from .scheduled_summary import ScheduledSummary
+from .search import Search
+from .seen import Seen
+from .sending_step import SendingStep
+from .sent_alternative import SentAlternative
+from .sent_attachment import SentAttachment
+from .skipped_recipients import SkippedRecipients
+from .step_counts import StepCounts
+from .step_counts_list import StepCountsList
+from .step_counts_outcomes import StepCountsOutcomes
+from .stored_device import StoredDevice
+from .stored_preferences import StoredPreferences
+from .stored_preferences_categories import StoredPreferencesCategories
+from .stored_recipient import StoredRecipient
+from .stored_recipient_attributes import StoredRecipientAttributes
+from .subscriber import Subscriber
+from .subscriber_changes import SubscriberChanges
+from .subscriber_list import SubscriberList
+from .subscribers_changed import SubscribersChanged
+from .suppressed_channel import SuppressedChannel
+from .suppression import Suppression
+from .suppression_asked import SuppressionAsked
+from .suppression_query import SuppressionQuery
+from .suppressions import Suppressions
+from .suppressions_found import SuppressionsFound
+from .switches import Switches
+from .template import Template
+from .template_detail import TemplateDetail
+from .template_detail_files import TemplateDetailFiles
+from .template_history import TemplateHistory
+from .template_list import TemplateList
+from .template_preview import TemplatePreview
+from .template_publication import TemplatePublication
+from .template_render_error import TemplateRenderError
+from .template_summary import TemplateSummary
+from .template_test import TemplateTest
+from .template_version_info import TemplateVersionInfo
+from .template_warning import TemplateWarning
+from .timeline_entry import TimelineEntry
+from .topic import Topic
+from .topic_list import TopicList
+from .trigger import Trigger
+from .trigger_audience import TriggerAudience
+from .trigger_data import TriggerData
+from .trigger_data_data import TriggerDataData
+from .trigger_list import TriggerList
+from .trigger_receipt import TriggerReceipt
+from .trigger_runs import TriggerRuns
+from .unread import Unread
+from .workflow_batch import WorkflowBatch
+from .workflow_cancellation import WorkflowCancellation
+from .workflow_definition import WorkflowDefinition
+from .workflow_delay_fields import WorkflowDelayFields
+from .workflow_list import WorkflowList
+from .workflow_run import WorkflowRun
+from .workflow_run_list import WorkflowRunList
+from .workflow_send import WorkflowSend
+from .workflow_step import WorkflowStep
+from .workflow_throttle import WorkflowThrottle
+from .workflow_view import WorkflowView
+
+__all__ = (
+    "AfterSend",
+    "AlertmanagerBody",
+    "Alive",
+    "Alternative",
+    "ApiKey",
+    "ApiKeyList",
+    "AppriseBody",
+    "AppriseTargetBody",
+    "Attachment",
+    "AudienceColumn",
+    "AudienceTaken",
+    "AudienceWarning",
+    "BatchItem",
+    "BatchItemData",
+    "BatchItemMetadata",
+    "BatchResult",
+    "BatchResults",
+    "Brand",
+    "BrandData",
+    "BrandPage",
+    "Broadcast",
+    "BroadcastLocalTime",
+    "BroadcastNotification",
+    "BroadcastNotificationContent",
+    "BroadcastNotificationData",
+    "BroadcastNotificationMetadata",
+    "BroadcastPreview",
+    "BroadcastRate",
+    "Broadcasts",
+    "Cancel",
+    "CancelHeld",
+    "Cancellation",
+    "CancellationPage",
+    "ChannelAsked",
+    "Check",
+    "ChosenRecipients",
+    "ChosenRecipientsAttributes",
+    "Cleared",
+    "CodeAddresses",
+    "CodeChannel",
+    "CodeCheck",
+    "CodeChecked",
+    "CodeHolder",
+    "CodeSent",
+    "CodeStatus",
+    "Content",
+    "ContentHeaders",
+    "CorrectedRun",
+    "CreatedApiKey",
+    "DeadEvent",
+    "DeadEventAttributes",
+    "DeadLetter",
+    "DeadLetterPage",
+    "DeadToken",
+    "DeadTokens",
+    "Delivery",
+    "DeliveryDevice",
+    "Device",
+    "DeviceSubscription",
+    "EffectivePreference",
+    "EffectivePreferenceChannels",
+    "Email",
+    "Endpoint",
+    "EndpointFailure",
+    "EndpointPage",
+    "EndpointSecret",
+    "Erasure",
+    "EventSource",
+    "EventSourceList",
+    "ExportedNotification",
+    "ExportedNotificationContent",
+    "ExportedNotificationTo",
+    "ExportedWorkflowRun",
+    "ExportedWorkflowRunData",
+    "ExportedWorkflowTrigger",
+    "ExportedWorkflowTriggerData",
+    "ExportPage",
+    "ExportPagePreferences",
+    "FieldProblem",
+    "Filter",
+    "GrafanaBody",
+    "Held",
+    "HeldCancelled",
+    "HeldCount",
+    "HeldDelivery",
+    "HeldReleased",
+    "HoldingPause",
+    "InboxMark",
+    "InboxMessage",
+    "InboxMessageContent",
+    "InboxPage",
+    "InboxToken",
+    "LastRun",
+    "LeftOut",
+    "LinkForm",
+    "LintFinding",
+    "LocalSendAt",
+    "Mailbox",
+    "MessageType0",
+    "MessageType0Kind",
+    "MessageType1",
+    "MessageType1Kind",
+    "MessageType2",
+    "MessageType2Kind",
+    "MessageType3",
+    "MessageType3Kind",
+    "MessageType4",
+    "MessageType4Kind",
+    "MessageType5",
+    "MessageType5Kind",
+    "Misbehave",
+    "Misbehaving",
+    "MissedRuns",
+    "NewBatch",
+    "NewBrand",
+    "NewBrandData",
+    "NewBroadcast",
+    "NewCancellation",
+    "NewCode",
+    "NewCodeData",
+    "NewEndpoint",
+    "NewEndpointAuth",
+    "NewEndpointHeaders",
+    "NewErasure",
+    "NewExport",
+    "NewInboxToken",
+    "NewKey",
+    "NewNotification",
+    "NewNotificationData",
+    "NewNotificationMetadata",
+    "NewPause",
+    "NewPreferencesLink",
+    "NewPreview",
+    "NewPublication",
+    "NewRecipientToken",
+    "NewRedrive",
+    "NewSchedule",
+    "NewScheduleTrigger",
+    "NewSuppression",
+    "NewTemplate",
+    "NewTemplateFiles",
+    "NewTemplatePreview",
+    "NewTemplatePreviewData",
+    "NewTemplatePreviewFiles",
+    "NewTemplateTest",
+    "NewTemplateTestData",
+    "NewTemplateTestFiles",
+    "NewTopicNotification",
+    "NewTopicNotificationData",
+    "NewTopicNotificationMetadata",
+    "NewTrigger",
+    "NewTriggerData",
+    "NewWorkflowCancellation",
+    "NextRun",
+    "Notification",
+    "NotificationList",
+    "NotificationMetadata",
+    "OutboxMessage",
+    "OutboxMessages",
+    "Pause",
+    "Pauses",
+    "PerhapsMeant",
+    "Preferences",
+    "PreferencesCategories",
+    "PreferencesForm",
+    "PreferencesLink",
+    "PreviewedMessage",
+    "Problem",
+    "Profile",
+    "ProfileAttributes",
+    "ProgressView",
+    "PublishedTemplate",
+    "Push",
+    "PushAction",
+    "PushApns",
+    "PushData",
+    "PushExpo",
+    "PushFcm",
+    "PushUrgency",
+    "PushWebPush",
+    "RawHeader",
+    "Readiness",
+    "Receipt",
+    "ReceiptDelivery",
+    "Recipient",
+    "RecipientsAudience",
+    "RecipientToken",
+    "RecipientTopic",
+    "RecipientTopicList",
+    "Redrive",
+    "RedriveList",
+    "RedrivePreview",
+    "Relayed",
+    "ReleaseHeld",
+    "Remembered",
+    "Replay",
+    "Replayed",
+    "Resolve",
+    "ResolvedTo",
+    "Rotation",
+    "RowProblem",
+    "RunFailure",
+    "RunNotification",
+    "RunStep",
+    "SavedTemplate",
+    "Schedule",
+    "ScheduledNotification",
+    "ScheduledNotificationData",
+    "ScheduledNotificationMetadata",
+    "ScheduledSummary",
+    "SchedulePage",
+    "Search",
+    "Seen",
+    "SendingStep",
+    "SentAlternative",
+    "SentAttachment",
+    "SkippedRecipients",
+    "StepCounts",
+    "StepCountsList",
+    "StepCountsOutcomes",
+    "StoredDevice",
+    "StoredPreferences",
+    "StoredPreferencesCategories",
+    "StoredRecipient",
+    "StoredRecipientAttributes",
+    "Subscriber",
+    "SubscriberChanges",
+    "SubscriberList",
+    "SubscribersChanged",
+    "SuppressedChannel",
+    "Suppression",
+    "SuppressionAsked",
+    "SuppressionQuery",
+    "Suppressions",
+    "SuppressionsFound",
+    "Switches",
+    "Template",
+    "TemplateDetail",
+    "TemplateDetailFiles",
+    "TemplateHistory",
+    "TemplateList",
+    "TemplatePreview",
+    "TemplatePublication",
+    "TemplateRenderError",
+    "TemplateSummary",
+    "TemplateTest",
+    "TemplateVersionInfo",
+    "TemplateWarning",
+    "TimelineEntry",
+    "Topic",
+    "TopicList",
+    "Trigger",
+    "TriggerAudience",
+    "TriggerData",
+    "TriggerDataData",
+    "TriggerList",
+    "TriggerReceipt",
+    "TriggerRuns",
+    "Unread",
+    "WorkflowBatch",
+    "WorkflowCancellation",
+    "WorkflowDefinition",
+    "WorkflowDelayFields",
+    "WorkflowList",
+    "WorkflowRun",
+    "WorkflowRunList",
+    "WorkflowSend",
+    "WorkflowStep",
+    "WorkflowThrottle",
+    "WorkflowView",
+)

@@ -1,0 +1,89 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+T = TypeVar("T", bound="AudienceWarning")
+
+
+@_attrs_define
+class AudienceWarning:
+    """A warning about one or more rows. Never includes their content.
+
+    Attributes:
+        detail (str):
+        line (int): The first line that the warning applies to.
+        rows (int): The number of rows that it applies to.
+        column (str | Unset):
+    """
+
+    detail: str
+    line: int
+    rows: int
+    column: str | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        detail = self.detail
+
+        line = self.line
+
+        rows = self.rows
+
+        column = self.column
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "detail": detail,
+                "line": line,
+                "rows": rows,
+            }
+        )
+        if column is not UNSET:
+            field_dict["column"] = column
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        detail = d.pop("detail")
+
+        line = d.pop("line")
+
+        rows = d.pop("rows")
+
+        column = d.pop("column", UNSET)
+
+        audience_warning = cls(
+            detail=detail,
+            line=line,
+            rows=rows,
+            column=column,
+        )
+
+        audience_warning.additional_properties = d
+        return audience_warning
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,148 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.brand_data import BrandData
+
+
+T = TypeVar("T", bound="Brand")
+
+
+@_attrs_define
+class Brand:
+    """A stored brand.
+
+    Attributes:
+        id (str):
+        name (str):
+        color (str | Unset): Always in the form `#rrggbb`.
+        data (BrandData | Unset):
+        footer (str | Unset):
+        from_ (str | Unset):
+        logo_url (str | Unset):
+        reply_to (str | Unset):
+        sms_from (str | Unset):
+    """
+
+    id: str
+    name: str
+    color: str | Unset = UNSET
+    data: BrandData | Unset = UNSET
+    footer: str | Unset = UNSET
+    from_: str | Unset = UNSET
+    logo_url: str | Unset = UNSET
+    reply_to: str | Unset = UNSET
+    sms_from: str | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        id = self.id
+
+        name = self.name
+
+        color = self.color
+
+        data: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.data, Unset):
+            data = self.data.to_dict()
+
+        footer = self.footer
+
+        from_ = self.from_
+
+        logo_url = self.logo_url
+
+        reply_to = self.reply_to
+
+        sms_from = self.sms_from
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "id": id,
+                "name": name,
+            }
+        )
+        if color is not UNSET:
+            field_dict["color"] = color
+        if data is not UNSET:
+            field_dict["data"] = data
+        if footer is not UNSET:
+            field_dict["footer"] = footer
+        if from_ is not UNSET:
+            field_dict["from"] = from_
+        if logo_url is not UNSET:
+            field_dict["logo_url"] = logo_url
+        if reply_to is not UNSET:
+            field_dict["reply_to"] = reply_to
+        if sms_from is not UNSET:
+            field_dict["sms_from"] = sms_from
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.brand_data import BrandData  # noqa: PLC0415
+
+        d = dict(src_dict)
+        id = d.pop("id")
+
+        name = d.pop("name")
+
+        color = d.pop("color", UNSET)
+
+        _data = d.pop("data", UNSET)
+        data: BrandData | Unset
+        if isinstance(_data, Unset):
+            data = UNSET
+        else:
+            data = BrandData.from_dict(_data)
+
+        footer = d.pop("footer", UNSET)
+
+        from_ = d.pop("from", UNSET)
+
+        logo_url = d.pop("logo_url", UNSET)
+
+        reply_to = d.pop("reply_to", UNSET)
+
+        sms_from = d.pop("sms_from", UNSET)
+
+        brand = cls(
+            id=id,
+            name=name,
+            color=color,
+            data=data,
+            footer=footer,
+            from_=from_,
+            logo_url=logo_url,
+            reply_to=reply_to,
+            sms_from=sms_from,
+        )
+
+        brand.additional_properties = d
+        return brand
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,192 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.audience_column import AudienceColumn
+    from ..models.row_problem import RowProblem
+
+
+T = TypeVar("T", bound="BroadcastPreview")
+
+
+@_attrs_define
+class BroadcastPreview:
+    """What would happen to one page of rows if they were sent now.
+
+    Attributes:
+        capped (int): `sendable` rows that fall under a cap that is currently full.
+        has_more (bool):
+        no_address (int): Rows with no address to send to.
+        problems (list[RowProblem]): The first `no_address` and `refused` rows on this page.
+        quiet (int): `sendable` rows that would wait for the recipient's quiet hours to end.
+        refused (int): Rows that would be rejected for another reason.
+        repeats (int): Rows that were accepted earlier, or that have the same id as another row on this page.
+        rows (int): Rows checked on this page. Each is counted in one of `sendable`, `repeats`, `no_address`, `refused`
+            and
+            `suppressed`.
+        scheduled (int): `sendable` rows that have their own later send time.
+        sendable (int):
+        suppressed (int): Rows whose address is suppressed or whose recipient has opted out.
+        columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
+        next_cursor (str | Unset): Cursor for the next page. Present if `has_more` is true.
+    """
+
+    capped: int
+    has_more: bool
+    no_address: int
+    problems: list[RowProblem]
+    quiet: int
+    refused: int
+    repeats: int
+    rows: int
+    scheduled: int
+    sendable: int
+    suppressed: int
+    next_cursor: str | Unset = UNSET
+    columns: list[AudienceColumn] | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        capped = self.capped
+
+        has_more = self.has_more
+
+        no_address = self.no_address
+
+        problems = []
+        for problems_item_data in self.problems:
+            problems_item = problems_item_data.to_dict()
+            problems.append(problems_item)
+
+        quiet = self.quiet
+
+        refused = self.refused
+
+        repeats = self.repeats
+
+        rows = self.rows
+
+        scheduled = self.scheduled
+
+        sendable = self.sendable
+
+        suppressed = self.suppressed
+
+        columns: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.columns, Unset):
+            columns = []
+            for columns_item_data in self.columns:
+                columns_item = columns_item_data.to_dict()
+                columns.append(columns_item)
+
+        next_cursor = self.next_cursor
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "capped": capped,
+                "has_more": has_more,
+                "no_address": no_address,
+                "problems": problems,
+                "quiet": quiet,
+                "refused": refused,
+                "repeats": repeats,
+                "rows": rows,
+                "scheduled": scheduled,
+                "sendable": sendable,
+                "suppressed": suppressed,
+            }
+        )
+        if columns is not UNSET:
+            field_dict["columns"] = columns
+        if next_cursor is not UNSET:
+            field_dict["next_cursor"] = next_cursor
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.audience_column import AudienceColumn  # noqa: PLC0415
+        from ..models.row_problem import RowProblem  # noqa: PLC0415
+
+        d = dict(src_dict)
+        capped = d.pop("capped")
+
+        has_more = d.pop("has_more")
+
+        no_address = d.pop("no_address")
+
+        problems = []
+        _problems = d.pop("problems")
+        for problems_item_data in _problems:
+            problems_item = RowProblem.from_dict(problems_item_data)
+
+            problems.append(problems_item)
+
+        quiet = d.pop("quiet")
+
+        refused = d.pop("refused")
+
+        repeats = d.pop("repeats")
+
+        rows = d.pop("rows")
+
+        scheduled = d.pop("scheduled")
+
+        sendable = d.pop("sendable")
+
+        suppressed = d.pop("suppressed")
+
+        _columns = d.pop("columns", UNSET)
+        columns: list[AudienceColumn] | Unset = UNSET
+        if _columns is not UNSET:
+            columns = []
+            for columns_item_data in _columns:
+                columns_item = AudienceColumn.from_dict(columns_item_data)
+
+                columns.append(columns_item)
+
+        next_cursor = d.pop("next_cursor", UNSET)
+
+        broadcast_preview = cls(
+            capped=capped,
+            has_more=has_more,
+            no_address=no_address,
+            problems=problems,
+            quiet=quiet,
+            refused=refused,
+            repeats=repeats,
+            rows=rows,
+            scheduled=scheduled,
+            sendable=sendable,
+            suppressed=suppressed,
+            columns=columns,
+            next_cursor=next_cursor,
+        )
+
+        broadcast_preview.additional_properties = d
+        return broadcast_preview
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

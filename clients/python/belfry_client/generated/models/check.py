@@ -1,0 +1,85 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+T = TypeVar("T", bound="Check")
+
+
+@_attrs_define
+class Check:
+    """
+    Attributes:
+        detail (str):
+        name (str):
+        ok (bool):
+        took_ms (int):
+    """
+
+    detail: str
+    name: str
+    ok: bool
+    took_ms: int
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        detail = self.detail
+
+        name = self.name
+
+        ok = self.ok
+
+        took_ms = self.took_ms
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "detail": detail,
+                "name": name,
+                "ok": ok,
+                "took_ms": took_ms,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        detail = d.pop("detail")
+
+        name = d.pop("name")
+
+        ok = d.pop("ok")
+
+        took_ms = d.pop("took_ms")
+
+        check = cls(
+            detail=detail,
+            name=name,
+            ok=ok,
+            took_ms=took_ms,
+        )
+
+        check.additional_properties = d
+        return check
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,67 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.chosen_recipients_attributes import ChosenRecipientsAttributes
+
+
+T = TypeVar("T", bound="ChosenRecipients")
+
+
+@_attrs_define
+class ChosenRecipients:
+    """Selects stored recipients. If empty, selects all of them.
+
+    Attributes:
+        attributes (ChosenRecipientsAttributes | Unset): Selects recipients that have all of these attributes with
+            exactly these values.
+        topic (str | Unset): Selects this topic's subscribers, except those who have muted it. Cannot be combined with
+            `attributes`.
+    """
+
+    attributes: ChosenRecipientsAttributes | Unset = UNSET
+    topic: str | Unset = UNSET
+
+    def to_dict(self) -> dict[str, Any]:
+        attributes: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.attributes, Unset):
+            attributes = self.attributes.to_dict()
+
+        topic = self.topic
+
+        field_dict: dict[str, Any] = {}
+
+        field_dict.update({})
+        if attributes is not UNSET:
+            field_dict["attributes"] = attributes
+        if topic is not UNSET:
+            field_dict["topic"] = topic
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.chosen_recipients_attributes import ChosenRecipientsAttributes  # noqa: PLC0415
+
+        d = dict(src_dict)
+        _attributes = d.pop("attributes", UNSET)
+        attributes: ChosenRecipientsAttributes | Unset
+        if isinstance(_attributes, Unset):
+            attributes = UNSET
+        else:
+            attributes = ChosenRecipientsAttributes.from_dict(_attributes)
+
+        topic = d.pop("topic", UNSET)
+
+        chosen_recipients = cls(
+            attributes=attributes,
+            topic=topic,
+        )
+
+        return chosen_recipients

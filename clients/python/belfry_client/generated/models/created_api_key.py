@@ -1,0 +1,149 @@
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping
+from typing import Any, TypeVar, cast
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+T = TypeVar("T", bound="CreatedApiKey")
+
+
+@_attrs_define
+class CreatedApiKey:
+    """A newly created key.
+
+    Attributes:
+        can (list[str]):
+        created_at (datetime.datetime):
+        environment (str):
+        id (str):
+        namespace (str):
+        tenant (str):
+        key (str): The secret key. It is shown only this once.
+        name (str | Unset):
+        operator (bool | Unset): Whether the key can manage the keys of every tenant. True for the first key and for the
+            operator key from the
+            environment.
+        revoked_at (datetime.datetime | Unset):
+    """
+
+    can: list[str]
+    created_at: datetime.datetime
+    environment: str
+    id: str
+    namespace: str
+    tenant: str
+    key: str
+    name: str | Unset = UNSET
+    operator: bool | Unset = UNSET
+    revoked_at: datetime.datetime | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        can = self.can
+
+        created_at = self.created_at.isoformat()
+
+        environment = self.environment
+
+        id = self.id
+
+        namespace = self.namespace
+
+        tenant = self.tenant
+
+        key = self.key
+
+        name = self.name
+
+        operator = self.operator
+
+        revoked_at: str | Unset = UNSET
+        if not isinstance(self.revoked_at, Unset):
+            revoked_at = self.revoked_at.isoformat()
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "can": can,
+                "created_at": created_at,
+                "environment": environment,
+                "id": id,
+                "namespace": namespace,
+                "tenant": tenant,
+                "key": key,
+            }
+        )
+        if name is not UNSET:
+            field_dict["name"] = name
+        if operator is not UNSET:
+            field_dict["operator"] = operator
+        if revoked_at is not UNSET:
+            field_dict["revoked_at"] = revoked_at
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        can = cast(list[str], d.pop("can"))
+
+        created_at = datetime.datetime.fromisoformat(d.pop("created_at"))
+
+        environment = d.pop("environment")
+
+        id = d.pop("id")
+
+        namespace = d.pop("namespace")
+
+        tenant = d.pop("tenant")
+
+        key = d.pop("key")
+
+        name = d.pop("name", UNSET)
+
+        operator = d.pop("operator", UNSET)
+
+        _revoked_at = d.pop("revoked_at", UNSET)
+        revoked_at: datetime.datetime | Unset
+        if isinstance(_revoked_at, Unset):
+            revoked_at = UNSET
+        else:
+            revoked_at = datetime.datetime.fromisoformat(_revoked_at)
+
+        created_api_key = cls(
+            can=can,
+            created_at=created_at,
+            environment=environment,
+            id=id,
+            namespace=namespace,
+            tenant=tenant,
+            key=key,
+            name=name,
+            operator=operator,
+            revoked_at=revoked_at,
+        )
+
+        created_api_key.additional_properties = d
+        return created_api_key
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,94 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.device_subscription import DeviceSubscription
+
+
+T = TypeVar("T", bound="Device")
+
+
+@_attrs_define
+class Device:
+    """A push device: a `token` or, for `web_push`, the `subscription` object from the browser.
+
+    Attributes:
+        kind (str):
+        app (str | Unset):
+        environment (str | Unset):
+        subscription (DeviceSubscription | Unset):
+        token (str | Unset):
+    """
+
+    kind: str
+    app: str | Unset = UNSET
+    environment: str | Unset = UNSET
+    subscription: DeviceSubscription | Unset = UNSET
+    token: str | Unset = UNSET
+
+    def to_dict(self) -> dict[str, Any]:
+        kind = self.kind
+
+        app = self.app
+
+        environment = self.environment
+
+        subscription: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.subscription, Unset):
+            subscription = self.subscription.to_dict()
+
+        token = self.token
+
+        field_dict: dict[str, Any] = {}
+
+        field_dict.update(
+            {
+                "kind": kind,
+            }
+        )
+        if app is not UNSET:
+            field_dict["app"] = app
+        if environment is not UNSET:
+            field_dict["environment"] = environment
+        if subscription is not UNSET:
+            field_dict["subscription"] = subscription
+        if token is not UNSET:
+            field_dict["token"] = token
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.device_subscription import DeviceSubscription  # noqa: PLC0415
+
+        d = dict(src_dict)
+        kind = d.pop("kind")
+
+        app = d.pop("app", UNSET)
+
+        environment = d.pop("environment", UNSET)
+
+        _subscription = d.pop("subscription", UNSET)
+        subscription: DeviceSubscription | Unset
+        if isinstance(_subscription, Unset):
+            subscription = UNSET
+        else:
+            subscription = DeviceSubscription.from_dict(_subscription)
+
+        token = d.pop("token", UNSET)
+
+        device = cls(
+            kind=kind,
+            app=app,
+            environment=environment,
+            subscription=subscription,
+            token=token,
+        )
+
+        return device

@@ -1,0 +1,99 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+T = TypeVar("T", bound="FieldProblem")
+
+
+@_attrs_define
+class FieldProblem:
+    """
+    Attributes:
+        detail (str):
+        pointer (str): JSON pointer into the request; `/query/<name>` for a query parameter, `/path/<name>` for a part
+            of the path.
+        column (int | Unset): The 1-based column in `line`; 0 if unknown.
+        file (str | Unset): For an error in a template: the file's path.
+        line (int | Unset): The 1-based line in `file`; 0 if unknown.
+    """
+
+    detail: str
+    pointer: str
+    column: int | Unset = UNSET
+    file: str | Unset = UNSET
+    line: int | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        detail = self.detail
+
+        pointer = self.pointer
+
+        column = self.column
+
+        file = self.file
+
+        line = self.line
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "detail": detail,
+                "pointer": pointer,
+            }
+        )
+        if column is not UNSET:
+            field_dict["column"] = column
+        if file is not UNSET:
+            field_dict["file"] = file
+        if line is not UNSET:
+            field_dict["line"] = line
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        detail = d.pop("detail")
+
+        pointer = d.pop("pointer")
+
+        column = d.pop("column", UNSET)
+
+        file = d.pop("file", UNSET)
+
+        line = d.pop("line", UNSET)
+
+        field_problem = cls(
+            detail=detail,
+            pointer=pointer,
+            column=column,
+            file=file,
+            line=line,
+        )
+
+        field_problem.additional_properties = d
+        return field_problem
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,109 @@
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+if TYPE_CHECKING:
+    from ..models.inbox_message_content import InboxMessageContent
+
+
+T = TypeVar("T", bound="InboxMessage")
+
+
+@_attrs_define
+class InboxMessage:
+    """
+    Attributes:
+        class_ (str):
+        content (InboxMessageContent): The same fields as a push notification: `title`, `body`, `link`, `data` and so
+            on.
+        created_at (datetime.datetime): When the message arrived in the inbox.
+        id (str):
+        notification (str):
+        state (str):
+    """
+
+    class_: str
+    content: InboxMessageContent
+    created_at: datetime.datetime
+    id: str
+    notification: str
+    state: str
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        class_ = self.class_
+
+        content = self.content.to_dict()
+
+        created_at = self.created_at.isoformat()
+
+        id = self.id
+
+        notification = self.notification
+
+        state = self.state
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "class": class_,
+                "content": content,
+                "created_at": created_at,
+                "id": id,
+                "notification": notification,
+                "state": state,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.inbox_message_content import InboxMessageContent  # noqa: PLC0415
+
+        d = dict(src_dict)
+        class_ = d.pop("class")
+
+        content = InboxMessageContent.from_dict(d.pop("content"))
+
+        created_at = datetime.datetime.fromisoformat(d.pop("created_at"))
+
+        id = d.pop("id")
+
+        notification = d.pop("notification")
+
+        state = d.pop("state")
+
+        inbox_message = cls(
+            class_=class_,
+            content=content,
+            created_at=created_at,
+            id=id,
+            notification=notification,
+            state=state,
+        )
+
+        inbox_message.additional_properties = d
+        return inbox_message
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

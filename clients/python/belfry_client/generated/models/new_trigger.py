@@ -1,0 +1,107 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from attrs import define as _attrs_define
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.new_trigger_data import NewTriggerData
+    from ..models.trigger_audience import TriggerAudience
+
+
+T = TypeVar("T", bound="NewTrigger")
+
+
+@_attrs_define
+class NewTrigger:
+    """A request to run a workflow once for each person in an audience.
+
+    Attributes:
+        to (TriggerAudience): At least one topic or recipient. A person who is reached in several ways gets one run.
+        actor (str | Unset): The recipient who caused the event. They get no run.
+        brand (str | Unset): The id of a stored brand. Every message of the trigger uses the brand as it is now.
+        cancel_key (str | Unset): Your name for cancelling the trigger's runs later. Several triggers can share one.
+        data (NewTriggerData | Unset): The data for the workflow's templates, conditions and keys. At most 128 KiB.
+        exclude (list[str] | Unset): Other recipients who get no run.
+    """
+
+    to: TriggerAudience
+    actor: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    cancel_key: str | Unset = UNSET
+    data: NewTriggerData | Unset = UNSET
+    exclude: list[str] | Unset = UNSET
+
+    def to_dict(self) -> dict[str, Any]:
+        to = self.to.to_dict()
+
+        actor = self.actor
+
+        brand = self.brand
+
+        cancel_key = self.cancel_key
+
+        data: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.data, Unset):
+            data = self.data.to_dict()
+
+        exclude: list[str] | Unset = UNSET
+        if not isinstance(self.exclude, Unset):
+            exclude = self.exclude
+
+        field_dict: dict[str, Any] = {}
+
+        field_dict.update(
+            {
+                "to": to,
+            }
+        )
+        if actor is not UNSET:
+            field_dict["actor"] = actor
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if cancel_key is not UNSET:
+            field_dict["cancel_key"] = cancel_key
+        if data is not UNSET:
+            field_dict["data"] = data
+        if exclude is not UNSET:
+            field_dict["exclude"] = exclude
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.new_trigger_data import NewTriggerData  # noqa: PLC0415
+        from ..models.trigger_audience import TriggerAudience  # noqa: PLC0415
+
+        d = dict(src_dict)
+        to = TriggerAudience.from_dict(d.pop("to"))
+
+        actor = d.pop("actor", UNSET)
+
+        brand = d.pop("brand", UNSET)
+
+        cancel_key = d.pop("cancel_key", UNSET)
+
+        _data = d.pop("data", UNSET)
+        data: NewTriggerData | Unset
+        if isinstance(_data, Unset):
+            data = UNSET
+        else:
+            data = NewTriggerData.from_dict(_data)
+
+        exclude = cast(list[str], d.pop("exclude", UNSET))
+
+        new_trigger = cls(
+            to=to,
+            actor=actor,
+            brand=brand,
+            cancel_key=cancel_key,
+            data=data,
+            exclude=exclude,
+        )
+
+        return new_trigger

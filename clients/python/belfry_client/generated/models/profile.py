@@ -1,0 +1,93 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.profile_attributes import ProfileAttributes
+
+
+T = TypeVar("T", bound="Profile")
+
+
+@_attrs_define
+class Profile:
+    """A recipient's stored details, excluding devices.
+
+    Attributes:
+        attributes (ProfileAttributes | Unset): Custom string attributes, used to select broadcast audiences. At most
+            20, with names of 1 to 64 characters.
+        email (str | Unset): `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+        locale (str | Unset): A language tag.
+        phone (str | Unset): A phone number in E.164 format.
+        time_zone (str | Unset): An IANA time zone.
+    """
+
+    attributes: ProfileAttributes | Unset = UNSET
+    email: str | Unset = UNSET
+    locale: str | Unset = UNSET
+    phone: str | Unset = UNSET
+    time_zone: str | Unset = UNSET
+
+    def to_dict(self) -> dict[str, Any]:
+        attributes: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.attributes, Unset):
+            attributes = self.attributes.to_dict()
+
+        email = self.email
+
+        locale = self.locale
+
+        phone = self.phone
+
+        time_zone = self.time_zone
+
+        field_dict: dict[str, Any] = {}
+
+        field_dict.update({})
+        if attributes is not UNSET:
+            field_dict["attributes"] = attributes
+        if email is not UNSET:
+            field_dict["email"] = email
+        if locale is not UNSET:
+            field_dict["locale"] = locale
+        if phone is not UNSET:
+            field_dict["phone"] = phone
+        if time_zone is not UNSET:
+            field_dict["time_zone"] = time_zone
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.profile_attributes import ProfileAttributes  # noqa: PLC0415
+
+        d = dict(src_dict)
+        _attributes = d.pop("attributes", UNSET)
+        attributes: ProfileAttributes | Unset
+        if isinstance(_attributes, Unset):
+            attributes = UNSET
+        else:
+            attributes = ProfileAttributes.from_dict(_attributes)
+
+        email = d.pop("email", UNSET)
+
+        locale = d.pop("locale", UNSET)
+
+        phone = d.pop("phone", UNSET)
+
+        time_zone = d.pop("time_zone", UNSET)
+
+        profile = cls(
+            attributes=attributes,
+            email=email,
+            locale=locale,
+            phone=phone,
+            time_zone=time_zone,
+        )
+
+        return profile

@@ -1,0 +1,85 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+T = TypeVar("T", bound="ReceiptDelivery")
+
+
+@_attrs_define
+class ReceiptDelivery:
+    """
+    Attributes:
+        channel (str):
+        id (str):
+        reason (str): A one-sentence, human-readable explanation of the state.
+        state (str):
+    """
+
+    channel: str
+    id: str
+    reason: str
+    state: str
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        channel = self.channel
+
+        id = self.id
+
+        reason = self.reason
+
+        state = self.state
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "channel": channel,
+                "id": id,
+                "reason": reason,
+                "state": state,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        channel = d.pop("channel")
+
+        id = d.pop("id")
+
+        reason = d.pop("reason")
+
+        state = d.pop("state")
+
+        receipt_delivery = cls(
+            channel=channel,
+            id=id,
+            reason=reason,
+            state=state,
+        )
+
+        receipt_delivery.additional_properties = d
+        return receipt_delivery
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

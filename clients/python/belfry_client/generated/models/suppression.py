@@ -1,0 +1,150 @@
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+T = TypeVar("T", bound="Suppression")
+
+
+@_attrs_define
+class Suppression:
+    """A stored suppression.
+
+    Attributes:
+        address (str): The address, masked.
+        channel (str):
+        id (str): Derived from the address, kind and category, so the same suppression always has the same id.
+        kind (str):
+        origin (str): Who last set the suppression: the public name of an API key, the id of the delivery that bounced,
+            or `page` for
+            the recipient.
+        since (datetime.datetime):
+        category (str | Unset):
+        note (str | Unset):
+        sender (str | Unset): If present, only messages from this sender number are blocked.
+        until (datetime.datetime | Unset):
+    """
+
+    address: str
+    channel: str
+    id: str
+    kind: str
+    origin: str
+    since: datetime.datetime
+    category: str | Unset = UNSET
+    note: str | Unset = UNSET
+    sender: str | Unset = UNSET
+    until: datetime.datetime | Unset = UNSET
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        address = self.address
+
+        channel = self.channel
+
+        id = self.id
+
+        kind = self.kind
+
+        origin = self.origin
+
+        since = self.since.isoformat()
+
+        category = self.category
+
+        note = self.note
+
+        sender = self.sender
+
+        until: str | Unset = UNSET
+        if not isinstance(self.until, Unset):
+            until = self.until.isoformat()
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "address": address,
+                "channel": channel,
+                "id": id,
+                "kind": kind,
+                "origin": origin,
+                "since": since,
+            }
+        )
+        if category is not UNSET:
+            field_dict["category"] = category
+        if note is not UNSET:
+            field_dict["note"] = note
+        if sender is not UNSET:
+            field_dict["sender"] = sender
+        if until is not UNSET:
+            field_dict["until"] = until
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        address = d.pop("address")
+
+        channel = d.pop("channel")
+
+        id = d.pop("id")
+
+        kind = d.pop("kind")
+
+        origin = d.pop("origin")
+
+        since = datetime.datetime.fromisoformat(d.pop("since"))
+
+        category = d.pop("category", UNSET)
+
+        note = d.pop("note", UNSET)
+
+        sender = d.pop("sender", UNSET)
+
+        _until = d.pop("until", UNSET)
+        until: datetime.datetime | Unset
+        if isinstance(_until, Unset):
+            until = UNSET
+        else:
+            until = datetime.datetime.fromisoformat(_until)
+
+        suppression = cls(
+            address=address,
+            channel=channel,
+            id=id,
+            kind=kind,
+            origin=origin,
+            since=since,
+            category=category,
+            note=note,
+            sender=sender,
+            until=until,
+        )
+
+        suppression.additional_properties = d
+        return suppression
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

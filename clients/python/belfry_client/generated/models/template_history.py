@@ -1,0 +1,94 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+if TYPE_CHECKING:
+    from ..models.template_publication import TemplatePublication
+    from ..models.template_version_info import TemplateVersionInfo
+
+
+T = TypeVar("T", bound="TemplateHistory")
+
+
+@_attrs_define
+class TemplateHistory:
+    """A template's history, newest first.
+
+    Attributes:
+        data (list[TemplateVersionInfo]):
+        publications (list[TemplatePublication]):
+    """
+
+    data: list[TemplateVersionInfo]
+    publications: list[TemplatePublication]
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        data = []
+        for data_item_data in self.data:
+            data_item = data_item_data.to_dict()
+            data.append(data_item)
+
+        publications = []
+        for publications_item_data in self.publications:
+            publications_item = publications_item_data.to_dict()
+            publications.append(publications_item)
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "data": data,
+                "publications": publications,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.template_publication import TemplatePublication  # noqa: PLC0415
+        from ..models.template_version_info import TemplateVersionInfo  # noqa: PLC0415
+
+        d = dict(src_dict)
+        data = []
+        _data = d.pop("data")
+        for data_item_data in _data:
+            data_item = TemplateVersionInfo.from_dict(data_item_data)
+
+            data.append(data_item)
+
+        publications = []
+        _publications = d.pop("publications")
+        for publications_item_data in _publications:
+            publications_item = TemplatePublication.from_dict(publications_item_data)
+
+            publications.append(publications_item)
+
+        template_history = cls(
+            data=data,
+            publications=publications,
+        )
+
+        template_history.additional_properties = d
+        return template_history
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

@@ -1,0 +1,104 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from attrs import define as _attrs_define
+from attrs import field as _attrs_field
+
+T = TypeVar("T", bound="WorkflowCancellation")
+
+
+@_attrs_define
+class WorkflowCancellation:
+    """What a cancellation did.
+
+    Attributes:
+        batch_items_removed (int): Runs that were items of an open batch.
+        runs_already_ended (int): Runs that had ended before the request, among those that it examined.
+        runs_cancelled (int): Runs that were waiting or had failed.
+        runs_pending (int): Runs that will be ended in the background. One that is in the middle of a `send` step may
+            still send.
+        triggers (int): Triggers that have the key.
+        unfinished_fan_outs (int): Those of them that were still creating runs. The cancellation also covers the runs
+            that did not exist yet.
+    """
+
+    batch_items_removed: int
+    runs_already_ended: int
+    runs_cancelled: int
+    runs_pending: int
+    triggers: int
+    unfinished_fan_outs: int
+    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
+
+    def to_dict(self) -> dict[str, Any]:
+        batch_items_removed = self.batch_items_removed
+
+        runs_already_ended = self.runs_already_ended
+
+        runs_cancelled = self.runs_cancelled
+
+        runs_pending = self.runs_pending
+
+        triggers = self.triggers
+
+        unfinished_fan_outs = self.unfinished_fan_outs
+
+        field_dict: dict[str, Any] = {}
+        field_dict.update(self.additional_properties)
+        field_dict.update(
+            {
+                "batch_items_removed": batch_items_removed,
+                "runs_already_ended": runs_already_ended,
+                "runs_cancelled": runs_cancelled,
+                "runs_pending": runs_pending,
+                "triggers": triggers,
+                "unfinished_fan_outs": unfinished_fan_outs,
+            }
+        )
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        d = dict(src_dict)
+        batch_items_removed = d.pop("batch_items_removed")
+
+        runs_already_ended = d.pop("runs_already_ended")
+
+        runs_cancelled = d.pop("runs_cancelled")
+
+        runs_pending = d.pop("runs_pending")
+
+        triggers = d.pop("triggers")
+
+        unfinished_fan_outs = d.pop("unfinished_fan_outs")
+
+        workflow_cancellation = cls(
+            batch_items_removed=batch_items_removed,
+            runs_already_ended=runs_already_ended,
+            runs_cancelled=runs_cancelled,
+            runs_pending=runs_pending,
+            triggers=triggers,
+            unfinished_fan_outs=unfinished_fan_outs,
+        )
+
+        workflow_cancellation.additional_properties = d
+        return workflow_cancellation
+
+    @property
+    def additional_keys(self) -> list[str]:
+        return list(self.additional_properties.keys())
+
+    def __getitem__(self, key: str) -> Any:
+        return self.additional_properties[key]
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        self.additional_properties[key] = value
+
+    def __delitem__(self, key: str) -> None:
+        del self.additional_properties[key]
+
+    def __contains__(self, key: str) -> bool:
+        return key in self.additional_properties

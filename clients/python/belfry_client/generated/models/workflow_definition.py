@@ -1,0 +1,85 @@
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define as _attrs_define
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.workflow_step import WorkflowStep
+
+
+T = TypeVar("T", bound="WorkflowDefinition")
+
+
+@_attrs_define
+class WorkflowDefinition:
+    """A list of steps that runs once for each recipient of a trigger.
+
+    Attributes:
+        class_ (str): The class of every `send` step that names none.
+        steps (list[WorkflowStep]):
+        description (str | Unset):
+        zone (str | Unset): The IANA time zone of recipients whose own is unknown. Defaults to UTC.
+    """
+
+    class_: str
+    steps: list[WorkflowStep]
+    description: str | Unset = UNSET
+    zone: str | Unset = UNSET
+
+    def to_dict(self) -> dict[str, Any]:
+        class_ = self.class_
+
+        steps = []
+        for steps_item_data in self.steps:
+            steps_item = steps_item_data.to_dict()
+            steps.append(steps_item)
+
+        description = self.description
+
+        zone = self.zone
+
+        field_dict: dict[str, Any] = {}
+
+        field_dict.update(
+            {
+                "class": class_,
+                "steps": steps,
+            }
+        )
+        if description is not UNSET:
+            field_dict["description"] = description
+        if zone is not UNSET:
+            field_dict["zone"] = zone
+
+        return field_dict
+
+    @classmethod
+    def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.workflow_step import WorkflowStep  # noqa: PLC0415
+
+        d = dict(src_dict)
+        class_ = d.pop("class")
+
+        steps = []
+        _steps = d.pop("steps")
+        for steps_item_data in _steps:
+            steps_item = WorkflowStep.from_dict(steps_item_data)
+
+            steps.append(steps_item)
+
+        description = d.pop("description", UNSET)
+
+        zone = d.pop("zone", UNSET)
+
+        workflow_definition = cls(
+            class_=class_,
+            steps=steps,
+            description=description,
+            zone=zone,
+        )
+
+        return workflow_definition

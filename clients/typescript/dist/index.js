@@ -1,0 +1,202 @@
+// A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region.
+import createClient from "openapi-fetch";
+import { checked, paginate, unwrap } from "./calls.js";
+import { BelfryError, NoAnswer, Refused } from "./errors.js";
+import { RecipientMethods } from "./recipients.js";
+import { Transport, pause } from "./transport.js";
+export { BelfryError, NoAnswer, NotFollowed, Refused } from "./errors.js";
+export { paginate, unwrap } from "./calls.js";
+export { InvalidWebhook, WebhookVerifier } from "./webhooks.js";
+export class Belfry extends RecipientMethods {
+    /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
+    api;
+    #options;
+    #transport;
+    #home;
+    /** `home`: the region to begin at, as `at` does. */
+    constructor(options, home) {
+        super();
+        this.#options = options;
+        this.#transport = new Transport(options);
+        this.#home = this.#transport.follow(home ?? options.url);
+        this.api = createClient({ baseUrl: this.#home, fetch: (request) => this.#transport.call(this.#home, request) });
+    }
+    homeOf(response) {
+        return this.#transport.answeredBy.get(response);
+    }
+    /** The same client, beginning at another region: where `Accepted.home` says that a notification is. */
+    at(home) {
+        return new Belfry(this.#options, home);
+    }
+    /** `key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats. */
+    async send(key, intent, { signal } = {}) {
+        const params = { header: { "Idempotency-Key": checked(key) } };
+        const answer = await this.api.POST("/v1/notifications", { params, body: intent, signal });
+        const replayed = answer.response.headers.get("idempotency-replayed") === "true";
+        return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response) };
+    }
+    /**
+     * Up to 1,000; their results in the same order. Items of other regions are sent there, and those that the store could
+     * not take just now are sent again, without the rest. Where a call fails as a whole, each of its items has that error.
+     */
+    async sendBatch(items, { signal } = {}) {
+        items.forEach((item) => checked(item.key));
+        const results = new Array(items.length);
+        let round = new Map();
+        if (items.length > 0)
+            round.set(this.#home, items.map((item, at) => ({ at, item, hops: 0, failures: 0 })));
+        while (round.size > 0) {
+            const next = new Map();
+            let longest = 0;
+            for (const [home, open] of round) {
+                const part = await this.at(home).#sendPart(open.map((one) => one.item), signal).catch(ours);
+                open.forEach((one, at) => {
+                    const result = part instanceof BelfryError ? part : part.results[at];
+                    results[one.at] = result;
+                    if (part instanceof BelfryError || !(result instanceof Refused))
+                        return;
+                    try {
+                        const [to, wait] = this.#nextFor(one, result, part.home);
+                        longest = Math.max(longest, wait);
+                        next.set(to, [...(next.get(to) ?? []), one]);
+                    }
+                    catch (error) {
+                        results[one.at] = ours(error);
+                    }
+                });
+            }
+            await pause(longest, signal);
+            round = next;
+        }
+        return results;
+    }
+    /** Where an item goes next and after how long; throws what it ends with. */
+    #nextFor(one, error, answered) {
+        if (typeof error.elsewhere === "string")
+            return [this.#transport.follow(error.elsewhere, one.hops++), 0];
+        const wait = this.#transport.wait(++one.failures, error, true);
+        if (wait === undefined)
+            throw error;
+        return [answered, wait];
+    }
+    async #sendPart(items, signal) {
+        const answer = await this.api.POST("/v1/notifications/batch", { body: { items }, signal });
+        const told = unwrap(answer).data;
+        if (told?.length !== items.length || told.some((one, at) => one.key !== items[at].key)) {
+            throw new NoAnswer(new Error("the batch results do not match the items that were sent"));
+        }
+        const home = this.#transport.answeredBy.get(answer.response);
+        const results = told.map(({ notification, replayed, status, problem }) => notification ? { ...notification, replayed, home } : new Refused(status, problem));
+        return { home, results };
+    }
+    /** `not_found` also where it is another region's: see `at`. */
+    async read(id, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/notifications/{id}", { params: { path: { id } }, signal }));
+    }
+    async cancel(id, why, { signal } = {}) {
+        return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, signal }));
+    }
+    /** Every notification that matches, newest first. Pages are fetched as they are read. */
+    search(filter, { signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.POST("/v1/notifications/search", { body: { ...filter, cursor: cursor ?? filter.cursor }, signal })));
+    }
+    /** Subscribes up to 1,000 recipients, and returns how many were not subscribers before. */
+    async subscribe(topic, recipients, { signal } = {}) {
+        const params = { path: { topic } };
+        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { add: recipients }, signal })).added;
+    }
+    /** Unsubscribes up to 1,000 recipients, and returns how many were subscribers. */
+    async unsubscribe(topic, recipients, { signal } = {}) {
+        const params = { path: { topic } };
+        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { remove: recipients }, signal })).removed;
+    }
+    /** The topics that have subscribers, by name. */
+    topics({ signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/topics", { params: { query: { cursor } }, signal })));
+    }
+    /** A topic's subscribers, by id. */
+    subscribers(topic, { signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/topics/{topic}/subscribers", { params: { path: { topic }, query: { cursor } }, signal })));
+    }
+    /** Sends one notification to each subscriber. `key` must be the same on every retry. */
+    async notifyTopic(topic, key, notification, { signal } = {}) {
+        const params = { path: { topic }, header: { "Idempotency-Key": checked(key) } };
+        return this.#triggered(await this.api.POST("/v1/topics/{topic}/notifications", { params, body: notification, signal }));
+    }
+    /** Triggers a workflow. `key` identifies the event, such as `comment-9`, and must be the same on every retry. */
+    async trigger(workflow, key, trigger, { signal } = {}) {
+        const params = { path: { name: workflow }, header: { "Idempotency-Key": checked(key) } };
+        return this.#triggered(await this.api.POST("/v1/workflows/{name}/trigger", { params, body: trigger, signal }));
+    }
+    #triggered(answer) {
+        const replayed = answer.response.headers.get("idempotency-replayed") === "true";
+        return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response) };
+    }
+    /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
+    async cancelWorkflow(workflow, cancelKey, { recipients, signal } = {}) {
+        const body = { cancel_key: cancelKey, recipients };
+        return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, signal }));
+    }
+    /** Also throws `not_found` if the trigger is in another region: see `at`. */
+    async readTrigger(id, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/triggers/{id}", { params: { path: { id } }, signal }));
+    }
+    /** A trigger's runs. */
+    runs(id, { signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/triggers/{id}/runs", { params: { path: { id }, query: { cursor } }, signal })));
+    }
+    async readRun(id, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/runs/{id}", { params: { path: { id } }, signal }));
+    }
+    /** For your own tests: what would have been sent to one address. */
+    mailbox(to) {
+        return new Mailbox(this.api, to);
+    }
+}
+/** What the outbox has for one address. All messages of a key of the environment `test` go there. */
+export class Mailbox {
+    api;
+    to;
+    #seen = 0;
+    constructor(api, to) {
+        this.api = api;
+        this.to = to;
+    }
+    /** The next that this has not returned yet, as soon as it is there. Throws after `withinMs`, rounded up to seconds. */
+    async next(withinMs = 10_000) {
+        const end = performance.now() + withinMs;
+        do {
+            const wait = Math.min(30, Math.max(0, Math.ceil((end - performance.now()) / 1000)));
+            const [message] = await this.#page(this.#seen, wait);
+            if (message) {
+                this.#seen = message.seq;
+                return message;
+            }
+        } while (performance.now() < end);
+        throw new BelfryError(`timed out after ${withinMs} ms waiting for a message in the outbox`);
+    }
+    /** All that are there now, the oldest first. */
+    all() {
+        return this.#page(0, 0);
+    }
+    /** Leaves what went to other addresses, so that tests can run side by side. */
+    async clear() {
+        unwrap(await this.api.DELETE("/v1/outbox", { params: { query: { to: this.to } } }));
+    }
+    async #page(after, wait) {
+        const messages = [];
+        const all = paginate(async (cursor) => {
+            const query = { to: this.to, after, cursor, wait: cursor ? 0 : wait };
+            const page = unwrap(await this.api.GET("/v1/outbox", { params: { query } }));
+            return { data: page.messages, next_cursor: page.next_cursor };
+        });
+        for await (const message of all)
+            messages.push(message);
+        return messages.sort((one, other) => one.seq - other.seq);
+    }
+}
+function ours(error) {
+    if (error instanceof BelfryError)
+        return error;
+    throw error;
+}

@@ -1,0 +1,64 @@
+import type { Client } from "openapi-fetch";
+import type { components, paths } from "../generated/schema.js";
+import { type CallOptions } from "./calls.js";
+type Schemas = components["schemas"];
+export type Profile = Schemas["Profile"];
+export type StoredRecipient = Schemas["StoredRecipient"];
+export type Device = Schemas["Device"];
+export type StoredDevice = Schemas["StoredDevice"];
+export type Preferences = Schemas["Preferences"];
+export type StoredPreferences = Schemas["StoredPreferences"];
+export type RecipientTopic = Schemas["RecipientTopic"];
+export type RecipientToken = Schemas["RecipientToken"];
+export type TokenScope = RecipientToken["can"][number];
+export type NewCode = Schemas["NewCode"];
+export type CodeCheck = Schemas["CodeCheck"];
+export type CodeChecked = Schemas["CodeChecked"];
+/** A one-time code that is on its way. `replayed` and `home` are as in `Accepted`. */
+export type CodeSent = Schemas["CodeSent"] & {
+    replayed: boolean;
+    home: string;
+};
+export declare abstract class RecipientMethods {
+    abstract readonly api: Client<paths>;
+    /** The URL of the region that sent `response`. */
+    protected abstract homeOf(response: Response): string;
+    /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
+    putRecipient(id: string, profile: Profile, { signal }?: CallOptions): Promise<StoredRecipient>;
+    /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
+    readRecipient(id: string, { signal }?: CallOptions): Promise<StoredRecipient>;
+    /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
+    deleteRecipient(id: string, { signal }?: CallOptions): Promise<void>;
+    /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
+    registerDevice(recipient: string, deviceId: string, device: Device, { signal }?: CallOptions): Promise<StoredDevice>;
+    removeDevice(recipient: string, deviceId: string, { signal }?: CallOptions): Promise<void>;
+    /** Returns the recipient's own choices and, in `effective`, the result for each class. */
+    readPreferences(recipient: string, { signal }?: CallOptions): Promise<StoredPreferences>;
+    /** Replaces all of the recipient's choices. */
+    putPreferences(recipient: string, preferences: Preferences, { signal }?: CallOptions): Promise<StoredPreferences>;
+    /** Changes the given choices and keeps the others. */
+    updatePreferences(recipient: string, changes: Preferences, { signal }?: CallOptions): Promise<StoredPreferences>;
+    /** Deletes the recipient's choices, so that the defaults apply. */
+    resetPreferences(recipient: string, { signal }?: CallOptions): Promise<void>;
+    /** Creates a link to the hosted preferences page. */
+    preferencesLink(recipient: string, { signal, ...body }?: Schemas["NewPreferencesLink"] & CallOptions): Promise<Schemas["PreferencesLink"]>;
+    /** The topics that the recipient subscribes to or has muted. */
+    recipientTopics(recipient: string, { signal }?: CallOptions): AsyncGenerator<RecipientTopic>;
+    /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
+    muteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
+    unmuteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
+    /** Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`. */
+    recipientToken(recipient: string, can: readonly TokenScope[], { lasts, signal }?: CallOptions & {
+        lasts?: string;
+    }): Promise<RecipientToken>;
+    /** Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing. */
+    sendCode(key: string, code: NewCode, { signal }?: CallOptions): Promise<CodeSent>;
+    /**
+     * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
+     * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
+     */
+    checkCode(check: CodeCheck, { key, signal }?: CallOptions & {
+        key?: string;
+    }): Promise<CodeChecked>;
+}
+export {};
