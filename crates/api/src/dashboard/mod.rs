@@ -1,6 +1,7 @@
 //! The dashboard: its static files and the endpoints it needs beyond `/v1`. Nothing under `/admin/api` is a stable API.
 
 mod activity;
+pub(crate) mod assets;
 mod drill;
 mod due;
 mod installation;
@@ -23,8 +24,6 @@ mod users;
 
 use std::sync::Arc;
 
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router, middleware};
 use belfry_admin::Admin;
@@ -35,14 +34,9 @@ use crate::state::SharedApi;
 type AdminExtension = Extension<Arc<Admin>>;
 type JsonResult = Result<Json<serde_json::Value>, Problem>;
 
-/// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
-/// policy. Those frames cannot contact other hosts.
-const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; \
-    connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-
 pub(super) fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> Router<SharedApi> {
     routes
-        .merge(static_routes())
+        .merge(assets::routes())
         .route("/admin/login", get(sso::sign_in_methods).post(users::log_in))
         .route("/admin/oidc/start", get(sso::start))
         .route("/admin/oidc/back", get(sso::callback))
@@ -86,32 +80,4 @@ pub(super) fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<
         .route("/admin/api/templates", get(messages::list_templates))
         .route("/admin/api/templates/{id}", get(messages::render_samples).post(messages::send_test_email))
         .layer(middleware::from_fn_with_state((Arc::clone(api), admin), session_auth::session_middleware))
-}
-
-fn static_routes() -> Router<SharedApi> {
-    let files = [
-        ("/admin", "text/html; charset=utf-8", include_str!("../../../../dashboard/dist/index.html")),
-        ("/admin/app.js", "text/javascript", include_str!("../../../../dashboard/dist/app.js")),
-        ("/admin/app.css", "text/css", include_str!("../../../../dashboard/dist/app.css")),
-        ("/admin/editor.js", "text/javascript", include_str!("../../../../dashboard/dist/editor.js")),
-        ("/admin/editor.css", "text/css", include_str!("../../../../dashboard/dist/editor.css")),
-        ("/admin/workflows.js", "text/javascript", include_str!("../../../../dashboard/dist/workflows.js")),
-        ("/admin/workflows.css", "text/css", include_str!("../../../../dashboard/dist/workflows.css")),
-    ];
-    files.into_iter().fold(Router::new(), |routes, (path, content_type, body)| {
-        routes.route(path, get(move || std::future::ready(static_file(content_type, body))))
-    })
-}
-
-fn static_file(content_type: &'static str, body: &'static str) -> Response {
-    (
-        [
-            (header::CONTENT_TYPE, content_type),
-            (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
-            (header::REFERRER_POLICY, "no-referrer"),
-            (header::CACHE_CONTROL, "no-cache"),
-        ],
-        body,
-    )
-        .into_response()
 }

@@ -4,6 +4,7 @@
 
 mod access;
 mod api_keys;
+mod api_reference;
 mod audience_files;
 mod audiences;
 mod batches;
@@ -14,6 +15,7 @@ mod broadcasts;
 mod bulk_cancel;
 mod create_notification;
 mod dashboard_activity;
+mod dashboard_assets;
 mod dashboard_broadcasts;
 mod dashboard_lists;
 mod dashboard_overview;

@@ -1,0 +1,85 @@
+//! Serves the files of `dashboard/dist` under `/admin`. `build.rs` embeds and compresses them.
+
+use axum::Router;
+use axum::extract::Path;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+
+use crate::state::SharedApi;
+
+/// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
+/// policy. Those frames cannot contact other hosts.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; \
+    font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// The files in this folder have a hash of their content in their name.
+const HASHED_FOLDER: &str = "assets/";
+
+struct Asset {
+    /// Relative to `dashboard/dist`.
+    path: &'static str,
+    content_type: &'static str,
+    /// Weak, because both encodings share it.
+    etag: &'static str,
+    body: &'static [u8],
+    gzip: Option<&'static [u8]>,
+}
+
+static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
+
+/// The hashed files share one route, so that their number adds nothing to the router's size or start-up time.
+pub(super) fn routes() -> Router<SharedApi> {
+    let serve_hashed =
+        async |Path(name): Path<String>, headers: HeaderMap| serve_asset(&format!("{HASHED_FOLDER}{name}"), &headers);
+    let mut routes = Router::new().route("/admin/assets/{name}", get(serve_hashed));
+    for asset in ASSETS.iter().filter(|asset| !asset.path.starts_with(HASHED_FOLDER)) {
+        let route = if asset.path == "index.html" { "/admin".to_owned() } else { format!("/admin/{}", asset.path) };
+        routes = routes.route(&route, get(move |headers: HeaderMap| std::future::ready(asset.response(&headers))));
+    }
+    routes
+}
+
+/// Responds with the file at `path`, relative to `dashboard/dist`.
+pub(crate) fn serve_asset(path: &str, request_headers: &HeaderMap) -> Response {
+    match ASSETS.iter().find(|asset| asset.path == path) {
+        Some(asset) => asset.response(request_headers),
+        None => StatusCode::NOT_FOUND.into_response(),
+    }
+}
+
+impl Asset {
+    fn response(&self, request_headers: &HeaderMap) -> Response {
+        let cache_control =
+            if self.path.starts_with(HASHED_FOLDER) { "public, max-age=31536000, immutable" } else { "no-cache" };
+        let headers = [
+            (header::CONTENT_TYPE, self.content_type),
+            (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
+            (header::REFERRER_POLICY, "no-referrer"),
+            (header::CACHE_CONTROL, cache_control),
+            (header::ETAG, self.etag),
+            (header::VARY, "accept-encoding"),
+        ];
+        if list_items(request_headers, header::IF_NONE_MATCH).any(|etag| etag == self.etag) {
+            return (StatusCode::NOT_MODIFIED, headers).into_response();
+        }
+        match self.gzip.filter(|_| accepts_gzip(request_headers)) {
+            Some(body) => (headers, [(header::CONTENT_ENCODING, "gzip")], body).into_response(),
+            None => (headers, self.body).into_response(),
+        }
+    }
+}
+
+/// Returns the items of a comma-separated header.
+fn list_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let lines = headers.get_all(name).into_iter().filter_map(|line| HeaderValue::to_str(line).ok());
+    lines.flat_map(|line| line.split(',')).map(str::trim)
+}
+
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    list_items(headers, header::ACCEPT_ENCODING).any(|item| {
+        let (coding, weight) = item.split_once(';').unwrap_or((item, "q=1"));
+        let weight = weight.trim().strip_prefix("q=").and_then(|weight| weight.parse::<f32>().ok());
+        coding.trim().eq_ignore_ascii_case("gzip") && weight.is_some_and(|weight| weight > 0.0)
+    })
+}
