@@ -1,19 +1,26 @@
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 
-// Files of fixed names, which the binary embeds. The editor.* and workflows.* files are loaded on demand.
+// The binary embeds whatever this writes to dist/. Files under assets/ have a hash in their name and are cached for good.
 export default {
   base: "/admin/",
   plugins: [svelte({ configFile: false })],
   build: {
     target: "esnext",
     cssTarget: "chrome123",
-    modulePreload: false,
+    modulePreload: { polyfill: false },
     chunkSizeWarningLimit: 700,
     rollupOptions: {
       output: {
         entryFileNames: "app.js",
-        chunkFileNames: "[name].js",
-        assetFileNames: ({ names }) => (names[0] === "index.css" ? "app.css" : "[name][extname]"),
+        chunkFileNames: "assets/[name]-[hash].js",
+        assetFileNames: ({ names }) => (names[0] === "index.css" ? "app.css" : "assets/[name]-[hash][extname]"),
+        // The frame around the screens is one download, and so are the other icons.
+        codeSplitting: {
+          groups: [
+            { name: "shell", tags: ["$initial"] },
+            { name: "icons", test: /@lucide/ },
+          ],
+        },
       },
     },
   },

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { importSource } from "./import-source.js";
 
-// Svelte's compiler provides `$state`. Paging does not depend on reactivity, so a plain object is enough.
-globalThis.$state = (value) => value;
-const { firstWithRows } = await import("../src/app.svelte.js");
+const { firstWithRows } = await importSource("api/paging.ts");
 
 /** A list whose pages hold the given rows. A cursor is a page's index, and `cursors` records those requested. */
 function pagedList(...pages) {

@@ -1,26 +1,13 @@
-// Typed access to the API and to the state that all screens share.
-import { app, call } from "../app.svelte.js";
+// Requests to the server, as the signed-in user and for the selected tenant and environment.
+import { router } from "../shell/router.svelte";
+import { session } from "../shell/session.svelte";
+import { errorFromResponse } from "./errors";
+import type { Page } from "./paging";
 
-/** One cause of a 422. `line` and `column` start at 1. */
-export interface FieldError {
-  pointer: string;
-  detail: string;
-  file?: string;
-  line?: number;
-  column?: number;
-}
+export { toApiError, unlessMissing, type ApiError, type FieldError } from "./errors";
+export type { Page } from "./paging";
 
-/** A failed request. It has no `status` if the server did not answer. */
-export interface ApiError extends Error {
-  status?: number;
-  code?: string;
-  errors?: FieldError[];
-}
-
-export interface Page<T> {
-  data: T[];
-  next_cursor?: string;
-}
+const TIMEOUT_MS = 20_000;
 
 export interface RequestOptions {
   /** `tenant/environment`. Defaults to the selected one. */
@@ -29,52 +16,65 @@ export interface RequestOptions {
   why?: string;
   /** The idempotency key. */
   key?: string;
+  /** Sent as JSON, unless it is a `Blob`, which is sent as it is with its own type. */
   body?: unknown;
+  /** An API key to send instead of the session. */
+  bearer?: string;
+  timeoutMs?: number;
 }
 
-/** An action that the confirmation dialog asks about and then runs. */
-export interface Action {
-  label: string;
-  says: string;
-  /** The reason for the audit log. Without it, the dialog asks for one. */
-  reason?: string;
-  /** True if the action changes nothing on the server, and so needs no reason. */
-  isLocal?: boolean;
-  fields?: { name: string; label: string; options?: string[]; [attribute: string]: unknown }[];
-  /** Gets the fields' values as `body`, and returns the status message to show. */
-  run: (options: RequestOptions & { body?: Record<string, string> }) => Promise<string> | string;
+/** Empty values are left out. */
+export type Query = Record<string, string | number | boolean | null | undefined>;
+
+/** Throws an `ApiError` whose message can be shown to the user. */
+export async function request<T = unknown>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+  const { body, why, key, bearer, owner = router.owner, timeoutMs = TIMEOUT_MS } = options;
+  const headers = Object.entries({
+    "belfry-owner": owner,
+    "belfry-csrf": session.csrfToken,
+    "belfry-why": why && encodeURIComponent(why),
+    "idempotency-key": key,
+    "content-type": body === undefined || body instanceof Blob ? undefined : "application/json",
+    authorization: bearer && `Bearer ${bearer}`,
+  }).filter((header): header is [string, string] => !!header[1]);
+  const response = await fetch(path, {
+    method,
+    headers,
+    body: body instanceof Blob ? body : JSON.stringify(body),
+    signal: AbortSignal.timeout(timeoutMs),
+  }).catch(() => {
+    throw new Error("Belfry is not responding. Check your connection, and that the server is running.");
+  });
+  const result = await response.json().catch(() => null);
+  if (response.status === 401) session.user = null;
+  if (!response.ok) throw errorFromResponse(response.status, result);
+  return result;
 }
 
-/** The part of the shared state that typed code uses. */
-export const shell = app as unknown as {
-  user?: { name: string } | null;
-  owner: string;
-  route: string[];
-  said: string;
-  asking: (Action & { then: (message: string) => string }) | null;
-};
+export function get<T>(path: string, query: Query = {}): Promise<T> {
+  const entries = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  return request("GET", entries.length ? `${path}?${new URLSearchParams(entries)}` : path);
+}
 
-export const request = call as <T>(method: string, path: string, options?: RequestOptions) => Promise<T>;
+/** The `run` function of an action that is one request. It fixes the path, whatever reloads while the dialog is open. */
+export const post = (path: string) => (options: RequestOptions) => request("POST", path, options);
 
-export const toApiError = (error: unknown): ApiError => (error instanceof Error ? error : new Error(String(error)));
-
-/** Resolves to `undefined` instead of failing with a 404. */
-export const unlessMissing = <T>(response: Promise<T>): Promise<T | undefined> =>
-  response.catch((error: ApiError) => (error.status === 404 ? undefined : Promise.reject(error)));
+/** The `load` function of a `PagedTable` for a list route. */
+export const pagesOf =
+  <T>(path: string, query: Query = {}) =>
+  (cursor?: string) =>
+    get<Page<T>>(path, { ...query, cursor });
 
 /** Reads a list's pages until it ends or at least `limit` items are read. */
 export async function listUpTo<T>(path: string, limit: number): Promise<T[]> {
   const items: T[] = [];
-  let query = "";
-  for (;;) {
-    const page = await request<Page<T>>("GET", path + query);
+  let cursor: string | null | undefined;
+  do {
+    const page: Page<T> = await get(path, { cursor });
     items.push(...page.data);
-    if (!page.next_cursor || items.length >= limit) return items;
-    query = `?cursor=${encodeURIComponent(page.next_cursor)}`;
-  }
+    cursor = page.next_cursor;
+  } while (cursor && items.length < limit);
+  return items;
 }
 
-/** Opens the confirmation dialog. */
-export function confirmAction(action: Action): void {
-  shell.asking = { ...action, reason: action.isLocal ? "not audited" : action.reason, then: (message) => message };
-}
+export const newIdempotencyKey = (): string => crypto.getRandomValues(new BigUint64Array(2)).join("-");

@@ -28,7 +28,7 @@ export interface Template extends TemplateSummary {
 }
 
 export interface TemplateHistory {
-  data: { version: string; author: string; created_at: string }[];
+  data: { version: string; author: string; created_at: string; is_live: boolean }[];
   /** An entry without a version records that the template was unpublished. */
   publications: { version?: string; author: string; at: string }[];
 }
@@ -40,6 +40,15 @@ export interface Finding {
   line: number;
   column?: number;
   message: string;
+}
+
+/** A folder or built-in template. */
+export interface FolderTemplate {
+  name: string;
+  description: string;
+  /** The default locale. */
+  locale: string;
+  lint: Finding[];
 }
 
 export interface Mailbox {
@@ -95,6 +104,8 @@ export interface Publication {
 const pathOf = (name: string) => `/v1/templates/${encodeURIComponent(name)}`;
 
 export const listTemplates = (limit: number) => listUpTo<TemplateSummary>("/v1/templates", limit);
+
+export const listFolderTemplates = () => request<FolderTemplate[]>("GET", "/admin/api/templates");
 
 /** `version` is an id, `live`, `latest` or `base`. */
 export const readTemplate = (name: string, version: string, options?: RequestOptions) =>

@@ -1,8 +1,8 @@
 <!-- Draws a workflow from its trigger to its last step. Without a definition, it draws the steps that have runs. -->
 <script lang="ts">
   import { TOPIC_WORKFLOW, type StepCounts, type Workflow } from "../api/workflows";
-  import { link } from "../app.svelte.js";
-  import { number, plain } from "../words.js";
+  import { link } from "../shell/router.svelte";
+  import { formatNumber, humanize } from "../ui/format";
   import { describeStep, kindOf, toneOf } from "./labels";
   import StepIcon from "./StepIcon.svelte";
 
@@ -15,10 +15,17 @@
 {#snippet figures(counted?: StepCounts)}
   {const outcomes = $derived(Object.entries(counted?.outcomes ?? {}).filter(([, count]) => count))}
   <p class="figures">
-    {#if counted?.waiting}<span class="now wait"><b>{number(counted.waiting)}</b> waiting now</span>{/if}
-    {#if counted?.failed}<a class="now bad" href={link("failed-runs")}><b>{number(counted.failed)}</b> failed</a>{/if}
+    {#if counted?.waiting}<span class="now" data-tone="info">
+        <b>{formatNumber(counted.waiting)}</b> waiting now
+      </span>{/if}
+    {#if counted?.failed}<a class="now" data-tone="danger" href={link("failed-runs")}>
+        <b>{formatNumber(counted.failed)}</b> failed
+      </a>{/if}
     {#each outcomes as [outcome, count] (outcome)}
-      <span class={toneOf(outcome) === "warn" ? "warn" : ""}><b>{number(count)}</b> {plain(outcome)}</span>
+      <span data-tone={toneOf(outcome) === "warning" ? "warning" : undefined}>
+        <b>{formatNumber(count)}</b>
+        {humanize(outcome)}
+      </span>
     {:else}
       {#if !counted?.failed}<span>No runs</span>{/if}
     {/each}
@@ -30,7 +37,7 @@
     <li>
       <StepIcon kind="trigger" />
       <div>
-        <h4>Trigger</h4>
+        <h3>Trigger</h3>
         {#if workflow}
           {const { description, zone, class: className } = $derived(workflow.definition)}
           <p>{description}</p>
@@ -46,10 +53,10 @@
       <li aria-label={step.name}>
         <StepIcon kind={kindOf(step)} />
         <div>
-          <h4>
+          <h3>
             {step.name}
             {#if step.send}<a href={link("editor", step.send.template)}>Template</a>{/if}
-          </h4>
+          </h3>
           <p>{summary}</p>
           {#each expressions as [label, source] (label)}<small>{label} <code>{source}</code></small>{/each}
         </div>
@@ -60,7 +67,7 @@
       <li class={{ earlier: name !== TOPIC_WORKFLOW }} aria-label={counted.name}>
         {#if name === TOPIC_WORKFLOW}<StepIcon kind="send" />{/if}
         <div>
-          <h4>{counted.name}</h4>
+          <h3>{counted.name}</h3>
           {#if name !== TOPIC_WORKFLOW}<p>A step of an earlier version</p>{/if}
         </div>
         {@render figures(counted)}

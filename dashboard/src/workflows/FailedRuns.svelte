@@ -1,11 +1,10 @@
 <script lang="ts">
   import { listFailedRuns } from "../api/workflows";
+  import PageHeader from "../ui/PageHeader.svelte";
   import RunList from "./RunList.svelte";
 </script>
 
-<p class="faint">
-  Workflow runs that ended with an error. Fix the cause, then redrive them. To redrive many, use <code>
-    belfry workflows redrive
-  </code>.
-</p>
+<PageHeader
+  description="Workflow runs that ended with an error. Fix the cause, then redrive them. To redrive many, use “belfry workflows redrive”."
+/>
 <RunList load={listFailedRuns} shows={["workflow", "recipient", "actions"]} empty="No failed runs." />

@@ -1,7 +1,8 @@
 <!-- What can be done with a failed run. -->
 <script lang="ts">
+  import { post } from "../api/client";
   import type { Run } from "../api/workflows";
-  import Act from "../parts/Act.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
 
   let { run }: { run: Run } = $props();
 
@@ -12,15 +13,17 @@
   );
 </script>
 
-<Act
+<ActionButton
+  size="sm"
   label="Redrive"
-  right="help"
-  to="POST /v1/runs/{run.id}/redrive"
-  says="The run tries the failed step again. Earlier steps are not repeated.{risk}"
+  permission="help"
+  run={post(`/v1/runs/${run.id}/redrive`)}
+  description="The run tries the failed step again. Earlier steps are not repeated.{risk}"
 />
-<Act
+<ActionButton
+  size="sm"
   label="Discard"
   danger
-  to="POST /v1/runs/{run.id}/discard"
-  says="The run ends for good, and its remaining steps are never run."
+  run={post(`/v1/runs/${run.id}/discard`)}
+  description="The run ends for good, and its remaining steps are never run."
 />

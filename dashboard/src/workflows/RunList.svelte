@@ -2,9 +2,10 @@
 <script lang="ts">
   import type { Page } from "../api/client";
   import type { Run } from "../api/workflows";
-  import { link } from "../app.svelte.js";
-  import Pages from "../parts/Pages.svelte";
-  import Time from "../parts/Time.svelte";
+  import { link } from "../shell/router.svelte";
+  import PagedTable from "../ui/PagedTable.svelte";
+  import Time from "../ui/Time.svelte";
+  import { ACTIONS_COLUMN } from "../ui/types";
   import { workflowTitle } from "./labels";
   import RunActions from "./RunActions.svelte";
   import Sentence from "./Sentence.svelte";
@@ -19,26 +20,26 @@
 
   let { load, shows, empty }: Props = $props();
 
-  const heads = $derived(
+  const columns = $derived(
     [
       "Started",
       shows.includes("workflow") && "Workflow",
       shows.includes("recipient") && "Recipient",
-      "Latest step",
-      shows.includes("actions") && "Actions",
-    ].filter((head) => head !== false),
+      { label: "Latest step", phone: "full" as const },
+      shows.includes("actions") && ACTIONS_COLUMN,
+    ].filter((column) => column !== false),
   );
 
   const latestStep = ({ steps }: Run) =>
     steps.findLast(({ outcome }) => outcome !== "pending" && outcome !== "not_reached") ?? steps[0];
 </script>
 
-<Pages {load} {heads} {empty} every={5}>
+<PagedTable label="Runs" clickable key={({ id }) => id} {load} {columns} {empty} every={5}>
   {#snippet row(run: Run)}
     <td><a href={link("run", run.id)}><Time at={run.started_at} /></a></td>
     {#if shows.includes("workflow")}<td>{workflowTitle(run.workflow)}</td>{/if}
     {#if shows.includes("recipient")}<td>{run.recipient}</td>{/if}
-    <td class="wide"><State of={run.state} /><small><Sentence text={latestStep(run)?.sentence ?? ""} /></small></td>
-    {#if shows.includes("actions")}<td><div class="run-actions"><RunActions {run} /></div></td>{/if}
+    <td><State of={run.state} /><small><Sentence text={latestStep(run)?.sentence ?? ""} /></small></td>
+    {#if shows.includes("actions")}<td><div class="row"><RunActions {run} /></div></td>{/if}
   {/snippet}
-</Pages>
+</PagedTable>

@@ -1,11 +1,14 @@
 <!-- A run step by step, with links to its notifications, its batch and its trigger. -->
 <script lang="ts">
-  import { shell } from "../api/client";
   import { readRun, type Run, type RunStep } from "../api/workflows";
-  import { link } from "../app.svelte.js";
-  import Load from "../parts/Load.svelte";
-  import Time from "../parts/Time.svelte";
-  import { many } from "../words.js";
+  import { link, router } from "../shell/router.svelte";
+  import Card from "../ui/Card.svelte";
+  import CopyId from "../ui/CopyId.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import { plural } from "../ui/format";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import Time from "../ui/Time.svelte";
   import { workflowLink, workflowTitle } from "./labels";
   import RunActions from "./RunActions.svelte";
   import Sentence from "./Sentence.svelte";
@@ -20,18 +23,20 @@
 <Load from={async () => ({ run: await readRun(id) })} every={3}>
   {#snippet children({ run }: { run?: Run })}
     {#if run}
+      <PageHeader
+        title="{workflowTitle(run.workflow)}, for {run.recipient}"
+        back={{ label: "Back to the trigger", href: link("trigger", run.trigger) }}
+      >
+        {#snippet badges()}<State of={run.state} />{/snippet}
+      </PageHeader>
       <div class="split">
-        <section class="card" aria-label="Steps">
-          <div class="row spread">
-            <h2>{workflowTitle(run.workflow)}, for {run.recipient}</h2>
-            <State of={run.state} />
-          </div>
+        <Card title="Steps">
           <ol class="run-steps">
             {#if run.items.length}
               <li>
                 <StepIcon kind="batch" />
                 <div>
-                  <p>Continues a batch of {many(run.items.length, "item")}</p>
+                  <p>Continues a batch of {plural(run.items.length, "item")}</p>
                   <p class="batch-items">
                     {#each run.items as item, index (item)}<a href={link("run", item)}>Item {index + 1}</a>{/each}
                   </p>
@@ -50,38 +55,40 @@
                     <a href={link("run", run.merged_into)}>Open the batch</a>
                   {/if}
                   {#if step.outcome === "failed" && run.state === "failed"}
-                    <div class="run-actions"><RunActions {run} /></div>
+                    <div class="row"><RunActions {run} /></div>
                   {/if}
                 </div>
                 {#if !isAhead(step)}<State of={step.outcome} />{/if}
               </li>
             {/each}
           </ol>
-        </section>
-        <section class="card">
-          <h2>The run</h2>
+        </Card>
+        <Card title="Details">
           <dl class="facts">
             <dt>Workflow</dt>
             <dd><a href={workflowLink(run.workflow)}>{workflowTitle(run.workflow)}</a></dd>
             <dt>Trigger</dt>
-            <dd><a href={link("trigger", run.trigger)}>{run.trigger}</a></dd>
+            <dd><a class="mono" href={link("trigger", run.trigger)}>{run.trigger}</a></dd>
             <dt>Started</dt>
-            <dd><Time at={run.started_at} /></dd>
+            <dd><Time at={run.started_at} exact /></dd>
             {#if run.ended_at}<dt>Ended</dt>
-              <dd><Time at={run.ended_at} /></dd>{/if}
+              <dd><Time at={run.ended_at} exact /></dd>{/if}
             {#if run.error}<dt>Error</dt>
               <dd><code>{run.error.code}</code></dd>{/if}
             {#if run.redrives}<dt>Redriven</dt>
-              <dd>{many(run.redrives, "time")}</dd>{/if}
+              <dd>{plural(run.redrives, "time")}</dd>{/if}
             <dt>Id</dt>
-            <dd>{run.id}</dd>
+            <dd><CopyId value={run.id} /></dd>
             <dt>Version</dt>
-            <dd>{run.version}</dd>
+            <dd><code>{run.version}</code></dd>
           </dl>
-        </section>
+        </Card>
       </div>
     {:else}
-      <p class="empty">{shell.owner} has no such run. It may be another tenant's, or no longer on record.</p>
+      <PageHeader />
+      <EmptyState title="Run not found">
+        {router.owner} has no such run. It may be another tenant's, or no longer on record.
+      </EmptyState>
     {/if}
   {/snippet}
 </Load>

@@ -1,11 +1,16 @@
 <!-- A trigger's status, who was left out, and its runs. -->
 <script lang="ts">
-  import { shell } from "../api/client";
+  import { request } from "../api/client";
   import { listTriggerRuns, readTrigger, type Trigger } from "../api/workflows";
-  import Act from "../parts/Act.svelte";
-  import Load from "../parts/Load.svelte";
-  import Time from "../parts/Time.svelte";
-  import { many } from "../words.js";
+  import { router } from "../shell/router.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
+  import Card from "../ui/Card.svelte";
+  import type { Confirmation } from "../ui/confirm.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import { plural } from "../ui/format";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import Time from "../ui/Time.svelte";
   import { describeSkipped, workflowLink, workflowTitle } from "./labels";
   import Progress from "./Progress.svelte";
   import RunList from "./RunList.svelte";
@@ -23,7 +28,8 @@
     Version: trigger.version,
   });
 
-  function reveal({ data }: { data: unknown }): string {
+  async function reveal(confirmation: Confirmation): Promise<string> {
+    const { data } = await request<{ data: unknown }>("GET", `/v1/triggers/${id}/data`, confirmation);
     revealedData = JSON.stringify(data, null, 2);
     return "";
   }
@@ -33,14 +39,15 @@
   {#snippet children({ trigger }: { trigger?: Trigger })}
     {#if trigger}
       {const { invalid_recipients, empty_topics } = $derived(trigger.skipped)}
+      <PageHeader
+        title="Trigger of {workflowTitle(trigger.workflow)}"
+        back={{ label: "Back to the workflow", href: workflowLink(trigger.workflow) }}
+      />
       <div class="split">
-        <div>
-          <section class="card" aria-label="Progress">
-            <div class="row spread">
-              <h2>{many(trigger.runs_total, "run")}</h2>
-              <State of={trigger.state} />
-            </div>
-            <Progress {trigger} />
+        <div class="stack">
+          <Card title={plural(trigger.runs_total, "run")} label="Progress">
+            {#snippet actions()}<State of={trigger.state} />{/snippet}
+            <div><Progress {trigger} /></div>
             <dl class="facts">
               <dt>Left out</dt>
               <dd>{describeSkipped(trigger).join(", ") || "Nobody"}</dd>
@@ -49,20 +56,19 @@
               {#if invalid_recipients.length}<dt>Invalid ids</dt>
                 <dd>At index {invalid_recipients.join(", ")} of <code>to.recipients</code></dd>{/if}
               {#if trigger.runs_without_address}<dt>No address</dt>
-                <dd>{many(trigger.runs_without_address, "run")}, for at least one step</dd>{/if}
+                <dd>{plural(trigger.runs_without_address, "run")}, for at least one step</dd>{/if}
             </dl>
-          </section>
+          </Card>
           <RunList load={(cursor) => listTriggerRuns(id, cursor)} shows={["recipient"]} empty="No runs." />
         </div>
-        <section class="card">
-          <h2>The trigger</h2>
+        <Card title="Details">
           <dl class="facts">
             <dt>Workflow</dt>
             <dd><a href={workflowLink(trigger.workflow)}>{workflowTitle(trigger.workflow)}</a></dd>
             <dt>Triggered</dt>
-            <dd><Time at={trigger.created_at} /></dd>
+            <dd><Time at={trigger.created_at} exact /></dd>
             {#if trigger.cancelled_at}<dt>Cancelled</dt>
-              <dd><Time at={trigger.cancelled_at} /></dd>{/if}
+              <dd><Time at={trigger.cancelled_at} exact /></dd>{/if}
             {#each Object.entries(factsOf(trigger)) as [label, value] (label)}
               {#if value}<dt>{label}</dt>
                 <dd>{value}</dd>{/if}
@@ -70,16 +76,20 @@
           </dl>
           {#if revealedData}<h3>Data</h3>
             <pre>{revealedData}</pre>
-          {:else}<Act
-              label="Show the data"
-              to="GET /v1/triggers/{id}/data"
-              says="The data is message content, and may be personal."
-              then={reveal}
-            />{/if}
-        </section>
+          {:else}<div>
+              <ActionButton
+                label="Show the data"
+                description="The data is message content, and may be personal."
+                run={reveal}
+              />
+            </div>{/if}
+        </Card>
       </div>
     {:else}
-      <p class="empty">{shell.owner} has no such trigger. It may be another tenant's, or no longer on record.</p>
+      <PageHeader />
+      <EmptyState title="Trigger not found">
+        {router.owner} has no such trigger. It may be another tenant's, or no longer on record.
+      </EmptyState>
     {/if}
   {/snippet}
 </Load>

@@ -1,27 +1,29 @@
 <script lang="ts">
-  import { shell, type Page } from "../api/client";
-  import { listWorkflows, TOPIC_WORKFLOW, type Workflow } from "../api/workflows";
-  import Load from "../parts/Load.svelte";
-  import Table from "../parts/Table.svelte";
-  import Time from "../parts/Time.svelte";
+  import WorkflowIcon from "@lucide/svelte/icons/workflow";
+  import type { Page } from "../api/client";
+  import { listWorkflows, type Workflow } from "../api/workflows";
+  import { router } from "../shell/router.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import Table from "../ui/Table.svelte";
+  import Time from "../ui/Time.svelte";
   import { kindOf, workflowLink } from "./labels";
   import StepIcon from "./StepIcon.svelte";
 </script>
 
-<div class="row spread">
-  <span class="faint">The workflows that {shell.owner} can trigger.</span>
-  <a href={workflowLink(TOPIC_WORKFLOW)}>Topic notifications</a>
-</div>
+<PageHeader description="The workflows that {router.owner} can trigger." />
 <Load from={listWorkflows}>
   {#snippet children({ data }: Page<Workflow>)}
     <Table
-      heads={["Workflow", "Steps", "Changed"]}
+      label="Workflows"
+      columns={[{ label: "Workflow", width: "38%" }, { label: "Steps", phone: "full" }, "Changed"]}
       rows={data}
-      empty="No workflows yet. Store one with “belfry workflows push”."
+      clickable
     >
       {#snippet row({ name, definition, updated_at, updated_by }: Workflow)}
-        <td class="workflow-name"><a href={workflowLink(name)}>{name}</a><small>{definition.description}</small></td>
-        <td class="wide workflow-steps">
+        <td><a href={workflowLink(name)}>{name}</a><small>{definition.description}</small></td>
+        <td>
           <ol class="step-chain">
             {#each definition.steps as step (step.name)}<li><StepIcon kind={kindOf(step)} />{step.name}</li>{/each}
           </ol>
@@ -29,6 +31,11 @@
         <td>
           {#if updated_at}<Time at={updated_at} /><small>{updated_by}</small>{:else}<small>From the folder</small>{/if}
         </td>
+      {/snippet}
+      {#snippet empty()}
+        <EmptyState icon={WorkflowIcon} title="No workflows yet">
+          A workflow sends, waits and batches in steps. Store one with <code>belfry workflows push</code>.
+        </EmptyState>
       {/snippet}
     </Table>
   {/snippet}

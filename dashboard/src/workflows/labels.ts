@@ -1,27 +1,26 @@
 // The words, colours and links for workflows, steps and states.
 import { TOPIC_WORKFLOW, type Delay, type StepDefinition, type StepKind, type Trigger } from "../api/workflows";
-import { link } from "../app.svelte.js";
-import { many, number } from "../words.js";
-
-export type Tone = "good" | "wait" | "warn" | "bad" | "none";
+import { link } from "../shell/router.svelte";
+import { formatNumber, plural } from "../ui/format";
+import type { Tone } from "../ui/types";
 
 /** By state of a run or trigger, or by outcome of a step. What ended on purpose has no colour. */
 const TONES: Record<string, Tone> = {
-  accepted: "good",
-  completed: "good",
-  delayed: "good",
-  done: "good",
-  merged: "good",
-  passed: "good",
-  batched: "wait",
-  fanning_out: "wait",
-  running: "wait",
-  waiting: "wait",
-  no_address: "warn",
-  failed: "bad",
+  accepted: "success",
+  completed: "success",
+  delayed: "success",
+  done: "success",
+  merged: "success",
+  passed: "success",
+  batched: "info",
+  fanning_out: "info",
+  running: "info",
+  waiting: "info",
+  no_address: "warning",
+  failed: "danger",
 };
 
-export const toneOf = (state: string): Tone => TONES[state] ?? "none";
+export const toneOf = (state: string): Tone => TONES[state] ?? "neutral";
 
 export const workflowTitle = (name: string) => (name === TOPIC_WORKFLOW ? "Topic notifications" : name);
 
@@ -53,9 +52,9 @@ function summarize({ send, delay, batch, throttle }: StepDefinition): string {
   if (delay) return describeDelay(typeof delay === "string" ? { duration: delay } : delay);
   if (batch) {
     const window = isDuration(batch.window) ? `for ${batch.window}` : `until ${batch.window}, local time`;
-    return `Collect ${window}${batch.max_items ? `, up to ${many(batch.max_items, "item")}` : ""}`;
+    return `Collect ${window}${batch.max_items ? `, up to ${plural(batch.max_items, "item")}` : ""}`;
   }
-  if (throttle) return `Let ${many(throttle.limit ?? 1, "run")} pass in ${throttle.window}`;
+  if (throttle) return `Let ${plural(throttle.limit ?? 1, "run")} pass in ${throttle.window}`;
   return "End the run";
 }
 
@@ -83,7 +82,7 @@ export function describeSkipped({ skipped }: Trigger): string[] {
   ];
   const emptyTopics = skipped.empty_topics.length;
   return [
-    ...counts.filter(([count]) => count).map(([count, reason]) => `${number(count)} ${reason}`),
-    ...(emptyTopics ? [many(emptyTopics, "empty topic")] : []),
+    ...counts.filter(([count]) => count).map(([count, reason]) => `${formatNumber(count)} ${reason}`),
+    ...(emptyTopics ? [plural(emptyTopics, "empty topic")] : []),
   ];
 }

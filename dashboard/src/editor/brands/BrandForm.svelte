@@ -2,10 +2,16 @@
 <script lang="ts">
   import { onMount } from "svelte";
   import { deleteBrand } from "../../api/brands";
-  import { confirmAction, shell, toApiError, type FieldError } from "../../api/client";
+  import { toApiError, type FieldError } from "../../api/client";
   import { listTemplates } from "../../api/templates";
-  import { link, may } from "../../app.svelte.js";
-  import Badge from "../../parts/Badge.svelte";
+  import { link, navigate, router } from "../../shell/router.svelte";
+  import { can } from "../../shell/session.svelte";
+  import Badge from "../../ui/Badge.svelte";
+  import Button from "../../ui/Button.svelte";
+  import { confirmAction } from "../../ui/confirm.svelte";
+  import ErrorState from "../../ui/ErrorState.svelte";
+  import PageHeader from "../../ui/PageHeader.svelte";
+  import Select from "../../ui/Select.svelte";
   import { Previewer } from "../preview/previewer.svelte";
   import PreviewPane from "../preview/PreviewPane.svelte";
   import { FIELD_LABELS, type BrandDraft, type Field } from "./draft.svelte";
@@ -26,7 +32,7 @@
     data: "A JSON object, which templates read as belfry.brand.data.",
   };
 
-  const previewer = new Previewer(shell.owner);
+  const previewer = new Previewer(router.owner);
   let template = $state("welcome");
   let templates = $state.raw(["welcome"]);
   let locale = $state("");
@@ -41,7 +47,7 @@
 
   $effect(() => {
     const brand = { ...draft.values, name: draft.values.name.trim() || "Your brand" };
-    return may("edit") ? previewer.schedule(template, { brand, locale: locale || undefined }) : undefined;
+    return can("edit") ? previewer.schedule(template, { brand, locale: locale || undefined }) : undefined;
   });
   onMount(() => {
     listTemplates(MAX_LISTED_TEMPLATES).then(
@@ -61,7 +67,7 @@
     event.preventDefault();
     confirmAction({
       label: "Save brand",
-      says: "New notifications will use these values. Those that were already accepted keep the earlier ones.",
+      description: "New notifications will use these values. Those that were already accepted keep the earlier ones.",
       async run(options) {
         [problem, rejected] = ["", undefined];
         try {
@@ -85,11 +91,12 @@
         : "New requests that name it will be rejected, including those of schedules and running broadcasts.";
     confirmAction({
       label: "Delete brand",
-      says: `${effect} Notifications that were already accepted are still sent with it.`,
+      danger: true,
+      description: `${effect} Notifications that were already accepted are still sent with it.`,
       async run(options) {
         await deleteBrand(draft.id, options);
         draft.reset();
-        location.hash = link("brands");
+        navigate(link("brands"));
         return "";
       },
     });
@@ -100,7 +107,7 @@
   {const error = $derived(errorOf(field))}
   {const attributes = $derived({
     id: `brand-${field}`,
-    readonly: !may("edit"),
+    readonly: !can("edit"),
     "aria-invalid": !!error,
     "aria-describedby": `brand-${field}-hint`,
   })}
@@ -125,52 +132,50 @@
       />
     {/if}
   </div>
-  <small id="brand-{field}-hint" class={{ danger: error }} aria-live="polite">
+  <small id="brand-{field}-hint" class={{ error }} aria-live="polite">
     {error ? `${FIELD_LABELS[field]} ${error}.` : HINTS[field]}
   </small>
 {/snippet}
 
-<div class="row spread">
-  <div class="heading">
-    <h2><a href={link("brands")}>All brands</a> <span class="faint">/</span> {draft.id}</h2>
-    {#if draft.isDirty || !draft.stored}<Badge tone="warn" text="Unsaved changes" />{:else}<Badge
-        state="live"
-        text="Live"
-      />{/if}
-  </div>
-  {#if may("edit")}
-    <div class="heading">
-      {#if draft.stored}<button class="danger" onclick={remove}>Delete brand</button>{/if}
-      {#if draft.isDirty}<button onclick={() => draft.reset(draft.stored)}>Discard my edits</button>{/if}
-      <button class="primary" form="brand" disabled={!draft.isDirty || !!draft.dataError}>Save brand</button>
-    </div>
-  {/if}
-</div>
-{#if problem}<p class="card bad" role="alert">{problem}</p>{/if}
+<PageHeader title={draft.id} back={{ label: "All brands", href: link("brands") }}>
+  {#snippet badges()}
+    {#if draft.isDirty || !draft.stored}<Badge tone="warning">Unsaved changes</Badge>{:else}<Badge tone="success">
+        Live
+      </Badge>{/if}
+  {/snippet}
+  {#snippet actions()}
+    {#if can("edit")}
+      {#if draft.stored}<Button variant="danger" onclick={remove}>Delete brand</Button>{/if}
+      {#if draft.isDirty}<Button onclick={() => draft.reset(draft.stored)}>Discard my edits</Button>{/if}
+      <Button variant="primary" type="submit" form="brand" disabled={!draft.isDirty || !!draft.dataError}>
+        Save brand
+      </Button>
+    {/if}
+  {/snippet}
+</PageHeader>
+{#if problem}<ErrorState message={problem} />{/if}
 
 <div class="workspace with-form">
   <form id="brand" class="pane" onsubmit={save}>
-    <h3 class="flush">Appearance</h3>
+    <h2>Appearance</h2>
     {#each ["name", "logo_url", "color", "footer"] as const as field (field)}{@render input(field)}{/each}
-    <h3>Senders</h3>
+    <h2>Senders</h2>
     {#each ["from", "reply_to", "sms_from"] as const as field (field)}{@render input(field)}{/each}
-    <h3>For your own templates</h3>
+    <h2>For your own templates</h2>
     {@render input("data")}
   </form>
   <div class="column">
-    <div class="heading pickers">
+    <div class="row pickers">
       <label>
         Template
-        <select bind:value={template} onchange={() => (locale = "")}>
-          {#each templates as name (name)}<option>{name}</option>{/each}
-        </select>
+        <Select options={templates} bind:value={template} onchange={() => (locale = "")} />
       </label>
       <label>
         Locale
-        <select bind:value={locale}>
-          <option value="">Default</option>
-          {#each previewer.preview?.locales.slice(1) ?? [] as tag (tag)}<option>{tag}</option>{/each}
-        </select>
+        <Select
+          options={[{ value: "", label: "Default" }, ...(previewer.preview?.locales.slice(1) ?? [])]}
+          bind:value={locale}
+        />
       </label>
     </div>
     <PreviewPane {previewer} />

@@ -1,28 +1,42 @@
 <script lang="ts">
+  import Palette from "@lucide/svelte/icons/palette";
+  import Plus from "@lucide/svelte/icons/plus";
   import type { Brand } from "../../api/brands";
-  import { confirmAction, shell } from "../../api/client";
-  import { link, may } from "../../app.svelte.js";
-  import Pages from "../../parts/Pages.svelte";
+  import { pagesOf } from "../../api/client";
+  import { link, navigate, router } from "../../shell/router.svelte";
+  import { can } from "../../shell/session.svelte";
+  import Button from "../../ui/Button.svelte";
+  import { confirmAction } from "../../ui/confirm.svelte";
+  import EmptyState from "../../ui/EmptyState.svelte";
+  import PagedTable from "../../ui/PagedTable.svelte";
+  import PageHeader from "../../ui/PageHeader.svelte";
 
   function create() {
     confirmAction({
       label: "New brand",
-      says: "Callers name the brand by its id. The brand with the id “default” applies to requests that name none.",
+      description:
+        "Callers name the brand by its id. The brand with the id “default” applies to requests that name none.",
       isLocal: true,
       fields: [{ name: "id", label: "Id (letters, digits, ., _ and -)", pattern: "[A-Za-z0-9][\\w.\\-]{0,63}" }],
-      run({ body: { id } = {} }) {
-        location.hash = link("brands", id);
+      run(_, { id = "" }) {
+        navigate(link("brands", id));
         return "";
       },
     });
   }
 </script>
 
-<div class="row spread">
-  <span class="faint">The names, logos, colours and senders under which {shell.owner} sends.</span>
-  {#if may("edit")}<button class="primary" onclick={create}>New brand</button>{/if}
-</div>
-<Pages path="/v1/brands" heads={["Brand", "Id", "Email sender", "SMS sender"]} empty="No brands yet.">
+<PageHeader description="The names, logos, colours and senders under which {router.owner} sends.">
+  {#snippet actions()}
+    {#if can("edit")}<Button variant="primary" icon={Plus} onclick={create}>New brand</Button>{/if}
+  {/snippet}
+</PageHeader>
+<PagedTable
+  label="Brands"
+  load={pagesOf<Brand>("/v1/brands")}
+  columns={["Brand", "Id", "Email sender", "SMS sender"]}
+  clickable
+>
   {#snippet row(brand: Brand)}
     <td>
       <i class="swatch" style:background-color={brand.color}></i><a href={link("brands", brand.id)}>{brand.name}</a>
@@ -31,4 +45,21 @@
     <td>{brand.from ?? "–"}</td>
     <td>{brand.sms_from ?? "–"}</td>
   {/snippet}
-</Pages>
+  {#snippet empty()}
+    <EmptyState icon={Palette} title="No brands yet">
+      A brand gives every template your name, logo, colour and sender.
+    </EmptyState>
+  {/snippet}
+</PagedTable>
+
+<style>
+  .swatch {
+    display: inline-block;
+    width: 14px;
+    height: 14px;
+    margin-right: 8px;
+    border: 1px solid var(--border);
+    border-radius: 4px;
+    vertical-align: -2px;
+  }
+</style>

@@ -3,6 +3,7 @@
   import { unifiedMergeView } from "@codemirror/merge";
   import { EditorView } from "@codemirror/view";
   import type { Files } from "../../api/templates";
+  import EmptyState from "../../ui/EmptyState.svelte";
   import { changedPaths, isAttachment } from "../templates/files";
   import { viewing } from "./setup";
 
@@ -27,8 +28,8 @@
   <div class="pane diff">
     <div class="bar">
       <code>{path}</code>
-      <span class="faint">{!(path in before) ? "added" : !(path in after) ? "removed" : "changed"}</span>
+      <span class="muted">{!(path in before) ? "added" : !(path in after) ? "removed" : "changed"}</span>
     </div>
     {#if !isAttachment(path)}<div {@attach (element) => showDiff(element, path)}></div>{/if}
   </div>
-{:else}<p class="empty">{empty}</p>{/each}
+{:else}<EmptyState title={empty} compact />{/each}

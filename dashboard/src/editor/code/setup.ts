@@ -14,10 +14,10 @@ const tint = (color: string, percent: number) => `color-mix(in srgb, var(${color
 const highlighting = HighlightStyle.define([
   { tag: [tags.keyword, tags.brace, tags.operator], color: "var(--code-keyword)" },
   { tag: [tags.variableName, tags.propertyName], color: "var(--accent)" },
-  { tag: [tags.string, tags.attributeValue], color: "var(--good)" },
-  { tag: [tags.number, tags.bool, tags.null, tags.atom, tags.attributeName], color: "var(--warn)" },
+  { tag: [tags.string, tags.attributeValue], color: "var(--success)" },
+  { tag: [tags.number, tags.bool, tags.null, tags.atom, tags.attributeName], color: "var(--warning)" },
   { tag: [tags.tagName, tags.angleBracket], color: "var(--code-tag)" },
-  { tag: tags.comment, color: "var(--faint)", fontStyle: "italic" },
+  { tag: tags.comment, color: "var(--muted)", fontStyle: "italic" },
 ]);
 
 const theme = EditorView.theme({
@@ -26,19 +26,19 @@ const theme = EditorView.theme({
   "&.cm-focused .cm-gutters": { boxShadow: "inset 2px 0 var(--accent)" },
   ".cm-scroller": { fontFamily: "ui-monospace, SFMono-Regular, Menlo, Consolas, monospace", lineHeight: "1.6" },
   ".cm-content": { padding: "8px 0", caretColor: "var(--text)" },
-  ".cm-gutters": { border: "0", backgroundColor: "var(--card)", color: "var(--faint)" },
+  ".cm-gutters": { border: "0", backgroundColor: "var(--surface)", color: "var(--muted)" },
   ".cm-lineNumbers .cm-gutterElement": { paddingLeft: "10px" },
   ".cm-activeLine": { backgroundColor: "transparent" },
   "&.cm-focused .cm-activeLine": { backgroundColor: tint("--accent", 6) },
-  ".cm-tooltip, .cm-panels": { border: "1px solid var(--line)", backgroundColor: "var(--card)", color: "inherit" },
-  ".cm-button, .cm-textfield": { background: "var(--card)", color: "inherit" },
+  ".cm-tooltip, .cm-panels": { border: "1px solid var(--border)", backgroundColor: "var(--surface)", color: "inherit" },
+  ".cm-button, .cm-textfield": { background: "var(--surface)", color: "inherit" },
   ".cm-search label": { display: "inline" },
-  ".cm-searchMatch": { backgroundColor: tint("--warn", 25) },
-  "&.cm-merge-b .cm-changedLine": { backgroundColor: tint("--good", 8) },
-  "&.cm-merge-b .cm-changedText": { background: tint("--good", 28) },
-  ".cm-deletedChunk": { backgroundColor: tint("--bad", 8) },
-  "&.cm-merge-b .cm-deletedText": { background: tint("--bad", 28), textDecoration: "line-through" },
-  ".cm-collapsedLines": { background: "var(--page)", color: "var(--faint)" },
+  ".cm-searchMatch": { backgroundColor: tint("--warning", 25) },
+  "&.cm-merge-b .cm-changedLine": { backgroundColor: tint("--success", 8) },
+  "&.cm-merge-b .cm-changedText": { background: tint("--success", 28) },
+  ".cm-deletedChunk": { backgroundColor: tint("--danger", 8) },
+  "&.cm-merge-b .cm-deletedText": { background: tint("--danger", 28), textDecoration: "line-through" },
+  ".cm-collapsedLines": { background: "var(--bg-subtle)", color: "var(--muted)" },
 });
 
 /** What editors and diffs have in common. `label` is the name for screen readers. */

@@ -1,7 +1,7 @@
 <!-- The frame's sandbox lets nothing run, and the page's policy, which it inherits, lets it fetch nothing. -->
 <script lang="ts">
   import type { Email } from "../../api/templates";
-  import Choice from "../Choice.svelte";
+  import Segmented from "../../ui/Segmented.svelte";
   import { formatMailbox, hasRemoteImages, withColorScheme, withImagePlaceholders, withInlineImages } from "./messages";
 
   let { email }: { email: Email } = $props();
@@ -15,7 +15,7 @@
   const files = $derived(email.attachments.filter((attachment) => !attachment.cid));
 </script>
 
-<dl class="envelope">
+<dl class="facts envelope">
   {#if email.from}<dt>From</dt>
     <dd>{formatMailbox(email.from)}</dd>{/if}
   {#if email.reply_to.length}<dt>Reply to</dt>
@@ -27,8 +27,8 @@
 </dl>
 {#if html}
   <div class="bar">
-    <Choice label="Layout" options={["Desktop", "Phone", "Text"]} bind:value={layout} />
-    {#if layout !== "Text"}<Choice label="Colour scheme" options={["Light", "Dark"]} bind:value={scheme} />{/if}
+    <Segmented label="Layout" options={["Desktop", "Phone", "Text"]} bind:value={layout} />
+    {#if layout !== "Text"}<Segmented label="Colour scheme" options={["Light", "Dark"]} bind:value={scheme} />{/if}
   </div>
 {/if}
 {#if html && layout !== "Text"}

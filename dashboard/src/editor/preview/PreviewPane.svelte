@@ -1,8 +1,10 @@
 <!-- A rendered template as its recipients see it, one channel at a time. -->
 <script lang="ts">
-  import { may } from "../../app.svelte.js";
-  import { many } from "../../words.js";
-  import Choice from "../Choice.svelte";
+  import { can } from "../../shell/session.svelte";
+  import Button from "../../ui/Button.svelte";
+  import Disclosure from "../../ui/Disclosure.svelte";
+  import { plural } from "../../ui/format";
+  import Segmented from "../../ui/Segmented.svelte";
   import EmailPreview from "./EmailPreview.svelte";
   import { bannerOf, tabOf, tabsOf } from "./messages";
   import type { Previewer } from "./previewer.svelte";
@@ -19,20 +21,25 @@
 
 <section class="pane preview" aria-label="Preview" aria-busy={previewer.isPending || undefined}>
   <div class="bar">
-    <h3>Preview</h3>
-    {#if tabs.length}<Choice label="Channel" options={tabs} bind:value={() => shownTab, (next) => (tab = next)} />{/if}
+    <h2>Preview</h2>
+    {#if tabs.length}<Segmented
+        label="Channel"
+        options={tabs}
+        bind:value={() => shownTab, (next) => (tab = next)}
+      />{/if}
   </div>
   {#if previewer.error?.status === 422}
-    <p class="note warn">Fix the errors to update the preview.</p>
+    <p class="note" data-tone="warning">Fix the errors to update the preview.</p>
   {:else if previewer.error}
-    <p class="note bad" role="alert">
-      {previewer.error.message} <button type="button" onclick={previewer.refresh}>Try again</button>
+    <p class="note" data-tone="danger" role="alert">
+      {previewer.error.message}
+      <Button size="sm" onclick={previewer.refresh}>Try again</Button>
     </p>
   {/if}
-  {#if !may("edit")}
+  {#if !can("edit")}
     <p class="note">Previews need the editor or admin role.</p>
   {:else if first?.error}
-    <p class="note bad">This message cannot be rendered: {first.error.message}</p>
+    <p class="note" data-tone="danger">This message cannot be rendered: {first.error.message}</p>
   {:else if message?.kind === "email"}
     <EmailPreview email={message} />
   {:else if message}
@@ -43,10 +50,11 @@
           <div class="banner"><small>now</small><b>{banner.title}</b>{banner.body}</div>
         </div>
         {#each shown as { channel, message, error } (channel)}
-          <details>
-            <summary>Payload for {channel}</summary>
-            <pre>{message && "payload" in message ? message.payload : error?.message}</pre>
-          </details>
+          <div class="payload">
+            <Disclosure label="Payload for {channel}">
+              <pre>{message && "payload" in message ? message.payload : error?.message}</pre>
+            </Disclosure>
+          </div>
         {/each}
       {:else if "text" in message}
         <div class="device">
@@ -54,7 +62,9 @@
           <p class="bubble">{message.text}</p>
         </div>
         {#if first?.segments}
-          <p class="sender">{many([...message.text].length, "character")} · <b>{many(first.segments, "segment")}</b></p>
+          <p class="sender">
+            {plural([...message.text].length, "character")} · <b>{plural(first.segments, "segment")}</b>
+          </p>
         {/if}
       {:else}<pre>{message.body}</pre>{/if}
     </div>

@@ -1,10 +1,14 @@
 <!-- A template's saved versions and publications, from which it can be rolled back. -->
 <script lang="ts">
   import type { Template, TemplateHistory } from "../../api/templates";
-  import { may } from "../../app.svelte.js";
-  import Badge from "../../parts/Badge.svelte";
-  import Table from "../../parts/Table.svelte";
-  import Time from "../../parts/Time.svelte";
+  import { can } from "../../shell/session.svelte";
+  import Badge from "../../ui/Badge.svelte";
+  import Button from "../../ui/Button.svelte";
+  import Card from "../../ui/Card.svelte";
+  import StatusBadge from "../../ui/StatusBadge.svelte";
+  import Table from "../../ui/Table.svelte";
+  import Time from "../../ui/Time.svelte";
+  import { ACTIONS_COLUMN } from "../../ui/types";
   import Diff from "../code/Diff.svelte";
   import { confirmDelete, confirmPublish, confirmUnpublish } from "./actions";
   import type { TemplateDraft } from "./draft.svelte";
@@ -26,24 +30,29 @@
 </script>
 
 <div class="split">
-  <div>
-    <Table heads={["Version", "Saved", "Actions"]} rows={draft.history.data} empty="No version has been saved yet.">
+  <div class="stack">
+    <Table
+      label="Versions"
+      columns={["Version", "Saved", ACTIONS_COLUMN]}
+      rows={draft.history.data}
+      empty="No version has been saved yet."
+    >
       {#snippet row({ version, author, created_at }: TemplateHistory["data"][number])}
         {const isLive = $derived(version === draft.live?.live)}
         {const wasLive = $derived(draft.history.publications.some((publication) => publication.version === version))}
         {const label = $derived(wasLive ? "Roll back" : "Publish")}
         <td>
           <code>{shortVersion(version)}</code>
-          {#if isLive}<Badge state="live" />{:else if !wasLive}<Badge tone="wait" text="draft" />{/if}
+          {#if isLive}<StatusBadge state="live" />{:else if !wasLive}<Badge tone="info">Draft</Badge>{/if}
         </td>
         <td><Time at={created_at} /><small>{author}</small></td>
         <td>
           <div class="row">
-            {#if !isLive}<button onclick={() => attempt(() => compare(version))}>Compare</button>{/if}
-            {#if may("edit") && isLive}
-              <button onclick={() => confirmUnpublish(draft)}>Unpublish</button>
-            {:else if may("edit")}
-              <button onclick={() => attempt(() => confirmPublish(draft, version, label))}>{label}</button>
+            {#if !isLive}<Button size="sm" onclick={() => attempt(() => compare(version))}>Compare</Button>{/if}
+            {#if can("edit") && isLive}
+              <Button size="sm" onclick={() => confirmUnpublish(draft)}>Unpublish</Button>
+            {:else if can("edit")}
+              <Button size="sm" onclick={() => attempt(() => confirmPublish(draft, version, label))}>{label}</Button>
             {/if}
           </div>
         </td>
@@ -52,29 +61,28 @@
     {#if compared}
       {const version = $derived(compared)}
       <div class="row spread" {@attach (element) => version && element.scrollIntoView({ block: "nearest" })}>
-        <h3>From the live version to {shortVersion(version.version)}</h3>
-        {#if may("edit")}<button onclick={() => onopen(version)}>Edit this version</button>{/if}
+        <h2>From the live version to {shortVersion(version.version)}</h2>
+        {#if can("edit")}<Button onclick={() => onopen(version)}>Edit this version</Button>{/if}
       </div>
       <Diff before={draft.live?.files ?? {}} after={version.files} empty="It has the same files as the live version." />
     {/if}
   </div>
   {#if draft.history.data.length}
-    <section class="card" aria-label="Publications">
-      <h3 class="flush">Publications</h3>
+    <Card title="Publications">
       <ol class="timeline">
         {#each draft.history.publications as publication (publication)}
           <li>
-            <Time at={publication.at} />
-            <div>
-              <b>{publication.version ? `Published ${shortVersion(publication.version)}` : "Unpublished"}</b>
-              {publication.author}
-            </div>
+            <b>{publication.version ? `Published ${shortVersion(publication.version)}` : "Unpublished"}</b><small>
+              {publication.author}, <Time at={publication.at} />
+            </small>
           </li>
-        {:else}<li class="faint">None yet.</li>{/each}
+        {:else}<li class="muted">None yet.</li>{/each}
       </ol>
-      {#if may("edit")}
-        <div class="row"><button class="danger" onclick={() => confirmDelete(draft)}>Delete all versions</button></div>
+      {#if can("edit")}
+        <div class="row">
+          <Button variant="danger" onclick={() => confirmDelete(draft)}>Delete all versions</Button>
+        </div>
       {/if}
-    </section>
+    </Card>
   {/if}
 </div>

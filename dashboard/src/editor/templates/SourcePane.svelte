@@ -1,11 +1,12 @@
 <!-- The files of one locale, their problems, and the sample data. -->
 <script lang="ts">
   import { tick } from "svelte";
-  import { confirmAction, shell } from "../../api/client";
   import type { Finding } from "../../api/templates";
-  import { may } from "../../app.svelte.js";
-  import Badge from "../../parts/Badge.svelte";
-  import { many } from "../../words.js";
+  import { can } from "../../shell/session.svelte";
+  import { confirmAction } from "../../ui/confirm.svelte";
+  import { plural } from "../../ui/format";
+  import StatusBadge from "../../ui/StatusBadge.svelte";
+  import { toast } from "../../ui/toast.svelte";
   import CodeEditor from "../code/CodeEditor.svelte";
   import type { TemplateDraft } from "./draft.svelte";
   import * as layout from "./files";
@@ -19,7 +20,7 @@
   }
   let { draft, findings, locales, locale = $bindable(), onselect }: Props = $props();
 
-  const isReadOnly = !may("edit");
+  const isReadOnly = !can("edit");
   let selected = $state("");
   let sourceEditor = $state<CodeEditor>();
   let sampleEditor = $state<CodeEditor>();
@@ -51,10 +52,10 @@
   function addFile() {
     confirmAction({
       label: "Add a file",
-      says: "For example sms.txt, or de/subject.txt for a translation. List new channels in meta.toml.",
+      description: "For example sms.txt, or de/subject.txt for a translation. List new channels in meta.toml.",
       isLocal: true,
       fields: [{ name: "path", label: "Path", pattern: "[\\w\\-]+(/[\\w\\-]+)*\\.(txt|html|mjml|json|toml)" }],
-      run({ body: { path = "" } = {} }) {
+      run(_, { path = "" }) {
         // A translation starts as a copy of the original.
         draft.write(path, draft.files[path] ?? draft.files[layout.baseName(path)] ?? "");
         select(path);
@@ -68,7 +69,7 @@
     input.value = "";
     if (!file) return;
     if (file.size > layout.MAX_ATTACHMENT_BYTES) {
-      shell.said = `${file.name} was not added: an attachment can have at most 512 KiB.`;
+      toast(`${file.name} was not added: an attachment can have at most 512 KiB.`, "danger");
       return;
     }
     draft.write(`attachments/${file.name}`, await layout.readAsBase64(file));
@@ -78,7 +79,7 @@
   function removeFile(path: string) {
     confirmAction({
       label: "Remove file",
-      says: `${path} will be removed from this draft. Saved versions keep it.`,
+      description: `${path} will be removed from this draft. Saved versions keep it.`,
       isLocal: true,
       run() {
         draft.remove(path);
@@ -93,7 +94,7 @@
     <div class="files" role="group" aria-label="Files">
       {#each tabs as tab (tab)}
         {const hasError = $derived(findings.some(({ file, level }) => file === tab && level === "error"))}
-        <button aria-pressed={tab === path} class={{ danger: hasError }} onclick={() => select(tab)}>
+        <button aria-pressed={tab === path} class={{ error: hasError }} onclick={() => select(tab)}>
           {tab}{#if hasError}<span role="img" aria-label="has errors">✕</span>
           {:else if draft.files[tab] !== draft.savedFiles[tab]}<span role="img" aria-label="changed">●</span>{/if}
         </button>
@@ -117,8 +118,8 @@
     {/if}
     {#if !isReadOnly}
       <div class="bar footer">
-        <span class="faint" aria-live="polite">
-          {findings.length ? many(findings.length, "problem") : "No problems"}
+        <span class="muted" aria-live="polite">
+          {findings.length ? plural(findings.length, "problem") : "No problems"}
         </span>
         <div>
           <button class="quiet" onclick={addFile}>Add a file</button>
@@ -134,7 +135,7 @@
         {#each findings as finding (finding)}
           {const place = $derived(finding.line ? `${finding.file}:${finding.line}` : finding.file)}
           <li>
-            <Badge state={finding.level} />
+            <StatusBadge state={finding.level} />
             {#if finding.file in draft.files}<button class="quiet" onclick={() => reveal(finding)}>{place}</button>
             {:else}<code>{place}</code>{/if}
             {#each finding.message.split(/`([^`]*)`/) as part, index (index)}
@@ -147,7 +148,7 @@
   </section>
   <section class="pane sample" aria-label="Sample">
     <div class="bar">
-      <h3>Sample data</h3>
+      <h2>Sample data</h2>
       <small>{samplePath}, used for previews and tests only</small>
     </div>
     <CodeEditor

@@ -2,11 +2,19 @@
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { listBrands, type Brand } from "../../api/brands";
-  import { confirmAction, shell, toApiError } from "../../api/client";
+  import { toApiError } from "../../api/client";
   import type { Template } from "../../api/templates";
-  import { link, may } from "../../app.svelte.js";
-  import Badge from "../../parts/Badge.svelte";
-  import Choice from "../Choice.svelte";
+  import { link, router } from "../../shell/router.svelte";
+  import { can, session } from "../../shell/session.svelte";
+  import Badge from "../../ui/Badge.svelte";
+  import Button from "../../ui/Button.svelte";
+  import Callout from "../../ui/Callout.svelte";
+  import { confirmAction } from "../../ui/confirm.svelte";
+  import ErrorState from "../../ui/ErrorState.svelte";
+  import PageHeader from "../../ui/PageHeader.svelte";
+  import Segmented from "../../ui/Segmented.svelte";
+  import Select from "../../ui/Select.svelte";
+  import { dismissToast } from "../../ui/toast.svelte";
   import Diff from "../code/Diff.svelte";
   import { tabForFile } from "../preview/messages";
   import { Previewer } from "../preview/previewer.svelte";
@@ -22,7 +30,7 @@
   let { draft }: { draft: TemplateDraft } = $props();
 
   const MAX_LISTED_BRANDS = 500;
-  const previewer = new Previewer(shell.owner);
+  const previewer = new Previewer(router.owner);
   let view = $state<"Edit" | "Changes" | "History">("Edit");
   let previewTab = $state("Email");
   let locale = $state(untrack(() => draft.locales[0] ?? "en"));
@@ -35,10 +43,10 @@
   const findings = $derived(findingsOf(previewer.preview, previewer.error));
   const previewRequest = $derived({ files: draft.files, locale, brand: brand || undefined });
   const hasEmail = $derived(previewer.preview?.messages.some(({ channel }) => channel === "email"));
-  const canSave = $derived(may("edit") && !isBusy && !draft.conflict);
+  const canSave = $derived(can("edit") && !isBusy && !draft.conflict);
   const isUnsaved = $derived(draft.isDirty || (!draft.live && !draft.history.data.length));
 
-  $effect(() => (may("edit") ? previewer.schedule(draft.name, previewRequest) : undefined));
+  $effect(() => (can("edit") ? previewer.schedule(draft.name, previewRequest) : undefined));
   $effect(() => {
     if (!locales.includes(locale)) locale = locales[0] ?? locale;
   });
@@ -50,7 +58,8 @@
   });
 
   async function attempt(action: () => Promise<void>) {
-    [isBusy, problem, shell.said] = [true, "", ""];
+    [isBusy, problem] = [true, ""];
+    dismissToast();
     try {
       await action();
     } catch (thrown) {
@@ -78,7 +87,7 @@
       return "";
     };
     if (!draft.isDirty) return void run();
-    confirmAction({ label: "Discard my edits", says: "Unsaved edits will be lost.", isLocal: true, run });
+    confirmAction({ label: "Discard my edits", description: "Unsaved edits will be lost.", isLocal: true, run });
   }
 
   function onkeydown(event: KeyboardEvent) {
@@ -90,61 +99,61 @@
 
 <svelte:window {onkeydown} />
 
-<div class="row spread">
-  <div class="heading">
-    <h2><a href={link("editor")}>All templates</a> <span class="faint">/</span> {draft.name}</h2>
-    {#if isUnsaved}<Badge tone="warn" text="Unsaved changes" />
-    {:else if draft.differsFromLive}<Badge tone="wait" text="Saved, not published" />
-    {:else}<Badge tone="good" text={draft.live?.live ? `Live: ${shortVersion(draft.live.live)}` : "Live"} />{/if}
-  </div>
-  {#if may("edit")}
-    <div class="heading">
-      {#if shell.user?.name.includes("@")}
-        <button disabled={!hasEmail} onclick={() => confirmTest(draft, previewRequest)}>Send me a test</button>
+<PageHeader title={draft.name} back={{ label: "All templates", href: link("editor") }}>
+  {#snippet badges()}
+    {#if isUnsaved}<Badge tone="warning">Unsaved changes</Badge>
+    {:else if draft.differsFromLive}<Badge tone="info">Saved, not published</Badge>
+    {:else}<Badge tone="success">{draft.live?.live ? `Live: ${shortVersion(draft.live.live)}` : "Live"}</Badge>{/if}
+  {/snippet}
+  {#snippet actions()}
+    {#if can("edit")}
+      {#if session.user?.name.includes("@")}
+        <Button disabled={!hasEmail} onclick={() => confirmTest(draft, previewRequest)}>Send me a test</Button>
       {:else}<small>To send yourself tests, sign in with an email address.</small>{/if}
-      <button disabled={!canSave || !isUnsaved} onclick={() => attempt(save)}>Save draft</button>
-      <button class="primary" disabled={!canSave || !draft.differsFromLive} onclick={() => attempt(publish)}>
+      <Button disabled={!canSave || !isUnsaved} onclick={() => attempt(save)}>Save draft</Button>
+      <Button variant="primary" disabled={!canSave || !draft.differsFromLive} onclick={() => attempt(publish)}>
         Publish
-      </button>
-    </div>
-  {/if}
-</div>
+      </Button>
+    {/if}
+  {/snippet}
+</PageHeader>
 
 {#if draft.live?.base_origin}
   {const base = $derived(describeOrigin(draft.live.base_origin))}
-  <p class="card said notice">
+  <Callout tone="neutral">
     {#if draft.live.live}
       This stored template overrides the {base} template in {draft.owner}, until you unpublish it under History.
     {:else}
       This is a {base} template. Editing it starts a stored override for {draft.owner}, which is sent once you publish
       it.
     {/if}
-  </p>
+  </Callout>
 {/if}
-{#if problem}<p class="card bad" role="alert">{problem}</p>{/if}
+{#if problem}<ErrorState message={problem} />{/if}
 {#if draft.conflict}<Conflict {draft} theirs={draft.conflict} />{/if}
 
 <div class="row spread">
-  <Choice label="View" options={["Edit", "Changes", "History"]} bind:value={view} />
+  <Segmented label="View" options={["Edit", "Changes", "History"]} bind:value={view} />
   {#if view === "Edit"}
-    <div class="heading pickers">
+    <div class="row pickers">
       <label>
         Locale
-        <select bind:value={locale}>
-          {#each locales as tag (tag)}<option>{tag}</option>{/each}
-        </select>
+        <Select options={locales} bind:value={locale} />
       </label>
       <label>
         Brand
-        <select bind:value={brand}>
-          <option value="">Default</option>
-          {#each brands as { id, name } (id)}<option value={id}>{name} ({id})</option>{/each}
-        </select>
+        <Select
+          options={[
+            { value: "", label: "Default" },
+            ...brands.map(({ id, name }) => ({ value: id, label: `${name} (${id})` })),
+          ]}
+          bind:value={brand}
+        />
       </label>
     </div>
-  {:else if view === "Changes" && draft.live && draft.differsFromLive && may("edit")}
+  {:else if view === "Changes" && draft.live && draft.differsFromLive && can("edit")}
     {const live = $derived(draft.live)}
-    <button onclick={() => startFrom(live)}>Start again from the live version</button>
+    <Button onclick={() => startFrom(live)}>Start again from the live version</Button>
   {/if}
 </div>
 

@@ -1,7 +1,8 @@
 // The confirmation dialogs of the template editor.
-import { confirmAction, shell } from "../../api/client";
 import { purgeTemplate, sendTestEmail, type PreviewRequest } from "../../api/templates";
-import { link } from "../../app.svelte.js";
+import { link, navigate } from "../../shell/router.svelte";
+import { session } from "../../shell/session.svelte";
+import { confirmAction } from "../../ui/confirm.svelte";
 import type { TemplateDraft } from "./draft.svelte";
 import { describeOrigin, shortVersion } from "./labels";
 
@@ -11,7 +12,7 @@ export async function confirmPublish(draft: TemplateDraft, version: string, labe
   const warnings = await draft.publishWarnings(version);
   confirmAction({
     label,
-    says: [
+    description: [
       `New notifications in ${draft.owner} will use version ${shortVersion(version)} of ${draft.name}.`,
       "Those that were already accepted keep their version.",
       ...warnings.map((warning) => `Warning: it ${warning}.`),
@@ -32,7 +33,7 @@ function describeFallback({ live, name }: TemplateDraft): string {
 export function confirmUnpublish(draft: TemplateDraft): void {
   confirmAction({
     label: "Unpublish",
-    says: `${describeFallback(draft)} The history is kept.`,
+    description: `${describeFallback(draft)} The history is kept.`,
     run: (options) => draft.unpublish(options).then(() => `${draft.name} is unpublished.`),
   });
 }
@@ -40,21 +41,22 @@ export function confirmUnpublish(draft: TemplateDraft): void {
 export function confirmDelete(draft: TemplateDraft): void {
   confirmAction({
     label: "Delete all versions",
-    says: `This cannot be undone. ${describeFallback(draft)}`,
+    danger: true,
+    description: `This cannot be undone. ${describeFallback(draft)}`,
     async run(options) {
       await purgeTemplate(draft.name, options);
       draft.reset(draft);
-      location.hash = link("editor");
+      navigate(link("editor"));
       return "";
     },
   });
 }
 
 export function confirmTest(draft: TemplateDraft, body: PreviewRequest): void {
-  const address = shell.user?.name;
+  const address = session.user?.name;
   confirmAction({
     label: "Send me a test",
-    says: `The email in the preview, including unsaved changes, goes to ${address}.`,
+    description: `The email in the preview, including unsaved changes, goes to ${address}.`,
     reason: "a test",
     run: (options) =>
       sendTestEmail(draft.name, body, options).then(({ id }) => `The test to ${address} was accepted as ${id}.`),

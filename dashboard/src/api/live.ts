@@ -1,0 +1,97 @@
+// The snapshot of the whole installation that `/admin/api/live` streams. Times are Unix milliseconds.
+import { mergeCounters, type Counters } from "./counters";
+
+export interface Lane {
+  provider: string;
+  priority: "high" | "normal" | "low";
+  waiting: number;
+  due: number;
+  sending: number;
+  oldest_due: number | null;
+}
+
+/** An open circuit breaker. With `service`, it covers only that part of the provider. */
+export interface Circuit {
+  provider: string;
+  service: string | null;
+  since: number;
+  hint: string;
+  cause: string;
+}
+
+/** An event source or sink. */
+export interface Flow {
+  side: "source" | "sink";
+  name: string;
+  lag: number | null;
+  paused: boolean;
+  trouble: string | null;
+}
+
+export interface Heartbeat {
+  node: string;
+  version: string;
+  /** Separated by commas. */
+  roles: string;
+  started_at: number;
+  at: number;
+  /** What the node counted in the last `over_ms`. */
+  counters: Counters;
+  over_ms: number;
+  /** Rate limits and certificate expiry times by provider, and the clock's offset from the store's. */
+  lasting: { paces: Record<string, number>; certificates: Record<string, number>; skew_ms?: number };
+  circuits: Circuit[];
+  flows: Flow[];
+}
+
+export interface ProviderOverride {
+  diverted?: boolean;
+  rate?: number | null;
+}
+
+export interface Snapshot {
+  now: number;
+  /** When the store was last read. */
+  read_at: number | null;
+  /** The store's error, while it is unavailable. */
+  away: string | null;
+  /** Reasons why the store rejects writes. */
+  unfit: string[];
+  findings: string[];
+  store: { at: string; durability: string };
+  lanes: Lane[];
+  unknown: number;
+  parked: number;
+  restored_at: number | null;
+  held_back: number;
+  /** Counters of the last 15 minutes. */
+  recent: Counters;
+  nodes: Heartbeat[];
+  orders: Record<string, ProviderOverride>;
+  /** The channel of each configured provider. */
+  providers: Record<string, string>;
+  /** The providers that each one can be diverted to. */
+  stand_ins: Record<string, string[]>;
+  pauses: { what: string; name: string | null; tenant: string | null }[];
+  /** The shortest deduplication window. */
+  window_s: number | null;
+}
+
+/** A delivery that has been due for longer is stuck. */
+export const STUCK_AFTER_MS = 120_000;
+
+const SILENT_AFTER_MS = 15_000;
+
+export const isSilent = (snapshot: Snapshot, node: Heartbeat): boolean =>
+  !snapshot.away && snapshot.now - node.at > SILENT_AFTER_MS;
+
+export const activeNodes = (snapshot: Snapshot): Heartbeat[] =>
+  snapshot.nodes.filter((node) => !isSilent(snapshot, node));
+
+/** Counts per second, over all nodes. */
+export const currentRates = (snapshot: Snapshot): Counters =>
+  mergeCounters(
+    activeNodes(snapshot).map(({ counters, over_ms }) =>
+      Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, (count * 1000) / over_ms])),
+    ),
+  );

@@ -1,0 +1,123 @@
+<!-- One provider's state and figures, with its backlog while it has one. -->
+<script lang="ts">
+  import { live } from "../shell/live.svelte";
+  import { link } from "../shell/router.svelte";
+  import { can } from "../shell/session.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
+  import Badge from "../ui/Badge.svelte";
+  import Callout from "../ui/Callout.svelte";
+  import Card from "../ui/Card.svelte";
+  import ChannelIcon from "../ui/ChannelIcon.svelte";
+  import { channelLabel } from "../ui/channels";
+  import { confirmAction } from "../ui/confirm.svelte";
+  import { capitalize, formatDuration, formatNumber, formatPercent, humanize, plural } from "../ui/format";
+  import Menu from "../ui/Menu.svelte";
+  import Stat from "../ui/Stat.svelte";
+  import Time from "../ui/Time.svelte";
+  import { recoveryActions, trafficActions } from "./actions";
+  import Backlog from "./Backlog.svelte";
+  import type { ProviderStatus } from "./status";
+
+  let { provider }: { provider: ProviderStatus } = $props();
+
+  const { name, channel, circuit, override, calls, accepted, rateLimit, meanLatencyMs, oldestDueMs } =
+    $derived(provider);
+  const menuItems = $derived(
+    (can("operate") ? trafficActions(provider, live.snapshot.stand_ins[name] ?? []) : []).map((action) => ({
+      label: action.label,
+      onselect: () => confirmAction(action),
+    })),
+  );
+</script>
+
+<Card label={name}>
+  <div class="top">
+    <ChannelIcon channel={channel ?? "inbox"} tile />
+    <div class="name">
+      <h2>{name}</h2>
+      <small>
+        {channel ? channelLabel(channel) : name === "outbox" ? "Test outbox, reaches nobody" : "No longer configured"}
+      </small>
+    </div>
+    <div class="row end">
+      {#if override.diverted}<Badge tone="warning">Diverted</Badge>{/if}
+      {#if override.rate}<Badge tone="warning">Limited to {formatNumber(override.rate)}/s</Badge>{/if}
+      {#if provider.isPaused}<a href={link("pauses")}><Badge tone="warning">Paused</Badge></a>{/if}
+      {#if circuit}<Badge tone="danger">Circuit open</Badge>{:else if !provider.isPaused}<Badge tone="success">
+          Active
+        </Badge>{/if}
+    </div>
+    <Menu label="Actions for {name}" items={menuItems} />
+  </div>
+
+  {#if circuit}
+    <Callout tone="danger" title={capitalize(circuit.hint)}>
+      Sending{circuit.service ? ` to ${circuit.service}` : ""} stopped at <Time at={circuit.since} exact /> ({humanize(
+        circuit.cause,
+      )}). Messages wait, and are sent once this is fixed unless they expire first.
+      {#if can("operate")}
+        <div class="row recovery">
+          {#each recoveryActions(provider) as action, index (action.label)}
+            <ActionButton {...action} size="sm" variant={index ? "secondary" : "primary"} />
+          {/each}
+        </div>
+      {/if}
+    </Callout>
+  {/if}
+
+  <div class="stats">
+    <Stat
+      plain
+      label="Accepted"
+      value={formatPercent(accepted, calls)}
+      note="{formatNumber(accepted)} of {plural(calls, 'call')} in 15 min"
+    />
+    <Stat
+      plain
+      label="Mean latency"
+      value={meanLatencyMs === undefined ? "–" : formatDuration(meanLatencyMs)}
+      note="Last 15 min"
+    />
+    <Stat
+      plain
+      label="Rate"
+      value="{formatNumber(provider.callsPerSecond)}/s"
+      note={rateLimit ? `Limit ${formatNumber(rateLimit)}/s` : "No limit"}
+    />
+    <Stat
+      plain
+      label="Waiting"
+      value={formatNumber(provider.waiting)}
+      note={oldestDueMs ? `Oldest due for ${formatDuration(oldestDueMs)}` : "None are due"}
+    />
+    {#if provider.certificateExpiresAt}
+      <Stat
+        plain
+        label="Certificate"
+        value={formatDuration(provider.certificateExpiresAt - live.snapshot.now)}
+        note="Until it expires"
+      />
+    {/if}
+  </div>
+
+  {#if provider.lanes.some((lane) => lane.waiting + lane.sending)}<Backlog {provider} />{/if}
+</Card>
+
+<style>
+  .top {
+    display: flex;
+    align-items: center;
+    gap: 10px;
+  }
+  .name {
+    flex: 1;
+    min-width: 30%;
+    line-height: 1.3;
+  }
+  .recovery {
+    margin: 10px 0 4px;
+  }
+  .stats {
+    grid-template-columns: repeat(auto-fit, minmax(130px, 1fr));
+  }
+</style>

@@ -1,0 +1,48 @@
+<script lang="ts">
+  import ArrowLeftRight from "@lucide/svelte/icons/arrow-left-right";
+  import { post } from "../api/client";
+  import { live } from "../shell/live.svelte";
+  import { router } from "../shell/router.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import { capitalize, formatNumber } from "../ui/format";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import StatusBadge from "../ui/StatusBadge.svelte";
+  import Table from "../ui/Table.svelte";
+  import { ACTIONS_COLUMN } from "../ui/types";
+  import { queueStatuses } from "./status";
+</script>
+
+<PageHeader description="Sources read events from a message broker, and sinks publish delivery events." />
+<Table
+  label="Event queues"
+  columns={["Name", "Type", "Status", { label: "Lag", align: "end" }, ACTIONS_COLUMN]}
+  rows={queueStatuses(live.snapshot)}
+  key={({ side, name }) => `${side}/${name}`}
+>
+  {#snippet row({ name, side, lag, paused, trouble })}
+    <td><b>{name}</b></td>
+    <td>{capitalize(side)}</td>
+    <td>
+      <StatusBadge state={trouble ? "error" : paused ? "paused" : "running"} />
+      {#if trouble}<small>{trouble}</small>{/if}
+    </td>
+    <td>{lag === null ? "Unknown" : formatNumber(lag)}</td>
+    <td>
+      {#if side === "source"}
+        <ActionButton
+          size="sm"
+          label={paused ? "Resume" : "Pause"}
+          title="{paused ? 'Resume' : 'Pause'} {name}"
+          description="While {name} is paused, its events wait at the broker. It must be a source of {router.owner}."
+          run={post(`/v1/sources/${name}/${paused ? "resume" : "pause"}`)}
+        />
+      {/if}
+    </td>
+  {/snippet}
+  {#snippet empty()}
+    <EmptyState icon={ArrowLeftRight} title="No event queues">
+      Add <code>sources</code> or <code>sinks</code> to the configuration file to connect a broker.
+    </EmptyState>
+  {/snippet}
+</Table>

@@ -1,0 +1,115 @@
+// The dialogs that change users and API keys.
+import { request } from "../api/client";
+import { link, navigate, router } from "../shell/router.svelte";
+import type { Role } from "../shell/session.svelte";
+import { confirmAction, type ActionField } from "../ui/confirm.svelte";
+import { capitalize } from "../ui/format";
+import { createdKey } from "./created-key.svelte";
+
+export interface UserSummary {
+  role: Role;
+  has_password: boolean;
+}
+
+export const ROLE_DESCRIPTIONS: Record<Role, string> = {
+  viewer: "Sees figures and masked records.",
+  support: "Also finds and helps individual recipients. Cannot read messages.",
+  editor: "Sees what a viewer sees, and edits templates and brands.",
+  operator: "Helps recipients, pauses, redrives, and can read messages.",
+  admin: "Can do everything, including managing users and API keys.",
+};
+
+const ROLE_FIELD: ActionField = {
+  name: "role",
+  label: "Role",
+  options: Object.keys(ROLE_DESCRIPTIONS).map((value) => ({ value, label: capitalize(value) })),
+};
+const PASSWORD_FIELD: ActionField = {
+  name: "password",
+  label: "New password",
+  type: "password",
+  hint: "At least 12 characters.",
+};
+
+const KEY_PERMISSIONS = [
+  { value: "send", label: "Send" },
+  { value: "read", label: "Read" },
+  { value: "send,read", label: "Send and read" },
+  { value: "templates", label: "Manage templates" },
+  { value: "send,read,admin", label: "Send, read and admin" },
+];
+
+export function addUser(): void {
+  confirmAction({
+    label: "Add user",
+    description: "Users see all tenants. An existing user with the same name is replaced.",
+    fields: [{ name: "name", label: "Name or email address" }, ROLE_FIELD, PASSWORD_FIELD],
+    async run(confirmation, body) {
+      await request("POST", "/admin/api/users", { ...confirmation, body });
+      return `${body.name} was added.`;
+    },
+  });
+}
+
+export function editUser(name: string, { role }: UserSummary): void {
+  confirmAction({
+    label: "Save",
+    title: `Edit ${name}`,
+    description: `A new password signs ${name} out.`,
+    fields: [
+      { ...ROLE_FIELD, value: role },
+      { ...PASSWORD_FIELD, optional: true, hint: "At least 12 characters. Leave it empty to keep the current one." },
+    ],
+    async run(confirmation, values) {
+      await request("POST", "/admin/api/users", { ...confirmation, body: { name, ...values } });
+      return `${name} was updated.`;
+    },
+  });
+}
+
+export function removeUser(name: string, { has_password }: UserSummary): void {
+  confirmAction({
+    label: "Remove user",
+    title: `Remove ${name}`,
+    danger: true,
+    description: has_password
+      ? `${name} is signed out and cannot sign in again.`
+      : `${name} is signed out, but can sign in again while the identity provider grants a role.`,
+    async run(confirmation) {
+      await request("POST", "/admin/api/users", { ...confirmation, body: { name, role: "none" } });
+      return `${name} was removed.`;
+    },
+  });
+}
+
+export function createApiKey(): void {
+  confirmAction({
+    label: "Create API key",
+    description: "The key is shown only once.",
+    fields: [
+      { name: "name", label: "Name", placeholder: "Checkout service" },
+      { name: "tenant", label: "Tenant", value: router.tenant },
+      { name: "environment", label: "Environment", value: router.environment },
+      { name: "can", label: "Permissions", options: KEY_PERMISSIONS },
+    ],
+    async run(confirmation, { can = "", ...values }) {
+      const body = { ...values, can: can.split(",") };
+      createdKey.secret = (await request<{ key: string }>("POST", "/v1/keys", { ...confirmation, body })).key;
+      navigate(link("api-keys"));
+      return "";
+    },
+  });
+}
+
+export function revokeApiKey(id: string, name: string): void {
+  confirmAction({
+    label: "Revoke key",
+    title: `Revoke ${name}`,
+    danger: true,
+    description: `Requests with ${id} are rejected within seconds. This cannot be undone.`,
+    async run(confirmation) {
+      await request("DELETE", `/v1/keys/${id}`, confirmation);
+      return `${name} was revoked.`;
+    },
+  });
+}

@@ -1,0 +1,3 @@
+// Which of the shell's own overlays is open.
+
+export const overlays = $state({ palette: false, shortcuts: false, navigation: false });

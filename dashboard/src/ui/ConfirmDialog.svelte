@@ -1,0 +1,92 @@
+<!-- Asks about an action and runs it. The shell shows it; screens call `confirmAction`. -->
+<script lang="ts">
+  import { untrack } from "svelte";
+  import { newIdempotencyKey } from "../api/client";
+  import { toApiError } from "../api/errors";
+  import { router } from "../shell/router.svelte";
+  import Button from "./Button.svelte";
+  import Callout from "./Callout.svelte";
+  import { closeConfirmation, pendingAction, type Action } from "./confirm.svelte";
+  import ErrorState from "./ErrorState.svelte";
+  import Field from "./Field.svelte";
+  import Modal from "./Modal.svelte";
+  import { refreshAll } from "./resource.svelte";
+  import Select from "./Select.svelte";
+  import { toast } from "./toast.svelte";
+
+  const props: { action: Action } = $props();
+
+  // These are fixed when the dialog opens, because the action may outlive it and the user may change tenant meanwhile.
+  const action = untrack(() => props.action);
+  const { owner } = router;
+  const key = newIdempotencyKey();
+  const impact = action.impact?.();
+
+  let progress = $state("");
+  let problem = $state("");
+
+  async function onsubmit(event: SubmitEvent & { currentTarget: HTMLFormElement }) {
+    event.preventDefault();
+    const entries = [...new FormData(event.currentTarget)].filter(([, value]) => value);
+    const { why = action.reason ?? "", ...values } = Object.fromEntries(entries) as Record<string, string>;
+    [progress, problem] = ["Working…", ""];
+    try {
+      const result = await action.run({ why, key, owner }, values, (text) => (progress = text));
+      toast(typeof result === "string" ? result : `${action.label}: done.`);
+      if (pendingAction() === action) closeConfirmation();
+    } catch (error) {
+      [progress, problem] = ["", toApiError(error).message];
+      if (pendingAction() !== action) toast(`${action.label} failed: ${problem}`, "danger");
+    }
+    refreshAll();
+  }
+</script>
+
+<Modal
+  title={action.title ?? action.label}
+  description={action.description}
+  locked={!!progress}
+  onclose={closeConfirmation}
+>
+  <form class="stack" {onsubmit}>
+    {#if impact}
+      <div aria-live="polite">
+        <Callout tone={action.danger ? "warning" : "info"}>
+          {#await impact}Counting…{:then sentence}{sentence}{:catch error}{toApiError(error).message}{/await}
+        </Callout>
+      </div>
+    {/if}
+    {#each action.fields ?? [] as { options, optional, ...field } (field.name)}
+      {#if options}
+        <Field label={field.label} hint={field.hint}>
+          {#snippet children(control)}<Select
+              {...control}
+              name={field.name}
+              value={field.value?.toString()}
+              {options}
+            />{/snippet}
+        </Field>
+      {:else}<Field required={!optional} {...field} />{/if}
+    {/each}
+    {#if !action.reason && !action.isLocal}
+      <Field label="Reason" hint="Recorded in the audit log." name="why" required maxlength={200} />
+    {/if}
+    {#if problem}<ErrorState message={problem} />{/if}
+    <!-- The confirm button is first in the tab order, so that Enter confirms a dialog that has no fields. -->
+    <div class="row buttons">
+      <Button type="submit" variant={action.danger ? "danger-solid" : "primary"} busy={!!progress}>
+        {progress || action.label}
+      </Button>
+      <Button disabled={!!progress} onclick={closeConfirmation}>
+        {action.label.startsWith("Cancel") ? "Back" : "Cancel"}
+      </Button>
+    </div>
+  </form>
+</Modal>
+
+<style>
+  .buttons {
+    flex-direction: row-reverse;
+    margin-top: 4px;
+  }
+</style>

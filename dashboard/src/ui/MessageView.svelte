@@ -1,0 +1,85 @@
+<!-- A message as its recipient sees it. An email's frame runs no scripts, and the page's policy lets it fetch nothing. -->
+<script lang="ts" module>
+  export interface RenderedMessage {
+    kind?: string;
+    /** Why the message could not be rendered. */
+    problem?: string;
+    to?: { email: string }[];
+    subject?: string;
+    text?: string;
+    html?: string;
+    attachments?: { filename: string }[];
+    /** The JSON of a push or inbox message. */
+    payload?: string;
+    segments?: number;
+    body?: string;
+  }
+</script>
+
+<script lang="ts">
+  import Callout from "./Callout.svelte";
+  import Disclosure from "./Disclosure.svelte";
+  import { plural } from "./format";
+
+  let { message }: { message: RenderedMessage } = $props();
+
+  function bannerOf(payload: string): { title?: string; body?: string } {
+    const push = JSON.parse(payload);
+    const alert = push.aps?.alert ?? push.notification ?? push;
+    return typeof alert === "string" ? { body: alert } : alert;
+  }
+</script>
+
+<div class="stack" style:--gap="12px">
+  {#if message.problem}<Callout tone="danger">{message.problem}</Callout>
+  {:else if message.kind === "email"}
+    <dl class="facts">
+      <dt>To</dt>
+      <dd>{message.to?.map(({ email }) => email).join(", ")}</dd>
+      <dt>Subject</dt>
+      <dd><b>{message.subject}</b></dd>
+      {#each message.attachments ?? [] as { filename }, index (index)}
+        <dt>Attachment</dt>
+        <dd>{filename}</dd>
+      {/each}
+    </dl>
+    {#if message.html}
+      <iframe sandbox="" title="Email" srcdoc={message.html}></iframe>
+      <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
+    {:else}<pre>{message.text}</pre>{/if}
+  {:else if message.payload}
+    {const { title, body } = $derived(bannerOf(message.payload))}
+    <div class="banner"><b>{title}</b>{body}</div>
+    <Disclosure label="Payload"><pre>{message.payload}</pre></Disclosure>
+  {:else if message.text}
+    <p class="bubble">{message.text}</p>
+    {#if message.segments}<small>{plural(message.segments, "segment")}</small>{/if}
+  {:else}<pre>{message.body}</pre>{/if}
+</div>
+
+<style>
+  iframe {
+    width: 100%;
+    height: 480px;
+    border: 1px solid var(--border);
+    border-radius: var(--radius);
+    background: #fff;
+  }
+  .banner,
+  .bubble {
+    max-width: 340px;
+    padding: 10px 14px;
+    border-radius: 16px;
+    background: var(--hover);
+    font-size: var(--text-sm);
+    white-space: pre-wrap;
+    overflow-wrap: anywhere;
+  }
+  .banner b {
+    display: block;
+  }
+  .bubble {
+    align-self: start;
+    border-bottom-left-radius: 4px;
+  }
+</style>

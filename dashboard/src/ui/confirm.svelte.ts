@@ -1,0 +1,55 @@
+// Actions that the user confirms in a dialog, with a reason for the audit log.
+import type { HTMLInputAttributes } from "svelte/elements";
+import { dismissToast } from "./toast.svelte";
+import type { Option } from "./types";
+
+export interface ActionField extends Pick<HTMLInputAttributes, "type" | "min" | "max" | "pattern" | "placeholder"> {
+  name: string;
+  label: string;
+  hint?: string;
+  value?: string | number;
+  /** Makes the field a select. */
+  options?: readonly Option[];
+  optional?: boolean;
+}
+
+/** Spread this into the options of `request`. */
+export interface Confirmation {
+  /** The reason for the audit log. */
+  why: string;
+  /** The idempotency key, which stays the same if the user confirms again after a failure. */
+  key: string;
+  /** The tenant and environment that were selected when the dialog opened. */
+  owner: string;
+}
+
+export interface Action {
+  /** The confirm button's text. */
+  label: string;
+  /** Defaults to `label`. */
+  title?: string;
+  description: string;
+  danger?: boolean;
+  /** A fixed reason for the audit log. Without it, the dialog asks for one. */
+  reason?: string;
+  /** True if the action changes nothing on the server, and so needs no reason. */
+  isLocal?: boolean;
+  fields?: ActionField[];
+  /** Loads a sentence about what the action would affect. */
+  impact?: () => Promise<string>;
+  /** `values` has the fields that are not empty. If the result is a string, it is shown as a toast. */
+  run: (confirmation: Confirmation, values: Record<string, string>, progress: (text: string) => void) => unknown;
+}
+
+let pending = $state.raw<Action>();
+
+export const pendingAction = () => pending;
+
+export function confirmAction(action: Action): void {
+  dismissToast();
+  pending = { ...action };
+}
+
+export function closeConfirmation(): void {
+  pending = undefined;
+}
