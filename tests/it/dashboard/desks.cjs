@@ -44,7 +44,7 @@ const mail = (more) => ({
 });
 const text = (phone) => ({ class: "receipt", channels: ["sms"], to: { phone }, content: { sms: "Shipped" } });
 
-async function finding({ api, redis, page, until, find, sees, picture }) {
+async function finding({ api, redis, page, until, find, sees, click, picture }) {
   const trace = "4bf92f3577b34da6a3ce929d0e0e4736";
   const data = { email: "ev@example.com", ...JSON.parse(fs.readFileSync("templates/order_shipped/sample.json")) };
   const event = {
@@ -62,18 +62,19 @@ async function finding({ api, redis, page, until, find, sees, picture }) {
   });
   for (const id of ["evt-77", trace, event.traceparent, deliveries[0].provider_ref]) {
     await find("nothing like it");
-    await sees("Nothing is on record");
+    await sees("No results for");
     await find(id);
-    await page.locator("tbody").getByText("e…@example.com").waitFor();
+    await page.locator("tbody").getByText("ev@example.com").waitFor();
   }
   await page.locator("tbody a").click();
-  await sees("received via queue by shop");
-  await sees("repeat caught via queue by shop");
+  await sees("Request received via queue by shop");
+  await sees("Duplicate request ignored via queue by shop");
+  await click("Technical details");
   await sees("lease 30 s");
   await picture("repeat");
 }
 
-async function waiting({ api, send, page, until, open, sees, enter, act, picture }) {
+async function waiting({ api, send, page, until, open, sees, click, act, picture }) {
   const hers = mail({ class: "transactional", to: { recipient: "ann" } });
   const first = await send(hers);
   await until("the first is out", async () => (await api("GET", `/v1/notifications/${first}`)).state === "accepted");
@@ -86,7 +87,8 @@ async function waiting({ api, send, page, until, open, sees, enter, act, picture
   await picture("why-waiting");
   await api("DELETE", `/v1/pauses/${pause.id}`);
   await open("recipients");
-  await enter("Recipient", "ann");
+  await click(/^ann$/);
+  await click("Caps");
   await sees("1 of 1 in 1h");
   await picture("recipient");
   await act("Show addresses");
@@ -96,7 +98,7 @@ async function waiting({ api, send, page, until, open, sees, enter, act, picture
 
   for (const _ of [1, 2, 3])
     await send({ class: "digest", template: "activity", data: { who: "Bob" }, to: { email: "gil@example.com" } });
-  await open("planned");
+  await open("digests");
   await page.getByRole("row", { name: /g…@example.com.* 3 / }).waitFor();
 }
 
@@ -109,13 +111,13 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   await assert.rejects(ask(), /too_many_codes/);
   await until("three texts are out", () => gateway.texts.length === 3);
   await open("codes");
-  await enter("Recipient, number", "+12025550188");
-  await sees("asked too often");
-  await sees("0 of the latest 1 text to other such numbers");
-  await sees("passed");
+  await enter("Recipient, phone", "+12025550188");
+  await sees("Too many requests");
+  await sees("0 of 1 SMS to other");
+  await sees("Allowed");
   await picture("code-desk-capped");
   await act("Allow one more");
-  await sees("may ask");
+  await sees("Can request a code");
 
   // Hers went by push, which is out of order; and not for the usual purpose.
   await api("PUT", "/v1/recipients/jo", { email: "jo@example.com", phone: "+12025550199" });
@@ -123,11 +125,11 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   const holder = { recipient: "jo", purpose: "payment" };
   for (const _ of [1, 2]) await api("POST", "/v1/codes", { ...holder, channels: ["push"] });
   const { valid_until } = await api("POST", "/v1/codes/status", holder);
-  await enter("Recipient, number", "jo");
+  await enter("Recipient, phone", "jo");
   await sees("jo, for “payment”");
   await page.getByRole("button", { name: "Send by another channel" }).click();
-  assert.deepEqual(await page.locator("dialog option").allInnerTexts(), ["sms", "push"], "mail would go to the outbox");
-  await enter("Why?", "push is down");
+  assert.deepEqual(await page.locator("dialog option").allInnerTexts(), ["SMS", "Push"], "mail would go to the outbox");
+  await enter("Reason", "push is down");
   const [code] = (await until("it is texted", () => gateway.texts.find((it) => it.to.endsWith("99")))).text.match(
     /\d{6}/,
   );
@@ -136,19 +138,18 @@ async function codes({ api, send, page, until, open, sees, enter, act, picture }
   assert((await api("POST", "/v1/codes/check", { ...holder, code })).valid);
 
   await api("POST", "/v1/codes", { recipient: "ida", purpose: "login", to: { phone: "+46701234567" } });
-  await enter("Recipient, number", "ida");
-  await sees("refused: ");
+  await enter("Recipient, phone", "ida");
+  await sees("Blocked: ");
 }
 
-async function orders({ url, api, send, page, until, open, sees, enter, picture }) {
-  const order = async (provider, name) => {
-    await page
-      .locator("section", { has: page.getByRole("heading", { name: provider }) })
+async function orders({ url, api, send, page, until, open, sees, choose, confirm, picture }) {
+  const card = (provider) => page.getByRole("region", { name: provider, exact: true });
+  const order = (provider, name) => choose(`Actions for ${provider}`, name).then(() => confirm());
+  const recover = (provider, name) =>
+    card(provider)
       .getByRole("button", { name })
-      .click();
-    await enter("Why?", "as agreed");
-    await page.locator("dialog[open]").waitFor({ state: "detached" });
-  };
+      .click()
+      .then(() => confirm());
   const goesThrough = (name) =>
     until(`texts go through ${name}`, async () => {
       const id = await send(text("+12025550122"));
@@ -160,53 +161,56 @@ async function orders({ url, api, send, page, until, open, sees, enter, picture 
   await page.getByRole("row", { name: /^receipt 6 / }).waitFor();
   await sees("InvalidProviderToken");
 
-  await order("first", "Divert");
+  await order("first", /^Divert$/);
   const { timeline } = await goesThrough("second");
   assert.match(timeline.find((it) => it.what === "failed_over").text, /an operator diverted it/);
-  await order("second", "Drain at a rate");
+  await order("second", "Limit rate");
   const paced = async () =>
     /pace_calls_per_second{provider="second"} 10/.test(await (await fetch(`${url}/metrics`)).text());
   await until("its pace is ten a second", paced);
-  await sees("drained at 10/s");
+  await sees("Limited to 10/s");
   await picture("orders");
   // They outlive a reload.
-  await order("ios", "Reload credentials");
+  await recover("ios", "Reload credentials");
   await open("overview");
   await sees("were reloaded");
   await sees("first is diverted");
   assert(await paced());
   await open("providers");
-  assert.equal(await page.getByRole("button", { name: "Divert" }).count(), 0, "the last one cannot be");
-  await order("second", "Full rate");
+  await page.getByRole("button", { name: "Actions for second" }).click();
+  await page.getByRole("menuitem", { name: "Remove limit" }).waitFor();
+  assert.equal(await page.getByRole("menuitem", { name: "Divert" }).count(), 0, "the last one cannot be");
+  await page.keyboard.press("Escape");
+  await order("second", "Remove limit");
   await until("it has no pace", async () => !(await paced()));
-  await order("first", "Take back");
+  await order("first", "Stop diverting");
   await goesThrough("first");
 
   // One that is diverted gets nothing by which to show that it is mended, unless it is tried.
   gateway.refuses = ["first"];
   await goesThrough("second");
-  await order("first", "Divert");
+  await order("first", /^Divert$/);
   const says = (sent, words) => sent.timeline.some((it) => it.text?.includes(words));
   await until("the order is in force", async () => says(await goesThrough("second"), "diverted"));
   gateway.refuses = [];
-  await order("first", "Try one");
+  await recover("first", "Retry now");
   await goesThrough("first");
-  await order("first", "Take back");
+  await order("first", "Stop diverting");
   await goesThrough("first");
 
   // Nor does a standby.
   gateway.refuses = ["first", "second"];
   const id = await send(text("+12025550122"));
-  await page.locator("section.bad", { hasText: "second sms" }).waitFor();
+  await card("second").getByText("Circuit open").waitFor();
   gateway.refuses = ["second"];
   await until("it is out", async () => (await api("GET", `/v1/notifications/${id}`)).state === "accepted");
   gateway.refuses = [];
-  await order("second", "Try one");
+  await recover("second", "Retry now");
   assert(says(await goesThrough("second"), "requested a trial of the other provider"));
 }
 
 async function stopping({ url, api, send, page, open, sees, enter }) {
-  const { key, id } = await api("POST", "/v1/keys", { tenant: "default", environment: "live", can: ["send"] });
+  const { key, id } = await api("POST", "/v1/keys", { name: "Importer", tenant: "default", can: ["send"], environment: "live" });
   const later = mail({ send_at: new Date(Date.now() + 36e5) });
   const body = JSON.stringify({
     items: Array.from({ length: 61 }, (_, at) => ({ key: `amok${at}`, ...later, ...(!at && { class: "security" }) })),
@@ -215,9 +219,9 @@ async function stopping({ url, api, send, page, open, sees, enter }) {
   assert((await fetch(`${url}/v1/notifications/batch`, { method: "POST", headers, body })).ok);
   const others = await send(later);
   await open("stop");
-  await page.getByRole("button", { name: `Stop key ${id}` }).click();
-  await page.getByText("it would hold 60.").waitFor();
-  await enter("Why?", "it runs amok");
+  await page.getByRole("button", { name: "Stop Importer" }).click();
+  await page.getByText("60 messages not sent yet").waitFor();
+  await enter("Reason", "it runs amok");
   await sees("60 cancelled, 0 in flight");
   const left = await api("POST", "/v1/notifications/search", { asked_by: id, state: "scheduled" });
   assert.deepEqual(

@@ -84,7 +84,7 @@ function editorOn(page) {
     await page.keyboard.insertText(text);
   }
   async function submit() {
-    await dialog.getByLabel("Why?").fill("as agreed");
+    await dialog.getByLabel("Reason").fill("as agreed");
     await page.keyboard.press("Enter");
   }
   return {
@@ -108,7 +108,7 @@ function editorOn(page) {
 async function becomeEditor(stage) {
   await switchToNewUser(stage, EDITOR, "editor");
   await stage.open("overview");
-  assert.deepEqual(await downloadsOf(stage.page, "/admin/editor."), []);
+  assert.deepEqual(await downloadsOf(stage.page, "/EditorScreens-"), []);
   await stage.page.evaluate(require("axe-core").source);
 }
 
@@ -294,7 +294,7 @@ async function twoEditorsConflict(stage) {
   await eve.submit();
   await eve.dialog.getByText("ada@shop.test changed the live version in the meantime").waitFor();
   assert.equal((await mailThrough(stage, url)).subject, "Your parcel has shiped");
-  await eve.dialog.getByRole("button", { name: "Back" }).click();
+  await eve.dialog.getByRole("button", { name: "Cancel" }).click();
   await eve.button("Publish").click();
   await eve.confirm();
   assert.match((await mailThrough(stage, url)).raw, /Dear Bo.*Regards/s);
@@ -415,7 +415,7 @@ async function brandFieldsStayText({ page, api, open, sees, until }, strings) {
   for (const batch of inBatches([...strings.entries()], 25))
     await Promise.all(batch.map(([index, name]) => api("PUT", `/v1/brands/x${index}`, { name })));
   await open("brands");
-  await button("Further").waitFor();
+  await button("Next").waitFor();
   const firstPage = await page.locator("tbody a").allTextContents();
   assert(firstPage.filter((name) => strings.includes(name)).length >= 99);
   await open("editor/parcel");

@@ -3,30 +3,31 @@ const assert = require("node:assert/strict");
 require("./stage.cjs")(
   async ({ page, api, send, apns, broker, redis, pushes, until, sees, click, open, find, enter, act, picture }) => {
     // She got it twice: a search, and the first row.
-    for (const [address, mask, verdict] of [
-      ["ann@example.com", "a…@", "Two requests"],
-      ["bob+sim-unknown@example.com", "b…@", "Resent after an unknown outcome"],
-      ["di+sim-delivered@example.com", "d…@", "We sent one"],
+    for (const [address, verdict] of [
+      ["ann@example.com", "Two requests"],
+      ["bob+sim-unknown@example.com", "Resent after an unknown outcome"],
+      ["di+sim-delivered@example.com", "Sent at most once"],
     ]) {
       await find(address);
-      await page.locator("tbody").getByText(mask).first().waitFor();
+      await page.locator("tbody").getByText(address).first().waitFor();
       await page.keyboard.press("j");
       await page.keyboard.press("Enter");
       await sees(verdict);
       // Case 50: only a receipt says delivered.
       await sees(address.includes("delivered") ? "Delivered: yes" : "Delivered: not known");
+      await page.keyboard.press("Escape");
     }
     await find("ann+shop@example.com");
-    await sees("Spelled a little otherwise");
+    await sees("Results for a similar spelling");
     // Case 92: what was refused is on record too.
     await sees("/to/email");
 
     // He never got the code: a search says why, and the desk the rest.
     await find("+12025550142");
     await sees("asked by phone");
-    await click("Code desk");
-    await enter("Recipient, number", "+12025550142");
-    await sees("Tries left");
+    await click("One-time codes");
+    await enter("Recipient, phone", "+12025550142");
+    await sees("Attempts left");
     await sees("suppressed");
     await picture("code-desk");
 
@@ -43,7 +44,7 @@ require("./stage.cjs")(
       await until("it drains", async () => (await api("GET", `/v1/notifications/${id}`)).state === "accepted");
 
     // A blast by mistake: two clicks.
-    await click("Stop and pauses");
+    await click("Pause sending");
     // It stays this tenant's, though the browser goes to another's page meanwhile.
     await page.route("**/v1/pauses", async (route) => {
       if (route.request().method() === "POST")
@@ -52,17 +53,17 @@ require("./stage.cjs")(
           .then(() => page.locator("dialog[open]").waitFor({ state: "detached" }));
       await route.continue();
     });
-    await act("Stop group spring-sale", "wrong prices");
-    await sees("120 cancelled, 0 in flight, 0 already out");
+    await act("Stop spring-sale", "wrong prices");
+    await sees("120 cancelled, 0 in flight, 0 already sent");
     await open("audit");
     await page
       .getByRole("row", { name: /ada@shop.test.*cancellations.*spring-sale.*wrong prices.*200/ })
       .first()
       .waitFor();
 
-    await click("Dead letters");
+    await open("dead-letters");
     await click("Preview a redrive");
-    await enter("Letters a second", "5");
+    await enter("Dead letters per second", "5");
     await sees("Redrive of 1 out of 2");
     await act("Start");
     await sees("1 redriven");
@@ -74,16 +75,16 @@ require("./stage.cjs")(
     await open("overview");
     broker.kill("SIGSTOP");
     await page.reload();
-    await sees("The store does not answer. The figures are");
+    await sees("The store is not responding. The figures here are");
     await picture("store-away");
     broker.kill("SIGCONT");
     redis("DEBUG", "RELOAD", "NOSAVE");
-    await click("possibly lost");
+    await click("Notifications may be lost");
     await sees(/possibly lost from .* lost notifications accepted by this node: 1/);
     await picture("failover");
-    await click("Reconcile that time");
-    await click("Compare this stretch");
-    await page.keyboard.press("Enter");
+    await click("Reconcile that period");
+    await click("Reconcile this period");
+    await page.locator("dialog[open]").getByRole("button", { name: "Reconcile this period" }).click();
     await sees(/sends? compared/);
     await picture("reconciled");
     assert.equal((await api("GET", "/v1/notifications?group=spring-sale&state=scheduled")).data.length, 0);

@@ -68,7 +68,7 @@ function watcher() {
   };
   /** Goes through all pages of the list on this screen. */
   window.listed = async (left) => {
-    const further = () => [...document.querySelectorAll("main button")].find((it) => it.innerText === "Further");
+    const further = () => [...document.querySelectorAll("main button")].find((it) => it.innerText.trim() === "Next");
     while (left.length) {
       await comes(left, () => left.some((it) => text().includes(it)));
       left = left.filter((it) => !text().includes(it));
@@ -77,7 +77,7 @@ function watcher() {
   };
 }
 
-async function markup({ url, page, api, send, redis, until, sees, open, find, enter, act }) {
+async function markup({ url, page, api, send, redis, until, sees, open, find, click, act }) {
   const ran = [];
   page.on("dialog", (dialog) => ran.push(dialog.dismiss()));
   await page.route(/evil\.test/, (route) => ran.push(route.abort()));
@@ -99,12 +99,12 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, en
   const ids = await each((at) => send(request(at), `key-${at}`));
   for (const id of ids)
     await until("refused", async () => (await api("GET", `/v1/notifications/${id}`)).state === "failed");
-  await lists("notifications/failed", "reference", "group");
+  await lists("notifications/failed", "recipient", "subject", "reference", "group", "answer");
   await page.evaluate(
     async (all) => {
       for (const [id, texts] of all) await comes(((location.hash = `default/live/notification/${id}`), texts));
     },
-    ids.map((id, at) => [id, ["recipient", "reference", "group", "scope", "answer"].map((it) => of(it, at))]),
+    ids.map((id, at) => [id, ["recipient", "reference", "group", "scope", "member", "metadata", "answer"].map((it) => of(it, at))]),
   );
   await find(of("reference", 0));
   await sees(of("group", 0));
@@ -129,35 +129,38 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, en
   const shown = await page.evaluate(async () => {
     location.hash = "default/test/outbox";
     const [buttons, shown] = [() => document.querySelectorAll("tbody button"), []];
-    const card = () => document.querySelector("main section:has(dl)");
+    const card = () => document.querySelector("main [role=dialog] .stack .stack:has(dl)");
     await comes(["twenty"], () => buttons().length === 20);
     for (const button of buttons()) {
       const before = card();
       button.click();
       await comes(["a message"], () => card() && card() !== before);
       shown.push(card().textContent);
+      document.querySelector("[role=dialog] [aria-label=Close]").click();
+      await comes(["no panel"], () => !card());
     }
     return shown.join();
   });
   for (const text of [...all("subject", "text"), ...CORPUS.map((_, at) => file(at))])
     assert(shown.includes(text), text);
-  await act("Empty it");
-  await sees("Nothing yet");
+  await act("Empty the outbox");
+  await sees("The outbox is empty");
   // All of them as the HTML of one mail.
   const html = `<p>Hello</p><script>alert(1)</script>${CORPUS.toReversed().join("\n")}`;
   await open(
     `notification/${await send({ class: "receipt", to: { email: "y@example.com" }, content: { subject: "s", text: "t", html } })}`,
   );
-  await act("Show what was sent");
+  await act("Show content");
   await page.frameLocator("iframe").getByText("Hello").waitFor();
 
   // Devices, forty to a recipient.
-  await open("recipients");
   for (const from of [0, 40, 80, 120, 160]) {
     const numbers = [...CORPUS.keys()].slice(from, from + 40);
     const device = (at) => ({ kind: "fcm", token: `${at}:${"t".repeat(150)}`, app: of("app", at) });
     await each((at) => api("PUT", `/v1/recipients/r${from}/devices/d${at}`, device(at)), numbers);
-    await enter("Recipient", `r${from}`);
+    await open("recipients");
+    await click(new RegExp(`^r${from}$`));
+    await click("Devices");
     await page.evaluate(
       (it) => comes(it),
       numbers.map((at) => of("app", at)),
@@ -169,9 +172,9 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, en
   await each((at) =>
     api("POST", "/v1/suppressions", { channel: "email", address: `z${at}@example.com`, note: of("note", at) }),
   );
-  await lists("recipients", "note");
+  await lists("suppressions", "note");
   await each((at) => api("POST", "/v1/keys", { name: of("key", at), can: ["read"] }));
-  await lists("access", "key");
+  await lists("api-keys", "key");
   const later = { class: "receipt", content: { subject: "s", text: "t" } };
   await each((at) => api("POST", "/v1/broadcasts", { name: of("broadcast", at), notification: later }));
   await lists("planned", "broadcast");
@@ -194,12 +197,13 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, en
       numbers,
     );
     await open("overview");
+    await page.getByRole("button", { name: "Show all" }).click();
     await page.evaluate(
       (it) => comes(it),
       numbers.map((at) => of("mark", at)),
     );
   }
-  await sees("Paused: group paused:");
+  await sees("Sending is paused for the group paused:");
   assert.deepEqual([ran, await page.evaluate(() => evil)], [[], 0]);
 }
 

@@ -27,6 +27,16 @@ fn every_screen_passes_axe_and_fits_in_both_themes_and_widths() {
 }
 
 #[test]
+fn old_links_the_palette_shortcuts_and_menus_lead_to_the_right_screens() {
+    run_browser_script("navigation", "sqlite");
+}
+
+#[test]
+fn activity_and_recipients_explain_a_message_and_mask_by_role() {
+    run_browser_script("activity", "sqlite");
+}
+
+#[test]
 fn roles_are_enforced_by_the_server_and_anonymous_clients_lock_nobody_out() {
     run_browser_script("safety", "sqlite");
 }
@@ -49,6 +59,16 @@ fn an_editor_changes_templates_and_brands_without_a_deploy() {
 #[test]
 fn workflow_screens_explain_runs_and_redrive_failed_ones() {
     run_browser_script("workflows", "redis");
+}
+
+#[test]
+fn an_operator_sends_stops_and_resumes_broadcasts_and_sees_them_charted() {
+    run_browser_script("operations", "redis");
+}
+
+#[test]
+fn the_api_reference_starts_with_sending_and_works_offline_behind_a_prefix() {
+    run_browser_script("api-reference", "sqlite");
 }
 
 #[test]

@@ -57,11 +57,11 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
   const before = (await api("GET", "/v1/notifications?limit=1")).data[0].id;
   assert.equal((await ask(url, "POST /admin/api/drill", bo, { hop: "--redis" })).status, 422);
   await open("guarantees/drill");
-  await sees("None has been run");
+  await sees("No drill has been run");
   await click("Run the drill");
-  await page.getByLabel("Faults at").selectOption("balancer");
+  await page.getByLabel("Inject faults at").selectOption("balancer");
   await page.locator("dialog").getByRole("button", { name: "Run the drill" }).click();
-  await sees("With all guards on no promise was broken");
+  await sees("With all guards on, no guarantee was violated");
   assert.equal(await page.getByRole("row", { name: /the proxy repeats it.* 1 copy .*\d copies/ }).count(), 2);
   await page.evaluate(require("axe-core").source);
   assert.deepEqual(await page.evaluate(async () => (await axe.run()).violations.map((it) => it.id)), []);
@@ -72,7 +72,7 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
   const start = async (at) => (await ask(at, "POST /admin/api/drill", bo, {})).status;
   assert.deepEqual((await Promise.all([1, 2, 3].map(() => start(second.url)))).sort(), [200, 409, 409]);
   assert.equal(await start(url), 409);
-  await sees(/[1-9]\d* of \d+ played/);
+  await sees(/[1-9]\d* of \d+ faults injected/);
   const told = (pid, name) => {
     try {
       return fs.readFileSync(`/proc/${pid}/${name}`, "utf8");

@@ -82,16 +82,17 @@ require("./stage.cjs")(async ({ url, page: admin, another, until, open, sees }) 
 
   // It is away, and then it is there: nobody restarts anything.
   await setOut();
-  await says("does not answer");
+  await says("did not respond");
   await page.screenshot({ path: `${process.argv[3]}/login-oidc.png` });
   await provide(url, false);
   const isThere = async () => (await comesTo(`${url}/admin/oidc/start`, "")).startsWith(issuer);
   await until("discovery works", isThere);
 
   await signIn("ida", "#default/live/repeats");
-  await page.getByText("ida@shop.test · operator").waitFor();
-  await page.getByRole("heading", { name: "Repeats", level: 1 }).waitFor();
-  assert.equal(await page.getByRole("button", { name: "Change password" }).count(), 0);
+  await page.getByRole("link", { name: "Duplicates" }).and(page.locator("[aria-current]")).waitFor();
+  await page.getByRole("button", { name: /ida@shop.test Operator/ }).click();
+  await page.getByRole("menuitem", { name: "Sign out" }).waitFor();
+  assert.equal(await page.getByRole("menuitem", { name: "Change password" }).count(), 0);
   const ida = await cookies();
   const byPassword = { method: "POST", headers: { "content-type": "application/json" } };
   assert.equal(
@@ -137,10 +138,10 @@ require("./stage.cjs")(async ({ url, page: admin, another, until, open, sees }) 
   // Her role follows the claim, in the session that she had too.
   people.ida.access.groups = ["readers"];
   await signIn("ida");
-  await page.getByText("ida@shop.test · viewer").waitFor();
+  await page.getByRole("button", { name: /ida@shop.test Viewer/ }).waitFor();
   assert.equal((await session(ida)).role, "viewer");
-  await open("access");
-  await sees("by the identity provider");
+  await open("users");
+  await sees("Single sign-on");
   people.ida.access.groups = [];
   await signIn("ida").then(() => says("You have no role here"));
   assert.equal(await session(ida), undefined);

@@ -1,9 +1,10 @@
-// Checks and steps that the tests of the lazily loaded screens share.
+// Checks and steps that the browser tests share.
 const assert = require("node:assert/strict");
 
-/** Checks the screen with axe, which must be in the page, and that it fits, in both themes and at a phone's width. */
+/** Checks that the screen passes axe and fits the window, in both themes and at a phone's width. */
 async function checkScreen({ page, picture }, name) {
   await page.locator("[aria-busy]").first().waitFor({ state: "detached" });
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(require("axe-core").source);
   for (const [colorScheme, width] of [
     ["dark", 390],
     ["light", 1280],
@@ -42,21 +43,19 @@ async function signIn(page, name, password) {
   await page.getByLabel("Name").fill(name);
   await page.getByLabel("Password").fill(password);
   await page.keyboard.press("Enter");
-  await page.getByRole("button", { name: "Sign out" }).waitFor();
+  await page.getByRole("button", { name: "Account:" }).waitFor();
 }
 
 /** Adds a user as the admin, and signs in as that user. */
-async function switchToNewUser({ page, open, click, sees, enter, PASSWORD }, name, role) {
-  await open("access");
-  await click("Add a user");
+async function switchToNewUser({ page, open, click, confirm, signOut, PASSWORD }, name, role) {
+  await open("users");
+  await click("Add user");
   const dialog = page.locator("dialog[open]");
-  await dialog.getByLabel("Name or mail address").fill(name);
+  await dialog.getByLabel("Name or email address").fill(name);
   await dialog.getByLabel("Role").selectOption(role);
   await dialog.getByLabel("New password").fill(PASSWORD);
-  await enter("Why?", "as agreed");
-  await dialog.waitFor({ state: "detached" });
-  await click("Sign out");
-  await sees("First time");
+  await confirm();
+  await signOut();
   await signIn(page, name, PASSWORD);
 }
 

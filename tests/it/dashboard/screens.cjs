@@ -1,51 +1,52 @@
+// Opens every tab of every section, and checks it with axe in both themes and at a phone's width.
 const assert = require("node:assert/strict");
+const { checkScreen } = require("./page-checks.cjs");
 
-require("./stage.cjs")(async ({ page, twice, sees, click, open, find, enter, picture }) => {
-  const wrong = [];
-  async function look(name) {
-    for (const [colorScheme, width] of [
-      ["light", 390],
-      ["dark", 1280],
-      ["light", 1280],
-    ]) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize({ width, height: 800 });
-      await picture(`${name}-${colorScheme}-${width}`);
-      if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth))
-        wrong.push(`${name} is wider than ${width}`);
-      const violations = await page.evaluate(
-        async () => (await axe.run({ iframes: false, resultTypes: ["violations"] })).violations,
-      );
-      wrong.push(...violations.map((it) => `${name}, ${colorScheme}: ${it.id}: ${it.nodes[0].html}`));
-    }
+const screensLinkedFrom = (navigation) =>
+  navigation.getByRole("link").evaluateAll((links) => links.map((link) => link.hash.split("/")[2]));
+
+/** Steps that fill a screen which is otherwise mostly empty, by screen. */
+const PREPARATIONS = {
+  codes: ({ enter, sees }) => enter("Recipient, phone", "cy").then(() => sees("Attempts left")),
+  outbox: ({ page, sees }) =>
+    page
+      .locator("tbody button")
+      .last()
+      .click()
+      .then(() => sees("Subject")),
+};
+
+async function visit(stage, screen) {
+  await stage.open(screen);
+  await PREPARATIONS[screen]?.(stage);
+  assert.deepEqual(await stage.page.getByRole("alert").allInnerTexts(), [], screen);
+  await checkScreen(stage, screen.split("/")[0]);
+}
+
+require("./stage.cjs")(async (stage) => {
+  const { page, twice, sees, click, open, find, signOut } = stage;
+  const sections = await screensLinkedFrom(page.getByRole("navigation", { name: "Sections" }));
+  assert.equal(sections.length, 8);
+  for (const section of sections) {
+    await visit(stage, section);
+    const tabs = await screensLinkedFrom(page.getByRole("navigation", { name: / pages$/ }));
+    for (const tab of tabs.slice(1)) await visit(stage, tab);
   }
-  await page.evaluate(require("axe-core").source);
+
   await find("order-1042");
-  const screens = await page.locator("nav a[href^='#']").evaluateAll((all) => all.map((it) => it.hash.split("/")[2]));
-  assert.equal(screens.length, 21);
-  for (const screen of [...screens, `notification/${twice}`]) {
-    await open(screen === "notifications" ? "notifications/unknown" : screen);
-    if (screen === "recipients") await enter("Recipient", "ann").then(() => sees("a…@example.com"));
-    if (screen === "outbox")
-      await page
-        .locator("tbody button")
-        .last()
-        .click()
-        .then(() => sees("Subject"));
-    assert.deepEqual(await page.getByRole("alert").allInnerTexts(), [], screen);
-    await look(screen.split("/")[0]);
-  }
+  await sees("order_shipped");
+  await checkScreen(stage, "find");
+  await visit(stage, `notification/${twice}`);
   await click("Send again");
   await page.getByText("This may be a second copy").waitFor();
-  await look("dialog");
+  await checkScreen(stage, "dialog");
   await page.keyboard.press("Escape");
+
   await open("templates/order_shipped/de");
+  await checkScreen(stage, "samples");
   await click("Send me a test");
-  await page.keyboard.press("Enter");
-  await sees("email to a…@shop.test");
-  await click("Sign out");
-  await sees("First time");
-  await page.evaluate(require("axe-core").source);
-  await look("login");
-  assert.deepEqual(wrong, []);
+  await page.locator("dialog[open]").getByRole("button", { name: "Send me a test" }).click();
+  await sees("a…@shop.test");
+  await signOut();
+  await checkScreen(stage, "sign-in");
 });

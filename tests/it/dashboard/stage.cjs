@@ -176,36 +176,75 @@ function gestures(page, url) {
   const sees = (text) => page.locator("main").getByText(text).first().waitFor();
   const click = (name) => page.getByRole("link", { name }).or(page.getByRole("button", { name })).first().click();
   const loaded = async () => {
-    await page.locator("main > :nth-child(3)").waitFor({ state: "attached" });
+    await page.locator("main h1").waitFor({ state: "attached" });
     await page.locator("[aria-busy]").first().waitFor({ state: "detached" });
   };
   const enter = async (label, text) => {
     await page.getByLabel(label).fill(text);
     await page.keyboard.press("Enter");
   };
+  /** Fills in the reason of the open dialog, and confirms it. */
+  const confirm = async (why = "as agreed") => {
+    await page.locator("dialog[open]").getByLabel("Reason").fill(why);
+    await page.keyboard.press("Enter");
+    await page.locator("dialog[open]").waitFor({ state: "detached" });
+  };
+  /** Opens the menu whose button is named `menu`, and selects an item. */
+  const choose = async (menu, name) => {
+    await page.getByRole("button", { name: menu }).first().click();
+    await page.getByRole("menuitem", { name }).or(page.getByRole("menuitemradio", { name })).first().click();
+    await page.getByRole("menu").waitFor({ state: "detached" });
+  };
+  /** Types into the command palette, and selects the entry named `name`. */
+  const command = async (text, name = text) => {
+    const palette = page.getByRole("dialog", { name: "Command palette" });
+    await page.keyboard.press("Control+k");
+    await palette.getByRole("combobox").fill(text);
+    await palette.getByRole("option", { name }).first().click();
+    await palette.waitFor({ state: "detached" });
+  };
   return {
     sees,
     click,
     loaded,
     enter,
+    confirm,
+    choose,
+    command,
     open: async (screen) => {
       await page.goto(`${url}/admin#default/live/${screen}`);
-      await page.evaluate(() => new Promise(requestAnimationFrame));
+      // The link may have been redirected, so the screen is compared with the location as it is now.
+      await page.waitForFunction(
+        () => document.querySelector("main")?.dataset.screen === location.hash.slice(1).split("?")[0],
+      );
       await loaded();
     },
-    find: async (text) => {
-      await page.keyboard.press("Escape");
-      await page.keyboard.press("/");
-      await page.keyboard.insertText(text);
-      await page.keyboard.press("Enter");
-    },
-    act: async (name, why = "as agreed") => {
+    find: (text) => command(text, /^(Search for|Open \w+ \w{3}_)/),
+    act: async (name, why) => {
       await page.getByRole("button", { name }).first().click();
-      await enter("Why?", why);
-      await page.locator("dialog[open]").waitFor({ state: "detached" });
+      await confirm(why);
     },
-    picture: (name) => page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true }),
+    signOut: async () => {
+      await choose("Account", "Sign out");
+      await sees("First time");
+    },
+    picture: (name) => page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true, animations: "disabled" }),
   };
+}
+
+/** With BELFRY_DASHBOARD_DIST, the browser gets the dashboard from that folder instead of from the program. */
+async function useLocalBuild(context) {
+  const dist = process.env.BELFRY_DASHBOARD_DIST;
+  if (!dist) return;
+  await context.route(/\/admin(\/(assets\/.*|app\.(js|css)))?$/, async (route) => {
+    const url = new URL(route.request().url());
+    const file = url.pathname.slice("/admin/".length);
+    const page = file ? undefined : await fetch(url);
+    const headers = page && {
+      "content-security-policy": `${page.headers.get("content-security-policy")}; font-src 'self'`,
+    };
+    await route.fulfill({ path: `${dist}/${file || "index.html"}`, headers, contentType: page && "text/html" });
+  });
 }
 
 // `settings`: further lines of the configuration, or what makes them.
@@ -228,6 +267,12 @@ module.exports = async (play, settings = "") => {
     // Without site isolation, each sandboxed preview frame does not start a process of its own.
     args: ["--no-sandbox", "--no-proxy-server", "--disable-site-isolation-trials"],
   });
+  const newContext = browser.newContext.bind(browser);
+  browser.newContext = async (options) => {
+    const context = await newContext(options);
+    await useLocalBuild(context);
+    return context;
+  };
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   const wrong = [];
   page.on("pageerror", (error) => wrong.push(error));

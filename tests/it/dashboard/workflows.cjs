@@ -47,7 +47,7 @@ async function drawsWorkflowWithLiveCounts(stage) {
   await api("PUT", "/v1/workflows/onboarding", ONBOARDING);
   await api("POST", "/v1/topics/doc-7/subscribers", { add: ["ann", "bob", "cat", "dan"] });
   await api("PUT", "/v1/recipients/dan/topics/doc-7/mute");
-  assert.deepEqual(await downloadsOf(page, "/admin/workflows."), []);
+  assert.deepEqual(await downloadsOf(page, "/WorkflowScreens-"), []);
   await open("workflows");
   await sees(COMMENT.description);
   await checkScreen(stage, "workflows");
@@ -64,7 +64,7 @@ async function drawsWorkflowWithLiveCounts(stage) {
   await page.getByRole("region", { name: "Progress" }).getByText("2 batched").waitFor();
   await sees(id);
   await checkScreen(stage, "trigger");
-  assert.deepEqual(await downloadsOf(page, "/admin/editor."), []);
+  assert.deepEqual(await downloadsOf(page, "/EditorScreens-"), []);
   return id;
 }
 
@@ -84,7 +84,7 @@ async function linksRunsBatchesAndNotifications(stage, firstTrigger) {
   await click("Open the batch");
   await sees("Continues a batch of 2 items");
   await click("Open the notification");
-  await sees("email to a…@example.com");
+  await sees("Email to a…@example.com");
   await click("comment, step mail");
   await click("Item 1");
   await sees("unread merged into a batch");
@@ -93,12 +93,17 @@ async function linksRunsBatchesAndNotifications(stage, firstTrigger) {
   await sees("1 merged");
 }
 
-async function listsRecipientsRuns({ page, open, enter, sees }) {
+async function listsRecipientsRuns({ page, open, enter, click, sees }) {
   await open("recipients");
-  await enter("Recipient", "cat");
-  await page.getByRole("row", { name: /comment batched unread waits in a batch/ }).waitFor();
+  await enter("Search recipients", "cat");
+  await click(/^(cat|Open as a recipient id)$/);
+  await click("Workflow runs");
+  await page.getByRole("row", { name: /comment Batched unread waits in a batch/ }).waitFor();
   // The stage fails the test if this address appears in a URL.
-  await enter("Recipient", "nobody@example.com");
+  await open("recipients");
+  await enter("Search recipients", "nobody@example.com");
+  await click("Open as a recipient id");
+  await click("Workflow runs");
   await sees("None are on record");
 }
 
@@ -114,7 +119,7 @@ async function redrivesAndDiscards(stage) {
   await api("PUT", "/v1/recipients/eli", { attributes: { plan: "free" } });
   const row = page.getByRole("row").filter({ has: page.getByRole("cell", { name: "eli", exact: true }) });
   await row.getByRole("button", { name: "Redrive" }).click();
-  await stage.enter("Why?", "has a plan now");
+  await stage.enter("Reason", "has a plan now");
   await page.locator("dialog[open]").waitFor({ state: "detached" });
   await row.waitFor({ state: "detached" });
   await find(eli.id);
@@ -175,10 +180,10 @@ async function viewerSeesNoNamesAndNoActions(stage, failedRun) {
   await switchToNewUser(stage, "vic", "viewer");
   await find(failedRun.id);
   await sees("onboarding, for g…");
-  assert.equal(await page.locator("main button").count(), 0);
+  assert.deepEqual(await page.locator("main button").evaluateAll((all) => all.map((it) => it.ariaLabel)), ["Copy id"]);
   await find(failedRun.trigger);
   await page.getByRole("cell", { name: "g…" }).waitFor();
-  await sees("The trigger");
+  await sees("Trigger of onboarding");
   assert.equal(await page.locator("main button").count(), 0);
 }
 
