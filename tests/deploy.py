@@ -101,7 +101,7 @@ def systemd(folder):
 
 
 def compose(folder):
-    env = {**os.environ, "BELFRY_BOOTSTRAP_KEY": KEY, "REDIS_PASSWORD": "a-password"}
+    env = {**os.environ, "BELFRY_BOOTSTRAP_KEY": KEY, "REDIS_PASSWORD": "a-password", "POSTGRES_PASSWORD": "another"}
     words = ["docker-compose", "--file", "deploy/compose/compose.yaml", "--profile", "observe", "config", "--format", "json"]
     services = json.loads(run(*words, env=env).stdout)["services"]
     for volume in (volume for service in services.values() for volume in service["volumes"]):
@@ -109,6 +109,8 @@ def compose(folder):
     for node in (services["belfry-1"], services["belfry-2"]):
         found = settings(folder, Path(node["volumes"][0]["source"]).read_text(), {**image_env(), **node["environment"]})
         assert found["store.kind"] == "redis" and node["read_only"]
+        assert node["environment"]["BELFRY__HISTORY__PASSWORD"] == services["postgres"]["environment"]["POSTGRES_PASSWORD"]
+        assert "history.url" in found
         assert seconds(node["stop_grace_period"]) >= seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
 
 
@@ -117,6 +119,7 @@ def helm(folder):
     least = ["--set", "image.repository=example.com/belfry,redis.url=redis://redis:6379,secret.name=belfry"]
     most = ["--values", "deploy/helm/example-values.yaml", "--set-file", f"prometheusRule.rules={RULES}"]
     secrets = {"redis-password": "a-password", "smtp-password": "a-password", "ops-chat": "https://hooks.slack.com/services/x"}
+    secrets["history-password"] = "a-password"
     for name, text in secrets.items():
         (folder / name).write_text(text)
     for values in (least, most):
@@ -135,6 +138,7 @@ def helm(folder):
         env = {one["name"]: here(one.get("value", KEY)) for one in pod["containers"][0]["env"]}
         found = settings(folder, here(made["ConfigMap"]["data"]["belfry.toml"]), {**image_env(), **env})
         assert found["store.kind"] == "redis" and "PodDisruptionBudget" in made
+        assert ("history.url" in found) == ("10.0.0.0/8" in str(found["http.trusted_proxies"])) == (values is most)
         assert pod["terminationGracePeriodSeconds"] > seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
     assert made["PrometheusRule"]["spec"] == yaml.safe_load(Path(RULES).read_text())
     assert {"HorizontalPodAutoscaler", "ServiceMonitor"} <= set(made) and "replicas" not in made["Deployment"]["spec"]

@@ -1,6 +1,7 @@
-# Two Belfry nodes that share one Redis, which syncs every write to disk before it replies. See docs/deploy.md.
+# Two Belfry nodes that share one Redis, which syncs every write to disk before it replies, and one Postgres for
+# finished records. See docs/deploy.md.
 #
-#   printf 'BELFRY_BOOTSTRAP_KEY=%s\nREDIS_PASSWORD=%s\n' "$(openssl rand -hex 24)" "$(openssl rand -hex 24)" >.env
+#   for name in BELFRY_BOOTSTRAP_KEY REDIS_PASSWORD POSTGRES_PASSWORD; do echo "$name=$(openssl rand -hex 24)"; done >.env
 #   docker compose up -d                      # 127.0.0.1:8090 and :8091
 #   docker compose --profile observe up -d    # also starts Prometheus (:9090) and Grafana (:3000)
 name: belfry
@@ -17,6 +18,7 @@ x-node: &node
     BELFRY_CONFIG: /etc/belfry/belfry.toml
     BELFRY_BOOTSTRAP_KEY: ${BELFRY_BOOTSTRAP_KEY:?32 to 128 characters, in .env}
     BELFRY__STORE__REDIS__PASSWORD: ${REDIS_PASSWORD:?in .env}
+    BELFRY__HISTORY__PASSWORD: ${POSTGRES_PASSWORD:?in .env}
   volumes:
     - ./belfry.toml:/etc/belfry/belfry.toml:ro
   # With the Redis store, the only file that a node writes holds its own address, for `belfry health`.
@@ -25,6 +27,9 @@ x-node: &node
   depends_on:
     redis:
       condition: service_healthy
+    # Nodes accept and send without Postgres, so they do not wait until it is healthy.
+    postgres:
+      condition: service_started
 
 services:
   belfry-1:
@@ -49,6 +54,21 @@ services:
       interval: 2s
       retries: 60
 
+  postgres:
+    image: postgres:17-alpine
+    restart: unless-stopped
+    shm_size: 256m
+    environment:
+      POSTGRES_USER: belfry
+      POSTGRES_DB: belfry
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?in .env}
+    volumes:
+      - postgres:/var/lib/postgresql/data
+    healthcheck:
+      test: [CMD, pg_isready, --host=127.0.0.1, --username=belfry]
+      interval: 5s
+      retries: 24
+
   prometheus:
     profiles: [observe]
     image: prom/prometheus:v2.53.0
@@ -70,4 +90,5 @@ services:
 
 volumes:
   redis:
+  postgres:
   prometheus:

@@ -1,12 +1,16 @@
-# Example values for an installation with email, alerts sent to a chat, tracing and autoscaling.
+# Example values for an installation with history, email, alerts sent to a chat, tracing and autoscaling.
 image:
   repository: registry.example.com/belfry
 redis:
   url: redis+sentinel://sentinel-0.redis:26379,sentinel-1.redis:26379,sentinel-2.redis:26379/main
   durability: replicas:1
+history:
+  url: postgres://belfry@postgres.databases/belfry?sslmode=require
+trustedProxies: [10.0.0.0/8]
 secret:
   name: belfry
   redisPassword: redis-password
+  historyPassword: history-password
 autoscaling:
   enabled: true
 serviceMonitor:

@@ -333,6 +333,86 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryReloadRefused", alertstate="firing", job="belfry", severity="warning", result="refused"}' }
 
+  - name: a history outage fires once and says how fast the store grows
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '0x4 1x40' }
+      - { series: 'belfry_history_down{job="belfry", instance="b"}', values: '0x4 1x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '600x4 600+600x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="b"}', values: '0x45' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="a"}', values: '1x45' }
+    promql_expr_test:
+      - { eval_time: 8m, expr: 'ALERTS{alertname="BelfryHistoryDown", alertstate="firing"}', exp_samples: [] }
+      - { eval_time: 30m, expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}', exp_samples: [] }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: BelfryHistoryDown
+        exp_alerts:
+          - exp_labels: { job: belfry, severity: critical }
+            exp_annotations:
+              summary: "The history database is unavailable, and the store is growing by 36k records an hour."
+              description: "Sending continues, but searches and requests about moved records fail with 503. Each record takes about 1.7 kB of Redis; `belfry doctor` says how long the memory will last."
+              runbook: docs/runbooks.md#history_down
+
+  - name: a history outage fires although the store does not grow
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '1x20' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '600-10x20' }
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'ALERTS{alertname="BelfryHistoryDown", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryHistoryDown", alertstate="firing", job="belfry", severity="critical"}' }
+
+  - name: a mover that never pauses falls behind
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="a"}', values: '0x4 1x35' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="b"}', values: '0x4 1x35' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '600+60x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="b"}', values: '600+60x40' }
+    promql_expr_test:
+      - { eval_time: 15m, expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 25m
+        expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: moves that keep failing leave records behind
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_failures_total{job="belfry", instance="a", operation="move"}', values: '1+60x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '600+60x40' }
+    promql_expr_test:
+      - { eval_time: 10m, expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 25m
+        expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing", job="belfry", severity="warning"}' }
+
+  - name: a backlog of records that shrinks does not fire
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="a"}', values: '1x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '900000-9000x40' }
+    promql_expr_test:
+      - { eval_time: 30m, expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}', exp_samples: [] }
+
+  - name: growth from unsent notifications does not fire
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_down{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_backlog{job="belfry", instance="a"}', values: '0x40' }
+      - { series: 'belfry_history_live_records{job="belfry", instance="a"}', values: '600+6000x40' }
+    promql_expr_test:
+      - { eval_time: 30m, expr: 'ALERTS{alertname="BelfryHistoryBehind", alertstate="firing"}', exp_samples: [] }
+      - { eval_time: 30m, expr: 'ALERTS{alertname="BelfryHistoryDown", alertstate="firing"}', exp_samples: [] }
+
   - name: an alert does not arrive
     interval: 1m
     input_series:

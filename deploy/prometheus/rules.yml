@@ -302,6 +302,40 @@ groups:
           description: "Records stay in the store, which grows until archiving recovers. The log shows the cause."
           runbook: docs/runbooks.md#archive_failing
 
+      # The value is the growth in records per hour.
+      - alert: BelfryHistoryDown
+        expr: |
+          (
+            3600 * clamp_min(max without (instance, pod) (deriv(belfry_history_live_records[10m])), 0)
+            or 0 * max without (instance, pod) (belfry_history_down)
+          )
+          and max without (instance, pod) (belfry_history_down) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The history database is unavailable, and the store is growing by {{ $value | humanize }} records an hour."
+          description: "Sending continues, but searches and requests about moved records fail with 503. Each record takes about 1.7 kB of Redis; `belfry doctor` says how long the memory will last."
+          runbook: docs/runbooks.md#history_down
+
+      # A backlog that shrinks, as after history is turned on, needs no attention. The value is the growth in records per
+      # hour.
+      - alert: BelfryHistoryBehind
+        expr: |
+          3600 * max without (instance, pod) (deriv(belfry_history_live_records[10m])) > 0
+          and (
+            max without (instance, pod) (max_over_time(belfry_history_backlog[2m])) == 1
+            or sum without (instance, pod, operation) (increase(belfry_history_failures_total{operation="move"}[5m])) > 0
+          )
+          unless max without (instance, pod) (belfry_history_down) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Records finish faster than they move to history: the store is growing by {{ $value | humanize }} records an hour."
+          description: "Look for `history_failed` in the log, and check Postgres's load and free disk space. Otherwise add scheduler nodes."
+          runbook: docs/runbooks.md#history_behind
+
       - alert: BelfryReconcileNotClean
         expr: |
           sum without (instance, pod) (

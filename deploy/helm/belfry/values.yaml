@@ -15,6 +15,17 @@ redis:
   # ack, fsync or replicas:N.
   durability: ack
 
+# Moves finished records from Redis to Postgres (docs/history.md), which saves about 95% of Redis's memory.
+history:
+  # postgres://user@host/database, without a password. Empty keeps records in Redis. The chart does not install Postgres.
+  url: ""
+  # To add history to a running installation, upgrade once with false, so that every pod has the URL before a record moves.
+  moveRecords: true
+
+# Addresses or networks of your ingress controller or load balancer, such as ["10.0.0.0/8"]. Their X-Forwarded-For header
+# tells the dashboard's sign-in throttling one client from another.
+trustedProxies: []
+
 # A Secret that you create. Each key is mounted as a file in /run/secrets/belfry, for the *_file keys in `config`.
 secret:
   # Required. The name of the Secret.
@@ -23,9 +34,12 @@ secret:
   bootstrapKey: bootstrap-key
   # The Secret key that holds the Redis password. Leave it empty if Redis has no password.
   redisPassword: ""
+  # The Secret keys that hold the history database's password and its root certificates (PEM). Both are optional.
+  historyPassword: ""
+  historyCa: ""
 
-# Contents of belfry.toml. The chart sets the listener, the store and engine.shutdown_grace. A change triggers a rolling
-# restart.
+# Contents of belfry.toml. The chart sets the listener, the store, engine.shutdown_grace and the values above. A change
+# triggers a rolling restart.
 config: |
   [log]
   format = "json"

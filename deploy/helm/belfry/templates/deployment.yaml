@@ -62,6 +62,19 @@ spec:
             {{- with .Values.secret.redisPassword }}
             - { name: BELFRY__STORE__REDIS__PASSWORD_FILE, value: "/run/secrets/belfry/{{ . }}" }
             {{- end }}
+            {{- if (.Values.history).url }}
+            - { name: BELFRY__HISTORY__URL, value: {{ .Values.history.url | quote }} }
+            - { name: BELFRY__HISTORY__MOVE_RECORDS, value: {{ .Values.history.moveRecords | quote }} }
+            {{- end }}
+            {{- with .Values.secret.historyPassword }}
+            - { name: BELFRY__HISTORY__PASSWORD_FILE, value: "/run/secrets/belfry/{{ . }}" }
+            {{- end }}
+            {{- with .Values.secret.historyCa }}
+            - { name: BELFRY__HISTORY__CA_FILE, value: "/run/secrets/belfry/{{ . }}" }
+            {{- end }}
+            {{- with .Values.trustedProxies }}
+            - { name: BELFRY__HTTP__TRUSTED_PROXIES, value: {{ toJson . | quote }} }
+            {{- end }}
             - name: BELFRY_BOOTSTRAP_KEY
               valueFrom:
                 secretKeyRef: { name: {{ $secret | quote }}, key: {{ .Values.secret.bootstrapKey | quote }} }
