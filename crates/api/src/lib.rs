@@ -2,6 +2,7 @@
 //! about deliveries are made in the service and domain crates, not here.
 
 pub mod api_keys;
+mod api_reference;
 pub mod brands;
 pub mod broadcasts;
 mod dashboard;
@@ -72,7 +73,7 @@ fn api_routes() -> Router<SharedApi> {
         .route("/", get(static_pages::index))
         .route("/openapi.json", get(openapi))
         .route("/inbox.js", get(inbox::serve_widget_script))
-        .route("/docs", get(static_pages::docs_page))
+        .merge(api_reference::routes())
         .route("/docs/problems", get(static_pages::problems_page))
         .route("/admin/outbox", get(static_pages::outbox_page))
 }

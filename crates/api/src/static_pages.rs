@@ -1,4 +1,4 @@
-//! Pages embedded in the binary: the outbox at `/admin/outbox` and the API documentation at `/docs`. Each is one
+//! Pages embedded in the binary: the outbox at `/admin/outbox` and the error codes at `/docs/problems`. Each is one
 //! self-contained file, served with a Content Security Policy that allows only its own script and no connections to
 //! other hosts.
 
@@ -15,7 +15,6 @@ use sha2::{Digest, Sha256};
 use crate::problem::Code;
 
 const OUTBOX_HTML: &str = include_str!("../../../dashboard/outbox.html");
-const DOCS_HTML: &str = include_str!("../../../dashboard/docs.html");
 
 /// Serves the root path: links to the main pages and endpoints.
 pub async fn index() -> Json<Index> {
@@ -44,11 +43,6 @@ pub struct Index {
 /// developer enters.
 pub async fn outbox_page() -> Response {
     html_response(OUTBOX_HTML.to_owned())
-}
-
-/// Serves the API documentation, which is rendered from `/openapi.json`.
-pub async fn docs_page() -> Response {
-    html_response(DOCS_HTML.to_owned())
 }
 
 /// Serves the page that explains each problem code. The `type` URL of a problem points here.

@@ -1,6 +1,8 @@
 //! The OpenAPI document, generated from the handlers and completed with their shared parts.
 
 pub mod closed_sets;
+mod contents;
+mod examples;
 mod problem_sets;
 
 use std::borrow::Cow;
@@ -22,51 +24,10 @@ pub use problem_sets::*;
 #[openapi(
     info(
         title = "Belfry",
-        description = "Belfry is a notification delivery service. It deduplicates retries, so that each \
-            notification you intend to send takes effect once.\n\n\
-            Send each request with an idempotency key, and use the same key for every retry. A duplicate request \
-            succeeds and returns the original response, byte for byte, with `Idempotency-Replayed: true`. A key is \
-            remembered for as long as its notification, until the time in `remembered_until`.\n\n\
-            The API key alone determines the tenant, environment and permissions of a request. A revoked API key \
-            stops working within 3 seconds.\n\n\
-            Request bodies can be compressed with `gzip` or `br`. Size limits apply after decompression: 1 MiB by \
-            default, 8 MiB for a batch, and 15 MiB for a notification with attachments, of which at most 1 MiB can \
-            be outside the attachments. JSON must be UTF-8, with at most 32 levels of nesting and no duplicate \
-            keys.\n\n\
-            If rate limiting is configured (`[http.rate_limit]`), the response to every counted request includes the \
-            `RateLimit-Policy` and `RateLimit` headers, which show the API key's remaining allowance on this node. \
-            Each item of a batch counts as one request.",
+        description = include_str!("introduction.txt"),
         license(name = "Apache-2.0", identifier = "Apache-2.0")
     ),
-    components(schemas(ProblemBody, ErrorBody)),
-    tags(
-        (name = "notifications", description = "Send notifications and track their status"),
-        (name = "deliveries", description = "Act on individual deliveries and report their outcomes"),
-        (name = "recipients", description = "Manage stored recipients and their devices, and list dead tokens"),
-        (name = "suppressions", description = "Block all messages, or one category, to an address"),
-        (name = "privacy", description = "Export or erase all data stored about one person"),
-        (name = "pauses", description = "Pause and resume sending, and see how many deliveries are held"),
-        (name = "workflows", description = "Send a sequence of messages with delays, batches and conditions"),
-        (name = "schedules", description = "Send recurring notifications at set times in a time zone"),
-        (name = "broadcasts", description = "Send one message to a large audience"),
-        (name = "topics", description = "Subscribe recipients to topics, and mute topics for them"),
-        (name = "brands", description = "Send under each customer's name, logo and sender address"),
-        (name = "templates", description = "Edit, preview and publish templates without a deploy"),
-        (name = "codes", description = "Generate, send and verify login codes (one-time passwords)"),
-        (name = "doors", description = "Integrations that accept Apprise, Alertmanager and Grafana requests"),
-        (name = "endpoints", description = "Register and manage webhook endpoints"),
-        (name = "inbox", description = "In-app messages, accessed with an API key or a recipient token"),
-        (name = "dead-letters", description = "Inspect and redrive rejected events and failed deliveries"),
-        (name = "sources", description = "Manage the queues that Belfry reads events from"),
-        (name = "keys", description = "Manage API keys, which grant access to a tenant and environment"),
-        (name = "pages", description = "HTML pages that recipients open from email links; no API key required"),
-        (
-            name = "restore",
-            description = "Manage deliveries held after a restore from backup; requires an operator key"
-        ),
-        (name = "outbox", description = "Inspect messages captured instead of sent, for development and testing"),
-        (name = "operations", description = "Health checks, metrics and this OpenAPI document")
-    )
+    components(schemas(ProblemBody, ErrorBody))
 )]
 struct Document;
 
@@ -74,6 +35,7 @@ struct Document;
 #[must_use]
 pub fn base_document() -> OpenApi {
     let mut document = Document::openapi();
+    contents::add_tags(&mut document);
     let bearer = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
         .description(Some("An API key (`blf_<environment>_…`). Create one with `belfry keys create`."))
@@ -155,8 +117,9 @@ const STRICT_SCHEMAS: &[&str] = &[
     "WorkflowThrottle",
 ];
 
-/// Completes the generated document: adds shared responses and headers, and marks the strict schemas.
+/// Completes the generated document: adds shared responses, headers, positions and examples, and marks strict schemas.
 pub fn finalize(document: &mut OpenApi) {
+    let examples = examples::Examples::load();
     for (path, path_item) in &mut document.paths.paths {
         let operations =
             [&mut path_item.get, &mut path_item.put, &mut path_item.patch, &mut path_item.post, &mut path_item.delete];
@@ -167,6 +130,8 @@ pub fn finalize(document: &mut OpenApi) {
                 operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
             }
             add_rate_limit_headers(operation);
+            contents::add_position(operation);
+            examples.add_to(operation);
         }
     }
     let Some(components) = &mut document.components else { return };

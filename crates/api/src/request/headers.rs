@@ -61,18 +61,26 @@ pub fn traceparent(headers: &HeaderMap) -> Option<String> {
 #[must_use]
 pub fn accepts_json(headers: &HeaderMap) -> bool {
     let mut accept_values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok()).peekable();
-    if accept_values.peek().is_none() {
-        return true;
-    }
-    accept_values.flat_map(|value| value.split(',')).any(|range| {
+    accept_values.peek().is_none()
+        || accepts_any(accept_values, &["*/*", "application/*", "application/json", "application/problem+json"])
+}
+
+/// Whether the client asks for responses that are compressed with gzip.
+#[must_use]
+pub fn accepts_gzip(headers: &HeaderMap) -> bool {
+    accepts_any(headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok()), &["gzip"])
+}
+
+/// Whether the values of an Accept or Accept-Encoding header list one of `names` with a weight above zero.
+fn accepts_any<'a>(values: impl Iterator<Item = &'a str>, names: &[&str]) -> bool {
+    values.flat_map(|value| value.split(',')).any(|range| {
         let mut parts = range.split(';').map(str::trim);
-        let media_type = parts.next().unwrap_or_default().to_ascii_lowercase();
+        let listed_name = parts.next().unwrap_or_default();
         let is_excluded = parts.any(|part| {
             let weight = part.strip_prefix("q=").or_else(|| part.strip_prefix("Q="));
             weight.and_then(|weight| weight.trim().parse::<f32>().ok()) == Some(0.0)
         });
-        !is_excluded
-            && matches!(media_type.as_str(), "*/*" | "application/*" | "application/json" | "application/problem+json")
+        !is_excluded && names.iter().any(|name| listed_name.eq_ignore_ascii_case(name))
     })
 }
 

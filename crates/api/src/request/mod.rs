@@ -3,7 +3,7 @@
 pub mod auth;
 pub mod body;
 pub mod budget;
-mod decoding;
+pub(crate) mod decoding;
 pub mod headers;
 pub mod query;
 pub mod rate_limit;

@@ -127,7 +127,7 @@ async fn simulated_failures_are_configured_over_the_api() {
 async fn content_security_policy_allows_only_the_pages_own_script() {
     let app = TestApp::new().await;
     add_to_outbox(&app, "acme", "<script>alert(1)</script>@example.com").await;
-    for path in ["/admin/outbox", "/docs", "/docs/problems"] {
+    for path in ["/admin/outbox", "/docs/problems"] {
         let response = app.client.get(format!("http://{}{path}", app.addr)).send().await.unwrap();
         assert_eq!(response.status(), 200);
         let policy = response.headers()["content-security-policy"].to_str().unwrap().to_owned();
