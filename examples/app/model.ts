@@ -1,0 +1,65 @@
+// The demo's users and documents, and the types that the server and the browser share.
+
+export interface User {
+  id: string;
+  name: string;
+  email: string;
+}
+
+export interface Doc {
+  id: string;
+  title: string;
+  paragraphs: string[];
+}
+
+export interface Comment {
+  id: string;
+  docId: string;
+  author: User;
+  text: string;
+  createdAt: string;
+}
+
+export interface Discussion {
+  comments: Comment[];
+  watchers: User[];
+}
+
+export interface Mail {
+  id: number;
+  subject: string;
+  html: string;
+  sentAt: string;
+}
+
+export const MAX_COMMENT_LENGTH = 500;
+
+export const USERS: [User, ...User[]] = [
+  { id: "ann", name: "Ann Lee", email: "ann@example.com" },
+  { id: "bob", name: "Bob Okafor", email: "bob@example.com" },
+  { id: "cat", name: "Cat Rivera", email: "cat@example.com" },
+];
+
+export const DOCS: [Doc, ...Doc[]] = [
+  {
+    id: "launch",
+    title: "Spring launch plan",
+    paragraphs: [
+      "We launch on 14 April. The press preview is in the week before, and the beta closes on the same day.",
+      "Ann owns the announcement, Bob the pricing page and Cat the migration guide. Comment by Friday if a date does not work for you.",
+    ],
+  },
+  {
+    id: "budget",
+    title: "Budget",
+    paragraphs: ["Hosting stays flat this year. We move a tenth of the events budget to customer research."],
+  },
+  {
+    id: "offsite",
+    title: "Team offsite",
+    paragraphs: ["Three days in Lisbon in June. Mornings are for planning, and afternoons are free."],
+  },
+];
+
+/** The Belfry topic whose subscribers are a document's watchers. */
+export const topicOf = (doc: Doc) => `doc-${doc.id}`;
