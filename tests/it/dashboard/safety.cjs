@@ -53,6 +53,8 @@ async function roles({ url, link, api, send, twice, until, KEY, PASSWORD }) {
     ["POST /admin/api/templates/receipt", "admin editor", {}],
     ["POST /admin/api/users", "admin", {}],
     ["POST /v1/keys", "admin", {}],
+    ["POST /v1/exports", "admin", {}],
+    ["POST /v1/erasures", "admin", {}],
     ["GET /admin/api/audit", "admin"],
     ["POST /admin/api/reconcile", "admin operator", {}],
     ["GET /v1/outbox", ""],
@@ -157,7 +159,7 @@ async function waiting({ api, open, sees, picture }) {
   await open("notifications/retrying");
   await sees("g…@example.com");
   // The sale's 120 are of one moment: they are one page, and none of them is retrying.
-  await sees("more are due at that very moment");
+  await sees("More deliveries are due at exactly that time");
   await picture("retrying");
   await open("notifications/stuck");
   await sees("Nothing is stuck");

@@ -149,7 +149,10 @@ const AUDITED_ROUTES: RoutesByPermission = &[
             "POST /v1/sources/{id}/resume",
         ],
     ),
-    (DashboardPermission::Administer, &["POST /admin/api/users", "POST /v1/keys", "DELETE /v1/keys/{id}"]),
+    (
+        DashboardPermission::Administer,
+        &["POST /admin/api/users", "POST /v1/keys", "DELETE /v1/keys/{id}", "POST /v1/exports", "POST /v1/erasures"],
+    ),
 ];
 
 /// Returns the permission that a route (such as `GET /v1/keys`) requires, and whether it is audited.
