@@ -54,7 +54,7 @@
     font-weight: 500;
     font-variant-numeric: tabular-nums;
   }
-  small {
+  li small {
     margin: 4px 10px 0;
     padding-top: 2px;
     border-top: 1px dashed var(--border-strong);

@@ -1,0 +1,71 @@
+<!-- The results of a search. The text is kept in memory, because it may be an address. -->
+<script lang="ts">
+  import Search from "@lucide/svelte/icons/search";
+  import SearchX from "@lucide/svelte/icons/search-x";
+  import SuppressionTable from "../recipients/SuppressionTable.svelte";
+  import LogTable from "../settings/LogTable.svelte";
+  import { link, router } from "../shell/router.svelte";
+  import { search } from "../shell/search.svelte";
+  import { can } from "../shell/session.svelte";
+  import Button from "../ui/Button.svelte";
+  import Card from "../ui/Card.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import { searchFor } from "./find";
+  import NotificationPanel from "./NotificationPanel.svelte";
+  import NotificationTable from "./NotificationTable.svelte";
+  import SearchForm from "./SearchForm.svelte";
+</script>
+
+<PageHeader />
+
+<div class="row">
+  <SearchForm text={search.text} />
+  <Button href={link("activity")}>Show all notifications</Button>
+</div>
+
+{#if !can("help")}
+  <EmptyState icon={Search} title="Your role can search by id only">
+    Paste the id of a notification, a delivery, a trigger or a run.
+  </EmptyState>
+{:else if !search.text}
+  <EmptyState icon={Search} title="Find a notification">
+    Enter a whole address, a recipient, a reference, a group, an Idempotency-Key, or the id of a notification, a
+    trigger, a run, an event, a trace or a provider's message.
+  </EmptyState>
+{:else}
+  {#key search.text}
+    <Load from={() => searchFor(search.text)}>
+      {#snippet children({ rows, hasMore, similar, suppressions })}
+        {#if suppressions.length}
+          <Card plain title="This address is suppressed"><SuppressionTable rows={suppressions} /></Card>
+        {/if}
+        <NotificationTable {rows} label="Search results">
+          {#snippet empty()}
+            <EmptyState icon={similar ? undefined : SearchX} compact={!!similar} title="No results for “{search.text}”">
+              Nothing in {router.owner} matches. It may belong to another tenant or environment, or be older than records
+              are kept.
+            </EmptyState>
+          {/snippet}
+        </NotificationTable>
+        {#if hasMore}<small>These are the newest matches. <code>belfry find</code> lists all of them.</small>{/if}
+        {#if similar}
+          <Card plain title="Results for a similar spelling">
+            <NotificationTable rows={similar} label="Similar results" />
+          </Card>
+        {/if}
+        {#if !rows.length}
+          <Card
+            plain
+            title="Recently rejected requests"
+            description="A rejected request creates no notification. This is a sample from all tenants, kept for 3 days."
+          >
+            <LogTable log="refused" empty="No request was rejected" />
+          </Card>
+        {/if}
+      {/snippet}
+    </Load>
+  {/key}
+{/if}
+<NotificationPanel />

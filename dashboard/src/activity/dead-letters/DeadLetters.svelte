@@ -1,0 +1,110 @@
+<script lang="ts">
+  import CircleCheck from "@lucide/svelte/icons/circle-check";
+  import RotateCw from "@lucide/svelte/icons/rotate-cw";
+  import { get, pagesOf, request, type Page } from "../../api/client";
+  import { linkWithQuery, navigate, router, withQuery } from "../../shell/router.svelte";
+  import ActionButton from "../../ui/ActionButton.svelte";
+  import Badge from "../../ui/Badge.svelte";
+  import Button from "../../ui/Button.svelte";
+  import { channelLabel } from "../../ui/channels";
+  import EmptyState from "../../ui/EmptyState.svelte";
+  import ErrorState from "../../ui/ErrorState.svelte";
+  import FilterChip from "../../ui/FilterChip.svelte";
+  import PagedTable from "../../ui/PagedTable.svelte";
+  import PageHeader from "../../ui/PageHeader.svelte";
+  import { Resource } from "../../ui/resource.svelte";
+  import StatusBadge from "../../ui/StatusBadge.svelte";
+  import Time from "../../ui/Time.svelte";
+  import { ACTIONS_COLUMN } from "../../ui/types";
+  import NotificationPanel from "../NotificationPanel.svelte";
+  import RedriveCard from "./RedriveCard.svelte";
+  import { isFinished, previewRedrive, type Redrive } from "./redrives";
+
+  /** An event has `source` and `position`. A delivery has the other optional fields. */
+  interface DeadLetter {
+    id: string;
+    reason: string;
+    since: string;
+    source?: string;
+    position?: string;
+    notification?: string;
+    state?: string;
+    class?: string;
+    channel?: string;
+  }
+
+  const KINDS = [
+    { value: "event", label: "Event" },
+    { value: "delivery", label: "Delivery" },
+  ];
+
+  const kind = $derived(router.query.kind);
+  const redrives = new Resource(
+    () => get<Page<Redrive>>("/v1/redrives"),
+    () => 1,
+  );
+  /** The latest one stays after it has finished, for its result. */
+  const shownRedrives = $derived(redrives.value?.data.filter((redrive, index) => !index || !isFinished(redrive)) ?? []);
+</script>
+
+<PageHeader
+  description="Events that could not be processed, and deliveries that failed. Fix the cause, then redrive them."
+>
+  {#snippet actions()}<ActionButton {...previewRedrive} variant="primary" icon={RotateCw} />{/snippet}
+</PageHeader>
+
+{#if redrives.error}<ErrorState message={redrives.error.message} onretry={redrives.reload} />{/if}
+{#each shownRedrives as redrive (redrive.id)}<RedriveCard {redrive} />{/each}
+
+<div class="row spread">
+  <FilterChip label="Kind" options={KINDS} value={kind} onchange={(kind) => navigate(withQuery({ kind }))} />
+  <Button variant="ghost" size="sm" href={linkWithQuery("activity", { state: "unknown" })}>
+    Show unknown outcomes
+  </Button>
+</div>
+
+{#key kind}
+  <PagedTable
+    label="Dead letters"
+    load={pagesOf<DeadLetter>("/v1/dead-letters", { kind })}
+    every={10}
+    key={({ id }) => id}
+    columns={[
+      { label: "Dead letter", width: "22%" },
+      { label: "Reason", phone: "full" },
+      { label: "Status", width: "1%", phone: "inline" },
+      { label: "Since", width: "1%", phone: "inline" },
+      ACTIONS_COLUMN,
+    ]}
+  >
+    {#snippet row(letter)}
+      <td>
+        {#if letter.channel}{channelLabel(letter.channel)} delivery<small>{letter.class}</small>
+        {:else}Event from {letter.source}<small>{letter.position}</small>{/if}
+      </td>
+      <td>{letter.reason}</td>
+      <td>
+        {#if letter.state}<StatusBadge state={letter.state} />{:else}<Badge tone="danger">Not processed</Badge>{/if}
+      </td>
+      <td class="muted"><Time at={letter.since} /></td>
+      <td>
+        {#if letter.notification}<Button size="sm" href={withQuery({ open: letter.notification })}>Open</Button>
+        {:else}
+          <ActionButton
+            label="Drop"
+            title="Drop this event?"
+            size="sm"
+            variant="secondary"
+            danger
+            description="This cannot be undone. To read it first, run “belfry dead-letters show {letter.id}”."
+            run={(confirmation) => request("DELETE", `/v1/dead-letters/${letter.id}`, confirmation)}
+          />
+        {/if}
+      </td>
+    {/snippet}
+    {#snippet empty()}
+      <EmptyState icon={CircleCheck} title="No dead letters">There is nothing to redrive in {router.owner}.</EmptyState>
+    {/snippet}
+  </PagedTable>
+{/key}
+<NotificationPanel />

@@ -1,0 +1,58 @@
+// Redrives, which replay dead letters in bulk.
+import { request } from "../../api/client";
+import type { Action } from "../../ui/confirm.svelte";
+
+export interface Redrive {
+  id: string;
+  state: string;
+  by: string;
+  created_at: string;
+  asked: { canary?: number };
+  /** The dead letters that matched, and those of them that the redrive includes. */
+  found: number;
+  frozen: number;
+  /** The number of dead letters for each expected result. */
+  preview: Record<string, number>;
+  redriven: number;
+  already: number;
+  left: number;
+}
+
+export const isFinished = ({ state }: Redrive): boolean => state === "done" || state === "aborted";
+
+export const previewRedrive: Action = {
+  label: "Preview a redrive",
+  description: "Counts what would be sent again. Nothing is sent until you start it.",
+  reason: "a preview",
+  fields: [
+    {
+      name: "kind",
+      label: "Kind",
+      options: [
+        { value: "", label: "Events and deliveries" },
+        { value: "event", label: "Events" },
+        { value: "delivery", label: "Deliveries" },
+      ],
+    },
+    { name: "reason", label: "Only if the reason contains", optional: true },
+    {
+      name: "canary",
+      label: "Canary size",
+      hint: "The redrive waits after this many.",
+      type: "number",
+      min: 1,
+      value: 10,
+      optional: true,
+    },
+    { name: "rate", label: "Dead letters per second", type: "number", min: 1, value: 100 },
+    { name: "may_repeat", label: "Include those that may have arrived", type: "checkbox", optional: true },
+    { name: "expired", label: "Include those that have expired", type: "checkbox", optional: true },
+    { name: "over_cap", label: "Include those that exceed a cap", type: "checkbox", optional: true },
+  ],
+  async run(confirmation, { kind, reason, canary, rate, ...included }) {
+    const limits = { canary: canary ? Number(canary) : undefined, rate: Number(rate) };
+    const body = { kind, reason, ...limits, include: Object.keys(included) };
+    await request("POST", "/v1/redrives", { ...confirmation, body });
+    return "";
+  },
+};

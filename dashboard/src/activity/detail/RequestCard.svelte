@@ -1,0 +1,74 @@
+<!-- What the caller asked for. Its values link to the notifications that share them. -->
+<script lang="ts">
+  import CirclePause from "@lucide/svelte/icons/circle-pause";
+  import { isWaiting, type Names, type Notification } from "../../api/notifications";
+  import StopDialog from "../../pauses/StopDialog.svelte";
+  import { link, linkWithQuery } from "../../shell/router.svelte";
+  import { can } from "../../shell/session.svelte";
+  import ActionButton from "../../ui/ActionButton.svelte";
+  import Button from "../../ui/Button.svelte";
+  import Card from "../../ui/Card.svelte";
+  import CopyId from "../../ui/CopyId.svelte";
+  import Time from "../../ui/Time.svelte";
+  import { nameOf } from "../labels";
+  import { cancel } from "./actions";
+
+  let { notification, names }: { notification: Notification; names?: Names } = $props();
+  let isStopping = $state(false);
+
+  const { template, workflow, group, asked_by } = $derived(notification);
+  const canCancel = $derived(can("help") && (isWaiting(notification) || notification.state === "sending"));
+</script>
+
+{#snippet fact(label: string, text?: string, href?: string)}
+  {#if text}
+    <dt>{label}</dt>
+    <dd>
+      {#if href}<a {href}>{text}</a>{:else}{text}{/if}
+    </dd>
+  {/if}
+{/snippet}
+
+<Card title="Request">
+  <dl class="facts">
+    <dt>Id</dt>
+    <dd><CopyId value={notification.id} label="notification id" short /></dd>
+    <dt>Received</dt>
+    <dd><Time at={notification.created_at} exact /></dd>
+    {@render fact("Requested by", asked_by && nameOf(names, asked_by), linkWithQuery("activity", { asked_by }))}
+    {@render fact("Class", notification.class)}
+    {@render fact(
+      "Template",
+      template && `${template.name} (${template.locale})`,
+      linkWithQuery("activity", { template: template?.name }),
+    )}
+    {@render fact("Brand", notification.brand)}
+    {@render fact("Recipient id", notification.recipient)}
+    {@render fact("Reference", notification.reference)}
+    {@render fact("Group", group && nameOf(names, group), linkWithQuery("activity", { group }))}
+    {@render fact("Scope", notification.scope)}
+    {#if workflow}{@render fact("Workflow", `${workflow.name}, step ${workflow.step}`, link("run", workflow.run))}{/if}
+    {@render fact("Event", notification.event_id)}
+    {@render fact("Trace", notification.traceparent)}
+    {#each notification.gathered ?? [] as item, index (index)}
+      {@render fact(`Item ${index + 1}`, item, link("notification", item))}
+    {/each}
+    {#each Object.entries(notification.metadata ?? {}) as [name, value] (name)}
+      {@render fact("Metadata", `${name}: ${typeof value === "string" ? value : JSON.stringify(value)}`)}
+    {/each}
+  </dl>
+  {#if canCancel || (group && can("operate"))}
+    <div class="row">
+      {#if canCancel}<ActionButton {...cancel(notification)} permission="help" size="sm" />{/if}
+      {#if group && can("operate")}
+        <Button size="sm" icon={CirclePause} onclick={() => (isStopping = true)}>Stop this group</Button>
+      {/if}
+    </div>
+  {/if}
+</Card>
+{#if group && isStopping}
+  <StopDialog
+    target={{ what: "group", name: group, label: nameOf(names, group) }}
+    onclose={() => (isStopping = false)}
+  />
+{/if}

@@ -1,0 +1,58 @@
+// Answers "did it arrive, and if not, why?" for one delivery.
+import type { Delivery } from "../../api/notifications";
+
+const HEADLINES = new Map([
+  ["scheduled", "Not sent yet: it is scheduled"],
+  ["queued", "Not sent yet: it is in the queue"],
+  ["deferred", "Not sent yet: it was postponed"],
+  ["sending", "Being sent now"],
+  ["accepted", "Accepted by the provider"],
+  ["delivered", "Delivered"],
+  ["bounced", "Not delivered: it bounced"],
+  ["failed", "Not delivered: sending failed"],
+  ["expired", "Not sent: it expired"],
+  ["suppressed", "Not sent: it was suppressed"],
+  ["cancelled", "Not sent: it was cancelled"],
+  ["superseded", "Not sent: a newer message replaced it"],
+  ["in_digest", "Merged into a digest"],
+  ["unknown", "Outcome unknown: it may have arrived"],
+  ["parked", "Parked until someone redrives or resolves it"],
+]);
+
+/** "Not sent" would be untrue in these states after a call whose outcome is unknown. */
+const UNCERTAIN_HEADLINES = new Map([
+  ["queued", "Waiting for a retry"],
+  ["deferred", "Waiting for a retry"],
+  ["failed", "Failed"],
+  ["expired", "Expired"],
+  ["suppressed", "Suppressed"],
+  ["cancelled", "Cancelled"],
+  ["superseded", "Replaced by a newer message"],
+]);
+
+export function headlineOf({ state, display_state, may_have_arrived }: Delivery): string {
+  const shown = display_state ?? state;
+  const uncertain = may_have_arrived && UNCERTAIN_HEADLINES.get(shown);
+  return uncertain ? `${uncertain}, but an earlier attempt may have arrived` : (HEADLINES.get(shown) ?? shown);
+}
+
+/** Where to look next, if the state alone would mislead. */
+export function adviceOf({ state, provider, channel }: Delivery): string | undefined {
+  if (state !== "accepted" || provider === "outbox" || channel === "inbox") return undefined;
+  return `No receipt has confirmed delivery. If it is missing, check ${channel === "email" ? "the spam folder and " : ""}the provider's log.`;
+}
+
+export type Evidence = "yes" | "no" | "not known";
+
+/** Only a receipt proves delivery, and its absence proves nothing. */
+export function evidenceOf({ state, timeline = [], may_have_arrived }: Delivery): [string, Evidence][] {
+  const isSeen = timeline.some(({ receipt }) => receipt === "seen");
+  const isAccepted =
+    ["accepted", "delivered"].includes(state) || timeline.some(({ outcome }) => outcome === "accepted");
+  const otherwise = may_have_arrived && state !== "bounced" ? "not known" : "no";
+  return [
+    ["Accepted by provider", isAccepted ? "yes" : otherwise],
+    ["Delivered", state === "delivered" || isSeen ? "yes" : otherwise],
+    ["Seen", isSeen ? "yes" : otherwise],
+  ];
+}

@@ -1,0 +1,45 @@
+// Searches for text that may be any kind of identifier.
+import { emptyIfInvalid, searchNotifications, type Filters, type Notification } from "../api/notifications";
+import { findSuppressions, type Suppression } from "../api/recipients";
+
+const TEXT_FILTERS = ["address", "recipient", "reference", "group", "event_id", "provider_ref"];
+
+interface Matches {
+  rows: Notification[];
+  hasMore: boolean;
+}
+
+export interface SearchResult extends Matches {
+  suppressions: Suppression[];
+  /** If nothing matches, what another spelling of the address finds. */
+  similar?: Notification[];
+}
+
+async function searchEveryField(text: string): Promise<Matches> {
+  // Alone, or within a whole traceparent.
+  const [traceId] = /\b[0-9a-f]{32}\b/.exec(text.toLowerCase()) ?? [];
+  const searches: Filters[] = [
+    ...TEXT_FILTERS.map((name) => ({ [name]: text })),
+    { keys: [text] },
+    ...(traceId ? [{ trace_id: traceId }] : []),
+  ];
+  const pages = await Promise.all(searches.map((filters) => emptyIfInvalid(searchNotifications(filters))));
+  const byId = new Map(pages.flatMap(({ data }) => data).map((row) => [row.id, row]));
+  return {
+    rows: [...byId.values()].sort((a, b) => b.created_at.localeCompare(a.created_at)),
+    hasMore: pages.some((page) => page.next_cursor),
+  };
+}
+
+/** In lower case, without an email's `+tag`, and as an international phone number. */
+function otherSpellings(text: string): string[] {
+  const digits = text.replace(/\D/g, "").replace(/^00/, "");
+  const spellings = [text.toLowerCase(), text.toLowerCase().replace(/\+[^@]*@/, "@"), digits && `+${digits}`];
+  return [...new Set(spellings)].filter((spelling) => spelling && spelling !== text);
+}
+
+export async function searchFor(text: string): Promise<SearchResult> {
+  const [matches, suppressions] = await Promise.all([searchEveryField(text), findSuppressions(text)]);
+  const others = matches.rows.length ? [] : await Promise.all(otherSpellings(text).map(searchEveryField));
+  return { ...matches, suppressions, similar: others.find(({ rows }) => rows.length)?.rows };
+}

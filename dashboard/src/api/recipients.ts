@@ -1,0 +1,77 @@
+// Recipients and suppressions. A recipient's id may be an address, so it is only ever sent in a request's body.
+import { request, type Page } from "./client";
+import { emptyIfInvalid } from "./notifications";
+
+export interface RecipientRow {
+  id: string;
+  /** False if the recipient is known only from notifications. */
+  stored: boolean;
+  name: string | null;
+  email: string | null;
+  phone: string | null;
+  locale: string | null;
+  time_zone: string | null;
+}
+
+export interface Device {
+  id: string;
+  kind: string;
+  app?: string;
+  token: string;
+  standing: string;
+  fault?: string;
+  registered_at: string;
+}
+
+export interface Addresses {
+  email?: string | null;
+  phone?: string | null;
+}
+
+export interface Profile extends Addresses {
+  locale?: string;
+  time_zone?: string;
+  attributes?: Record<string, string>;
+  devices: Device[];
+}
+
+export interface Preference {
+  category: string;
+  title?: string;
+  required: boolean;
+  channels: Record<string, boolean>;
+  channels_in_use?: string[];
+}
+
+export interface Suppression {
+  id: string;
+  address: string;
+  channel: string;
+  kind: string;
+  category?: string;
+  note?: string;
+  /** The delivery or the API key that caused it. */
+  origin: string;
+  since: string;
+  until?: string;
+}
+
+export interface Recipient {
+  stored: Profile | null;
+  preferences: { effective: Preference[] };
+  topics: { data: { topic: string; subscribed: boolean; muted: boolean }[]; has_more: boolean };
+  suppressions: Suppression[];
+}
+
+/** With `reveal`, addresses are unmasked and the server writes an audit entry. */
+export const listRecipients = (body: { query: string; cursor?: string; reveal: boolean }) =>
+  request<Page<RecipientRow>>("POST", "/admin/api/recipients", { body });
+
+export const readRecipient = (recipient: string) =>
+  request<Recipient>("POST", "/admin/api/recipient", { body: { recipient } });
+
+/** Finds none if `text` is neither an email address nor a phone number. */
+export async function findSuppressions(text: string): Promise<Suppression[]> {
+  const body = { channel: text.includes("@") ? "email" : "sms", address: text };
+  return (await emptyIfInvalid(request<Page<Suppression>>("POST", "/v1/suppressions/check", { body }))).data;
+}

@@ -1,0 +1,28 @@
+<script lang="ts">
+  import type { Device } from "../api/recipients";
+  import ChannelIcon from "../ui/ChannelIcon.svelte";
+  import { capitalize, humanize } from "../ui/format";
+  import StatusBadge from "../ui/StatusBadge.svelte";
+  import Table from "../ui/Table.svelte";
+  import Time from "../ui/Time.svelte";
+
+  let { devices }: { devices: Device[] } = $props();
+</script>
+
+<Table
+  label="Devices"
+  rows={devices}
+  columns={["Device", "Service", "Token", "Status", { label: "Registered", align: "end" }]}
+  empty="No registered devices"
+>
+  {#snippet row({ id, app, kind, token, standing, fault, registered_at })}
+    <td>{id}<small>{app}</small></td>
+    <td><ChannelIcon channel={kind} labelled /></td>
+    <td><code>{token}</code></td>
+    <td>
+      <StatusBadge state={standing} label={standing === "live" ? "Active" : undefined} />
+      {#if fault}<small>{capitalize(humanize(fault))}</small>{/if}
+    </td>
+    <td class="muted"><Time at={registered_at} /></td>
+  {/snippet}
+</Table>

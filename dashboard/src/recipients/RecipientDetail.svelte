@@ -1,0 +1,90 @@
+<!-- Everything about one person. What keeps messages from them comes first. -->
+<script lang="ts">
+  import Download from "@lucide/svelte/icons/download";
+  import Trash from "@lucide/svelte/icons/trash-2";
+  import ActivityFeed from "../activity/ActivityFeed.svelte";
+  import NotificationPanel from "../activity/NotificationPanel.svelte";
+  import { searchNotifications } from "../api/notifications";
+  import { listRecipients, readRecipient } from "../api/recipients";
+  import { link, router, withQuery } from "../shell/router.svelte";
+  import { can } from "../shell/session.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
+  import Badge from "../ui/Badge.svelte";
+  import Card from "../ui/Card.svelte";
+  import CopyId from "../ui/CopyId.svelte";
+  import ErrorState from "../ui/ErrorState.svelte";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import { Resource } from "../ui/resource.svelte";
+  import Skeleton from "../ui/Skeleton.svelte";
+  import Tabs from "../ui/Tabs.svelte";
+  import RecipientRuns from "../workflows/RecipientRuns.svelte";
+  import CapUsage from "./CapUsage.svelte";
+  import Devices from "./Devices.svelte";
+  import ErasureReport from "./ErasureReport.svelte";
+  import Preferences from "./Preferences.svelte";
+  import { erase, exportData, type Erasure } from "./privacy";
+  import ProfileCard from "./ProfileCard.svelte";
+  import SuppressionTable from "./SuppressionTable.svelte";
+  import Topics from "./Topics.svelte";
+
+  let { id }: { id: string } = $props();
+  let erasure = $state.raw<Erasure>();
+
+  const recipient = new Resource(() => readRecipient(id));
+  // Only the list has display names, and only for the roles that may see addresses.
+  const name = new Resource(async () => {
+    const rows = can("operate") ? (await listRecipients({ query: id, reveal: true })).data : [];
+    return rows.find((row) => row.id === id)?.name;
+  });
+  const labels = $derived(
+    new Map([
+      ["history", "History"],
+      ["preferences", "Preferences"],
+      ["topics", withCount("Topics", recipient.value?.topics.data)],
+      ["devices", withCount("Devices", recipient.value?.stored?.devices)],
+      ["runs", "Workflow runs"],
+      ["caps", "Caps"],
+    ]),
+  );
+  const tab = $derived(labels.has(router.query.tab ?? "") ? router.query.tab : "history");
+
+  function withCount(label: string, items?: unknown[]): string {
+    return items?.length ? `${label} (${items.length})` : label;
+  }
+</script>
+
+<PageHeader title={name.value ?? id} back={{ label: "Recipients", href: link("recipients") }}>
+  {#snippet badges()}
+    {#if name.value}<CopyId value={id} label="recipient id" />{/if}
+    {#if recipient.value?.stored === null}<Badge>Not stored</Badge>{/if}
+  {/snippet}
+  {#snippet actions()}
+    <ActionButton {...exportData(id)} permission="administer" icon={Download} />
+    <ActionButton {...erase(id, (result) => (erasure = result))} permission="administer" icon={Trash} />
+  {/snippet}
+</PageHeader>
+
+{#if erasure}<ErasureReport {erasure} />{/if}
+{#if recipient.error}<ErrorState message={recipient.error.message} onretry={recipient.reload} />{/if}
+{#if recipient.value}
+  {const { stored, preferences, topics, suppressions } = $derived(recipient.value)}
+  {#if stored}<ProfileCard {id} profile={stored} />{/if}
+  {#if suppressions.length}<Card plain title="Suppressed addresses"><SuppressionTable rows={suppressions} /></Card>{/if}
+  <Tabs
+    label="Recipient details"
+    tabs={[...labels].map(([name, label]) => ({ label, href: withQuery({ tab: name }), isCurrent: name === tab }))}
+  />
+  {#if tab === "preferences"}<Preferences preferences={preferences.effective} />
+  {:else if tab === "topics"}<Topics {topics} />
+  {:else if tab === "devices"}<Devices devices={stored?.devices ?? []} />
+  {:else if tab === "runs"}<RecipientRuns recipient={id} />
+  {:else if tab === "caps"}
+    <Load from={() => searchNotifications({ recipient: id })}>
+      {#snippet children({ data })}<CapUsage rows={data} />{/snippet}
+    </Load>
+  {:else}
+    {#key erasure}<ActivityFeed filters={{ recipient: id }} empty="No notifications to this recipient" />{/key}
+  {/if}
+{:else if !recipient.error}<Skeleton lines={6} />{/if}
+<NotificationPanel />

@@ -1,0 +1,44 @@
+<script lang="ts" module>
+  /** Kept for when the user returns from a recipient's page. It may be an address, so it is not in the URL. */
+  let lastQuery = "";
+</script>
+
+<script lang="ts">
+  import PageHeader from "../ui/PageHeader.svelte";
+  import { can } from "../shell/session.svelte";
+  import SearchInput from "../ui/SearchInput.svelte";
+  import RecipientTable from "./RecipientTable.svelte";
+
+  const TYPING_PAUSE_MS = 300;
+
+  let text = $state(lastQuery);
+  let query = $state(lastQuery);
+
+  const search = () => (lastQuery = query = text.trim());
+
+  $effect(() => {
+    if (text.trim() === query) return;
+    const timer = setTimeout(search, TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  });
+
+  function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    search();
+  }
+</script>
+
+<PageHeader />
+
+<form class="row" {onsubmit}>
+  <SearchInput
+    label="Search recipients"
+    placeholder={can("operate")
+      ? "Search by name, id, email or phone"
+      : "Search by id, or by a whole email address or phone number"}
+    maxlength={255}
+    bind:value={text}
+  />
+</form>
+
+{#key query}<RecipientTable {query} />{/key}

@@ -1,0 +1,69 @@
+<!-- The given suppressions, or without `rows` all of them, page by page. -->
+<script lang="ts">
+  import type { Snippet } from "svelte";
+  import { get, request, type Page } from "../api/client";
+  import { findNames } from "../api/notifications";
+  import type { Suppression } from "../api/recipients";
+  import { link } from "../shell/router.svelte";
+  import ActionButton from "../ui/ActionButton.svelte";
+  import Badge from "../ui/Badge.svelte";
+  import ChannelIcon from "../ui/ChannelIcon.svelte";
+  import { capitalize, humanize } from "../ui/format";
+  import PagedTable from "../ui/PagedTable.svelte";
+  import { Resource } from "../ui/resource.svelte";
+  import Table from "../ui/Table.svelte";
+  import Time from "../ui/Time.svelte";
+  import { ACTIONS_COLUMN, type Column } from "../ui/types";
+
+  let { rows, empty }: { rows?: Suppression[]; empty?: string | Snippet } = $props();
+
+  const columns: (string | Column)[] = ["Address", { label: "Reason", phone: "full" }, "Since", "Ends", ACTIONS_COLUMN];
+
+  let pageRows = $state.raw<Suppression[]>([]);
+  const names = new Resource(() => findNames((rows ?? pageRows).map(({ origin }) => origin)));
+
+  async function load(cursor?: string) {
+    const page = await get<Page<Suppression>>("/v1/suppressions", { cursor });
+    pageRows = page.data;
+    return page;
+  }
+</script>
+
+{#snippet row({ id, channel, address, kind, category, note, origin, since, until }: Suppression)}
+  <td><div class="row"><ChannelIcon {channel} />{address}</div></td>
+  <td>
+    <div class="row">
+      <Badge tone={kind === "hard_bounce" || kind === "complaint" ? "danger" : "neutral"}>
+        {kind === "stop" ? "Replied STOP" : capitalize(humanize(kind))}{category ? `: ${category}` : ""}
+      </Badge>
+      <span class="note">{note}</span>
+    </div>
+    <small>
+      {#if origin.startsWith("dlv_")}<a href={link("notification", origin)}>Caused by this message</a>
+      {:else}Added by {names.value?.get(origin) ?? origin}{/if}
+    </small>
+  </td>
+  <td class="muted"><Time at={since} /></td>
+  <td class="muted">
+    {#if until}<Time at={until} />{:else}Never{/if}
+  </td>
+  <td>
+    <ActionButton
+      label="Remove"
+      title="Remove this suppression?"
+      permission="help"
+      size="sm"
+      description="Messages are sent to {address} again. Remove a STOP, a complaint or an unsubscribe only if the person has asked for it."
+      run={(confirmation) => request("DELETE", `/v1/suppressions/${id}`, confirmation)}
+    />
+  </td>
+{/snippet}
+
+{#if rows}<Table label="Suppressions" {columns} {rows} {row} {empty} />
+{:else}<PagedTable label="Suppressions" {load} {columns} {row} {empty} />{/if}
+
+<style>
+  .note {
+    overflow-wrap: anywhere;
+  }
+</style>

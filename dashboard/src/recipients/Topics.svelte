@@ -1,0 +1,28 @@
+<script lang="ts">
+  import type { Recipient } from "../api/recipients";
+  import Badge from "../ui/Badge.svelte";
+  import { formatNumber } from "../ui/format";
+  import Table from "../ui/Table.svelte";
+
+  let { topics }: { topics: Recipient["topics"] } = $props();
+</script>
+
+<Table
+  label="Topics"
+  rows={topics.data}
+  columns={["Topic", { label: "Status", align: "end", phone: "inline" }]}
+  empty="No subscribed or muted topics"
+>
+  {#snippet row({ topic, subscribed, muted })}
+    <td>{topic}</td>
+    <td>
+      <div class="row">
+        {#if muted}<Badge tone="warning">Muted</Badge>{/if}
+        {#if subscribed}<Badge tone="success">Subscribed</Badge>{/if}
+      </div>
+    </td>
+  {/snippet}
+</Table>
+{#if topics.has_more}<small>
+    These are the first {formatNumber(topics.data.length)} topics. An export has all.
+  </small>{/if}
