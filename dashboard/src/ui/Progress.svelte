@@ -27,5 +27,12 @@
     border-radius: inherit;
     background: var(--tone);
     transition: width 0.3s;
+    /* The tones are dark enough for text, which makes a bar look muddy. */
+    [data-tone="success"] > & {
+      background: var(--chart-2);
+    }
+    [data-tone="warning"] > & {
+      background: var(--chart-4);
+    }
   }
 </style>

@@ -1,0 +1,134 @@
+// The broadcasts API.
+import type { RenderedMessage } from "../ui/MessageView.svelte";
+import { get, request, type RequestOptions } from "./client";
+
+export interface RowProblem {
+  line: number;
+  /** A column, or a JSON pointer into the row's request. */
+  field?: string;
+  detail: string;
+}
+
+export interface BroadcastProgress {
+  /** The rows that were processed. Each is also in `accepted`, `repeats`, `differing` or `refused`. */
+  walked: number;
+  left: number;
+  accepted: number;
+  /** `scheduled` and `suppressed` are part of `accepted`. */
+  scheduled: number;
+  suppressed: number;
+  repeats: number;
+  differing: number;
+  refused: number;
+}
+
+export interface BroadcastPlan {
+  canary?: number;
+  rate?: { rows: number; per?: string };
+  starts_at?: string;
+  local_time?: { at: string; zone: string };
+}
+
+export interface Broadcast extends BroadcastPlan {
+  id: string;
+  name: string;
+  class: string;
+  state: "draft" | "ready" | "running" | "paused" | "done" | "aborted";
+  why?: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone";
+  /** Absent before the upload, and after the broadcast has ended. */
+  rows?: number;
+  bad_rows?: number;
+  bad?: RowProblem[];
+  refused?: RowProblem[];
+  progress: BroadcastProgress;
+  by: string;
+  created_at: string;
+  ended_at?: string;
+  estimated_end?: string;
+}
+
+export interface NewBroadcast extends BroadcastPlan {
+  name: string;
+  notification: Record<string, unknown>;
+}
+
+export interface AudienceColumn {
+  name: string;
+  /** `id`, or the member of `to` that the column fills. */
+  field?: string;
+  variable?: string;
+}
+
+export interface Upload {
+  broadcast: Broadcast;
+  columns?: AudienceColumn[];
+  perhaps?: { column: string; meant: string }[];
+  warnings?: { column?: string; detail: string; line: number; rows: number }[];
+  damage?: RowProblem;
+}
+
+/** How to read a file. Empty values are left out. */
+export type FileOptions = Record<"map" | "encoding" | "sheet" | "country" | "decimal" | "date_order", string>;
+
+export const PREVIEW_COUNTS = [
+  "rows",
+  "sendable",
+  "repeats",
+  "no_address",
+  "refused",
+  "suppressed",
+  "quiet",
+  "capped",
+  "scheduled",
+] as const;
+
+export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> {
+  problems: RowProblem[];
+  next_cursor?: string;
+}
+
+export interface SampleRow {
+  line: number;
+  channel: string;
+  address: string;
+  message: RenderedMessage;
+}
+
+const UPLOAD_TIMEOUT_MS = 3_600_000;
+
+const pathOf = (id: string) => `/v1/broadcasts/${encodeURIComponent(id)}`;
+
+export const listBroadcasts = async () => (await get<{ data: Broadcast[] }>("/v1/broadcasts")).data;
+
+export const readBroadcast = (id: string) => get<Broadcast>(pathOf(id));
+
+export const createBroadcast = (body: NewBroadcast, options: RequestOptions) =>
+  request<Broadcast>("POST", "/v1/broadcasts", { ...options, body });
+
+export const controlBroadcast = (
+  id: string,
+  command: "start" | "pause" | "resume" | "abort",
+  options: RequestOptions,
+) => request<Broadcast>("POST", `${pathOf(id)}/${command}`, options);
+
+/** Without a topic, the audience is all stored recipients. */
+export const selectRecipients = (id: string, topic: string | undefined, options: RequestOptions) =>
+  request<Upload>("PUT", `${pathOf(id)}/audience`, {
+    ...options,
+    body: { recipients: { topic } },
+    timeoutMs: UPLOAD_TIMEOUT_MS,
+  });
+
+export function uploadAudience(id: string, file: File, fileOptions: FileOptions, options: RequestOptions) {
+  const query = new URLSearchParams(Object.entries(fileOptions).filter(([, value]) => value));
+  // The server detects the format, which browsers only guess from the file's name.
+  const body = file.slice(0, file.size, "application/octet-stream");
+  return request<Upload>("PUT", `${pathOf(id)}/audience?${query}`, { ...options, body, timeoutMs: UPLOAD_TIMEOUT_MS });
+}
+
+export const previewBroadcast = (id: string, cursor: string | undefined, options: RequestOptions) =>
+  request<DryRun>("POST", `${pathOf(id)}/preview`, { ...options, body: { cursor } });
+
+export const renderSample = async (id: string, options: RequestOptions) =>
+  (await request<{ data: SampleRow[] }>("POST", `/admin/api/broadcasts/${encodeURIComponent(id)}/sample`, options))
+    .data;

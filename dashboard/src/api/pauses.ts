@@ -1,0 +1,48 @@
+// Pauses, and what they hold.
+import { get, request, type RequestOptions } from "./client";
+
+export type PauseKind = "all" | "channel" | "provider" | "class" | "template" | "group" | "key" | "workflow";
+
+export interface NewPause {
+  what: PauseKind;
+  name?: string;
+  /** Absent for all tenants. */
+  tenant?: string;
+  /** Also holds the classes that are exempt from pauses. */
+  forced?: boolean;
+  until?: string;
+  why?: string;
+}
+
+export interface Pause extends NewPause {
+  id: string;
+  since: string;
+  by: string;
+  /** The exempt classes. */
+  lets_through?: string[];
+}
+
+export interface ActivePause extends Pause {
+  held: number;
+  held_at_least: boolean;
+  unsent_rows: number;
+}
+
+/** What a pause would hold. `total` is `held` plus `unsent_rows`. */
+export interface Impact {
+  held: number;
+  at_least: boolean;
+  unsent_rows: number;
+  total: number;
+  broadcasts: { id: string; name: string; unsent_rows: number }[];
+  names: Record<string, string>;
+}
+
+export const listPauses = () => get<{ data: ActivePause[]; names: Record<string, string> }>("/admin/api/pauses");
+
+export const measureImpact = (body: NewPause) => request<Impact>("POST", "/admin/api/would-hold", { body });
+
+export const createPause = (body: NewPause, options: RequestOptions) =>
+  request<Pause>("POST", "/v1/pauses", { ...options, body });
+
+export const liftPause = (id: string, options: RequestOptions) => request("DELETE", `/v1/pauses/${id}`, options);
