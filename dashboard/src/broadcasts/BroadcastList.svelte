@@ -1,0 +1,95 @@
+<script lang="ts">
+  import Ban from "@lucide/svelte/icons/ban";
+  import Megaphone from "@lucide/svelte/icons/megaphone";
+  import Pause from "@lucide/svelte/icons/pause";
+  import Play from "@lucide/svelte/icons/play";
+  import Plus from "@lucide/svelte/icons/plus";
+  import { listBroadcasts, type Broadcast } from "../api/broadcasts";
+  import { link } from "../shell/router.svelte";
+  import { can } from "../shell/session.svelte";
+  import Badge from "../ui/Badge.svelte";
+  import Button from "../ui/Button.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import { formatNumber, plural, toMillis } from "../ui/format";
+  import Load from "../ui/Load.svelte";
+  import Menu from "../ui/Menu.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import Progress from "../ui/Progress.svelte";
+  import Table from "../ui/Table.svelte";
+  import Time from "../ui/Time.svelte";
+  import { ACTIONS_COLUMN, type MenuEntry } from "../ui/types";
+  import { abortBroadcast, discardDraft, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
+  import { isDraft, isUnderWay, statusOf, totalRows } from "./labels";
+
+  const load = async () => (await listBroadcasts()).sort((a, b) => toMillis(b.created_at) - toMillis(a.created_at));
+
+  const menu = (broadcast: Broadcast): MenuEntry[] => [
+    broadcast.state === "running" && { label: "Pause", icon: Pause, onselect: () => pauseBroadcast(broadcast) },
+    broadcast.state === "paused" && {
+      label: resumeLabel(broadcast),
+      icon: Play,
+      onselect: () => resumeBroadcast(broadcast),
+    },
+    isUnderWay(broadcast) && { label: "Abort", icon: Ban, danger: true, onselect: () => abortBroadcast(broadcast) },
+    isDraft(broadcast) && { label: "Discard draft", icon: Ban, danger: true, onselect: () => discardDraft(broadcast) },
+  ];
+</script>
+
+{#snippet create()}
+  {#if can("operate")}<Button variant="primary" icon={Plus} href={link("new-broadcast")}>New broadcast</Button>{/if}
+{/snippet}
+
+<PageHeader actions={create} />
+<Load from={load} every={3}>
+  {#snippet children(broadcasts)}
+    <Table
+      label="Broadcasts"
+      columns={["Name", "Status", { label: "Progress", width: "30%" }, "Created", ACTIONS_COLUMN]}
+      rows={broadcasts}
+      key={({ id }) => id}
+      clickable
+    >
+      {#snippet row(broadcast)}
+        {const { id, name, progress } = $derived(broadcast)}
+        {const { label, tone } = $derived(statusOf(broadcast))}
+        {const total = $derived(totalRows(broadcast))}
+        <td class="name"><a href={link("broadcast", id)}>{name}</a><small>{broadcast.class}</small></td>
+        <td><Badge {tone}>{label}</Badge></td>
+        <td>
+          {#if isDraft(broadcast)}
+            <span class="muted">{total ? plural(total, "row") : "No audience yet"}</span>
+          {:else if total}
+            <div class="progress">
+              <span>
+                {formatNumber(progress.walked)} of {formatNumber(total)}
+                {#if progress.refused}<span class="muted">· {formatNumber(progress.refused)} rejected</span>{/if}
+              </span>
+              <Progress label="Progress of {name}" value={progress.walked} max={total} {tone} />
+            </div>
+          {:else}<span class="muted">Nothing sent</span>{/if}
+        </td>
+        <td><Time at={broadcast.created_at} /></td>
+        <td>
+          {#if can("operate")}<Menu label="Actions for {name}" items={menu(broadcast)} />{/if}
+        </td>
+      {/snippet}
+      {#snippet empty()}
+        <EmptyState icon={Megaphone} title="No broadcasts yet">
+          A broadcast sends one message to a topic's subscribers or to everyone in a file.
+        </EmptyState>
+      {/snippet}
+    </Table>
+  {/snippet}
+</Load>
+
+<style>
+  .name {
+    overflow-wrap: anywhere;
+  }
+  .progress {
+    display: grid;
+    gap: 4px;
+    max-width: 220px;
+    font-variant-numeric: tabular-nums;
+  }
+</style>

@@ -1,0 +1,89 @@
+<!-- One broadcast: its remaining setup while it is a draft, and then its progress. -->
+<script lang="ts">
+  import Ban from "@lucide/svelte/icons/ban";
+  import Megaphone from "@lucide/svelte/icons/megaphone";
+  import Pause from "@lucide/svelte/icons/pause";
+  import Play from "@lucide/svelte/icons/play";
+  import { readBroadcast, type Broadcast } from "../api/broadcasts";
+  import StopDialog from "../pauses/StopDialog.svelte";
+  import { link, router } from "../shell/router.svelte";
+  import { can } from "../shell/session.svelte";
+  import Badge from "../ui/Badge.svelte";
+  import Button from "../ui/Button.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
+  import ErrorState from "../ui/ErrorState.svelte";
+  import Menu from "../ui/Menu.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import { Resource } from "../ui/resource.svelte";
+  import Skeleton from "../ui/Skeleton.svelte";
+  import { abortBroadcast, discardDraft, pauseBroadcast, resumeBroadcast, resumeLabel } from "./actions";
+  import BroadcastProgress from "./BroadcastProgress.svelte";
+  import { isDraft, isUnderWay, statusOf } from "./labels";
+  import Setup from "./Setup.svelte";
+
+  const [id = ""] = router.params;
+  const resource: Resource<Broadcast> = new Resource(
+    () => readBroadcast(id),
+    () => pollSeconds,
+  );
+  const broadcast = $derived(resource.value);
+  const isMissing = $derived(resource.error?.status === 404);
+  const pollSeconds: number | undefined = $derived(
+    isMissing || broadcast?.ended_at ? undefined : broadcast?.state === "running" ? 1 : 3,
+  );
+
+  let isStopping = $state(false);
+</script>
+
+<PageHeader title={broadcast?.name ?? "Broadcast"} back={{ label: "Broadcasts", href: link("broadcasts") }}>
+  {#snippet badges()}
+    {#if broadcast}<Badge tone={statusOf(broadcast).tone}>{statusOf(broadcast).label}</Badge>{/if}
+  {/snippet}
+  {#snippet actions()}
+    {#if broadcast && can("operate")}
+      {#if isUnderWay(broadcast) || broadcast.progress.accepted}<Button onclick={() => (isStopping = true)}>
+          Stop…
+        </Button>{/if}
+      {#if broadcast.state === "running"}
+        <Button icon={Pause} onclick={() => pauseBroadcast(broadcast)}>Pause</Button>
+      {:else if broadcast.state === "paused"}
+        <Button variant="primary" icon={Play} onclick={() => resumeBroadcast(broadcast)}>
+          {resumeLabel(broadcast)}
+        </Button>
+      {/if}
+      <Menu
+        label="More actions"
+        items={[
+          isUnderWay(broadcast) && {
+            label: "Abort",
+            icon: Ban,
+            danger: true,
+            onselect: () => abortBroadcast(broadcast),
+          },
+          isDraft(broadcast) && {
+            label: "Discard draft",
+            icon: Ban,
+            danger: true,
+            onselect: () => discardDraft(broadcast),
+          },
+        ]}
+      />
+    {/if}
+  {/snippet}
+</PageHeader>
+{#if isMissing}
+  <EmptyState icon={Megaphone} title="Broadcast not found">
+    It belongs to another tenant or environment, or was deleted to make room for newer ones.
+  </EmptyState>
+{:else}
+  {#if resource.error}<ErrorState message={resource.error.message} onretry={resource.reload} />{/if}
+  {#if broadcast && isDraft(broadcast) && can("operate")}<Setup {broadcast} />
+  {:else if broadcast}<BroadcastProgress {broadcast} />
+  {:else if !resource.error}<Skeleton />{/if}
+{/if}
+{#if isStopping && broadcast}
+  <StopDialog
+    target={{ what: "group", name: id, label: broadcast.name, broadcastId: isUnderWay(broadcast) ? id : undefined }}
+    onclose={() => (isStopping = false)}
+  />
+{/if}

@@ -1,0 +1,80 @@
+<!-- Uploads a file, and shows how it was understood. -->
+<script lang="ts">
+  import Disclosure from "../ui/Disclosure.svelte";
+  import Field from "../ui/Field.svelte";
+  import FileDrop from "../ui/FileDrop.svelte";
+  import Select from "../ui/Select.svelte";
+  import ColumnMapping from "./ColumnMapping.svelte";
+  import type { Draft } from "./draft.svelte";
+  import { FIELDS } from "./mapping";
+
+  let { draft = $bindable(), onchoose }: { draft: Draft; onchoose: (file: File) => void } = $props();
+
+  const DETECT = { value: "", label: "Detect" };
+  const DECIMALS = [DETECT, { value: "point", label: "Point: 1.5" }, { value: "comma", label: "Comma: 1,5" }];
+  const DATE_ORDERS = [DETECT, { value: "dmy", label: "Day first" }, { value: "mdy", label: "Month first" }];
+  const ADDRESS_FIELDS = FIELDS.filter(({ value }) => ["email", "phone", "recipient"].includes(value));
+
+  /** If no column is recognised, the server lists none, so the user has to name one. */
+  const lacksHeader = $derived(!draft.upload && !!draft.error?.errors?.some(({ pointer }) => pointer === "/header"));
+  const named = $derived(draft.columns[0] ?? { name: "", use: "email", variable: "", isEdited: true });
+  const nameColumn = (change: object) => (draft.columns = [{ ...named, ...change }]);
+</script>
+
+<FileDrop
+  label="Audience file"
+  hint="CSV, Excel, JSON or a list of addresses. It needs a column of email addresses, phone numbers or recipient IDs."
+  file={draft.file}
+  busy={draft.isUploading}
+  {onchoose}
+/>
+{#if lacksHeader}
+  <div class="fields">
+    <Field
+      label="Heading of the address column"
+      required
+      bind:value={() => named.name, (name) => nameColumn({ name })}
+    />
+    <Field label="It contains">
+      {#snippet children(control)}
+        <Select {...control} options={ADDRESS_FIELDS} bind:value={() => named.use, (use) => nameColumn({ use })} />
+      {/snippet}
+    </Field>
+  </div>
+{:else if draft.upload && draft.columns.length}<ColumnMapping bind:columns={draft.columns} />{/if}
+{#if draft.file}
+  <Disclosure label="File options">
+    <div class="fields">
+      <Field
+        label="Country of phone numbers"
+        placeholder="Such as SE"
+        maxlength={2}
+        bind:value={draft.options.country}
+      />
+      <Field label="Dates">
+        {#snippet children(control)}<Select
+            {...control}
+            options={DATE_ORDERS}
+            bind:value={draft.options.date_order}
+          />{/snippet}
+      </Field>
+      <Field label="Decimal mark">
+        {#snippet children(control)}<Select
+            {...control}
+            options={DECIMALS}
+            bind:value={draft.options.decimal}
+          />{/snippet}
+      </Field>
+      <Field label="Encoding" placeholder="Detect" bind:value={draft.options.encoding} />
+      <Field label="Excel sheet" placeholder="The first" bind:value={draft.options.sheet} />
+    </div>
+  </Disclosure>
+{/if}
+
+<style>
+  .fields {
+    display: grid;
+    grid-template-columns: repeat(auto-fill, minmax(210px, 1fr));
+    gap: 12px;
+  }
+</style>

@@ -1,0 +1,186 @@
+<!-- The first step: the message and its pace. The server cannot change these later, so editing replaces the draft. -->
+<script lang="ts">
+  import ArrowRight from "@lucide/svelte/icons/arrow-right";
+  import { listBrands } from "../api/brands";
+  import { createBroadcast, readBroadcast, controlBroadcast } from "../api/broadcasts";
+  import { get, newIdempotencyKey, toApiError } from "../api/client";
+  import { listTemplates } from "../api/templates";
+  import { link, navigate, router } from "../shell/router.svelte";
+  import Button from "../ui/Button.svelte";
+  import Card from "../ui/Card.svelte";
+  import { channelLabel } from "../ui/channels";
+  import ErrorState from "../ui/ErrorState.svelte";
+  import Field from "../ui/Field.svelte";
+  import Load from "../ui/Load.svelte";
+  import PageHeader from "../ui/PageHeader.svelte";
+  import Select from "../ui/Select.svelte";
+  import { toast } from "../ui/toast.svelte";
+  import { draftFor } from "./draft.svelte";
+  import { parseData, toRequest } from "./form";
+  import { isDraft, preparing } from "./labels";
+  import MessageFields from "./MessageFields.svelte";
+  import Steps from "./Steps.svelte";
+
+  const MAX_OPTIONS = 500;
+  const CHANNELS = [
+    { value: "", label: "Class default" },
+    ...["email", "sms", "push", "inbox", "chat"].map((value) => ({ value, label: channelLabel(value) })),
+  ];
+  const TIMINGS = [
+    { value: "now", label: "As soon as it is started" },
+    { value: "later", label: "At a set time" },
+    { value: "local", label: "At each recipient's local time" },
+  ] as const;
+
+  const { owner, key: screen } = router;
+  const draft = draftFor(router.params[0]);
+  let isBusy = $state(false);
+  let problem = $state("");
+  /** Submitting the same request again after a failure reuses its idempotency key. */
+  let attempt = { json: "", key: "" };
+
+  async function loadChoices() {
+    const [{ classes }, templates, brands] = await Promise.all([
+      get<{ classes: string[] }>("/admin/api/choices"),
+      listTemplates(MAX_OPTIONS),
+      listBrands(MAX_OPTIONS),
+    ]);
+    return {
+      classes: classes.filter((name) => name !== "code"),
+      templates,
+      brands: [{ value: "", label: "Default" }, ...brands.map(({ id, name }) => ({ value: id, label: name }))],
+    };
+  }
+
+  async function discard(id: string, why: string) {
+    try {
+      if (isDraft(await readBroadcast(id))) await controlBroadcast(id, "abort", { why, owner });
+    } catch (error) {
+      return `The earlier draft could not be discarded: ${toApiError(error).message}`;
+    }
+    return "";
+  }
+
+  async function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    if (draft.form.source === "template" && parseData(draft.form.data) === null) {
+      problem = "The data for all rows is not a valid JSON object.";
+      return;
+    }
+    [isBusy, problem] = [true, ""];
+    try {
+      const request = toRequest(draft.form);
+      const json = JSON.stringify(request);
+      let [{ id }, warning] = [draft, ""];
+      if (!id || json !== draft.createdWith) {
+        if (attempt.json !== json) attempt = { json, key: newIdempotencyKey() };
+        const why = preparing(request.name);
+        const created = await createBroadcast(request, { why, owner, key: attempt.key });
+        if (id) warning = await discard(id, why);
+        [id, draft.id, draft.createdWith] = [created.id, created.id, json];
+      }
+      if (router.key === screen) navigate(link("broadcast", id), { replace: true });
+      toast(warning, "danger");
+    } catch (error) {
+      problem = toApiError(error).message;
+    }
+    isBusy = false;
+  }
+</script>
+
+<PageHeader title="New broadcast" back={{ label: "Broadcasts", href: link("broadcasts") }} />
+<Steps current="Message" />
+<Load from={loadChoices}>
+  {#snippet children({ classes, templates, brands })}
+    <form class="stack" {onsubmit}>
+      <div class="split">
+        <Card title="Message">
+          <Field
+            label="Name"
+            hint="Only your team sees it."
+            placeholder="Spring sale"
+            required
+            maxlength={255}
+            bind:value={draft.form.name}
+          />
+          <MessageFields bind:form={draft.form} {templates} />
+        </Card>
+        <Card title="Delivery">
+          <div class="pair">
+            <Field label="Class">
+              {#snippet children(control)}<Select
+                  {...control}
+                  required
+                  options={classes}
+                  bind:value={draft.form.class}
+                />{/snippet}
+            </Field>
+            <Field label="Channel">
+              {#snippet children(control)}<Select
+                  {...control}
+                  options={CHANNELS}
+                  bind:value={draft.form.channel}
+                />{/snippet}
+            </Field>
+          </div>
+          {#if brands.length > 1}
+            <Field label="Brand">
+              {#snippet children(control)}<Select
+                  {...control}
+                  options={brands}
+                  bind:value={draft.form.brand}
+                />{/snippet}
+            </Field>
+          {/if}
+          <Field
+            label="Canary size"
+            hint="Pauses after this many rows, so that you can check them before the rest goes out."
+            type="number"
+            min={1}
+            max={1_000_000}
+            placeholder="No canary"
+            bind:value={draft.form.canary}
+          />
+          <Field
+            label="Rows per minute"
+            type="number"
+            min={1}
+            placeholder="No limit"
+            bind:value={draft.form.rowsPerMinute}
+          />
+          <Field label="Send">
+            {#snippet children(control)}<Select
+                {...control}
+                options={TIMINGS}
+                bind:value={draft.form.timing}
+              />{/snippet}
+          </Field>
+          {#if draft.form.timing !== "now"}
+            <Field
+              label="Date and time"
+              hint={draft.form.timing === "local"
+                ? "Your time zone applies to recipients who have none."
+                : "In your time zone."}
+              type="datetime-local"
+              required
+              bind:value={draft.form.sendAt}
+            />
+          {/if}
+        </Card>
+      </div>
+      {#if problem}<ErrorState message={problem} />{/if}
+      <div class="row spread">
+        <small>Nothing is sent until you start it in the last step.</small>
+        <Button type="submit" variant="primary" busy={isBusy}>Continue <ArrowRight size={15} /></Button>
+      </div>
+    </form>
+  {/snippet}
+</Load>
+
+<style>
+  .pair {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(150px, 1fr));
+    gap: 16px 12px;
+  }
+</style>

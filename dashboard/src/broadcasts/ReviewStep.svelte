@@ -1,0 +1,117 @@
+<!-- The last step: a preview, a dry run, and the start. -->
+<script lang="ts">
+  import Send from "@lucide/svelte/icons/send";
+  import { onMount, untrack } from "svelte";
+  import type { Broadcast, Upload } from "../api/broadcasts";
+  import { router } from "../shell/router.svelte";
+  import Button from "../ui/Button.svelte";
+  import Callout from "../ui/Callout.svelte";
+  import Card from "../ui/Card.svelte";
+  import Checkbox from "../ui/Checkbox.svelte";
+  import ErrorState from "../ui/ErrorState.svelte";
+  import { formatNumber, plural } from "../ui/format";
+  import Progress from "../ui/Progress.svelte";
+  import Skeleton from "../ui/Skeleton.svelte";
+  import Stat from "../ui/Stat.svelte";
+  import { startBroadcast } from "./actions";
+  import { DryRunner } from "./dry-run.svelte";
+  import RowProblems from "./RowProblems.svelte";
+  import Sample from "./Sample.svelte";
+  import Settings from "./Settings.svelte";
+  import UploadWarnings from "./UploadWarnings.svelte";
+
+  let { broadcast, upload, onback }: { broadcast: Broadcast; upload?: Upload; onback: () => void } = $props();
+
+  /** A dry run renders every row, so the rest of a large audience is checked only on request. */
+  const AUTOMATIC_PAGES = 5;
+  const COUNTS = [
+    ["quiet", "Will wait for quiet hours"],
+    ["capped", "Over a frequency cap"],
+    ["scheduled", "Scheduled for later"],
+    ["suppressed", "Opted out or suppressed"],
+    ["repeats", "Duplicates"],
+    ["no_address", "No address"],
+    ["refused", "Rejected"],
+  ] as const;
+
+  const dryRun = new DryRunner(
+    untrack(() => broadcast.id),
+    router.owner,
+  );
+  onMount(() => {
+    void dryRun.run(AUTOMATIC_PAGES);
+    return dryRun.stop;
+  });
+
+  let acceptsDamage = $state(false);
+
+  const { result } = $derived(dryRun);
+  const { rows = 0, canary } = $derived(broadcast);
+  const sendsNothing = $derived(!!result && !result.next_cursor && !result.sendable);
+  const isBlocked = $derived(sendsNothing || (!!upload?.damage && !acceptsDamage));
+</script>
+
+{#if upload}<UploadWarnings {upload} />{/if}
+<div class="split">
+  <Sample {broadcast} />
+  <div class="stack">
+    <Card title="Dry run">
+      {#if result}
+        <Stat
+          label="Will be sent"
+          value={formatNumber(result.sendable)}
+          note={result.next_cursor
+            ? `Of the first ${plural(result.rows, "row")}. There are ${formatNumber(rows)}.`
+            : `Of ${plural(result.rows, "row")}`}
+          plain
+        />
+        <Progress
+          label="Share of the checked rows that will be sent"
+          value={result.sendable}
+          max={result.rows}
+          tone="success"
+        />
+        <dl class="facts">
+          {#each COUNTS.filter(([count]) => result[count]) as [count, label] (count)}
+            <dt>{label}</dt>
+            <dd>{formatNumber(result[count])}</dd>
+          {/each}
+          {#if broadcast.bad_rows}
+            <dt>Skipped in the file</dt>
+            <dd>{formatNumber(broadcast.bad_rows)}</dd>
+          {/if}
+          <Settings {broadcast} />
+        </dl>
+        {#if result.next_cursor && !dryRun.error}
+          <Button onclick={() => (dryRun.isRunning ? dryRun.stop() : dryRun.run())}>
+            {dryRun.isRunning ? "Stop checking" : "Check all rows"}
+          </Button>
+        {/if}
+      {:else if !dryRun.error}<Skeleton />{/if}
+      {#if dryRun.error}<ErrorState message={dryRun.error} onretry={() => dryRun.run(AUTOMATIC_PAGES)} />{/if}
+    </Card>
+    {#if sendsNothing}<Callout tone="danger">No row would be sent. Correct the audience or the message.</Callout>{/if}
+    {#if upload?.damage}<Checkbox label="Start although the file looks damaged" bind:checked={acceptsDamage} />{/if}
+    <div class="row spread">
+      <Button onclick={onback}>Back</Button>
+      <Button variant="primary" icon={Send} disabled={isBlocked} onclick={() => startBroadcast(broadcast)}>
+        {canary && canary < rows ? `Send a canary of ${formatNumber(canary)}` : "Start broadcast"}
+      </Button>
+    </div>
+  </div>
+</div>
+{#if result}<RowProblems
+    title="Rows that will not be sent"
+    problems={result.problems}
+    total={result.refused + result.no_address}
+  />{/if}
+
+<style>
+  .facts {
+    grid-template-columns: auto minmax(0, 1fr);
+    text-align: end;
+    :global(dt) {
+      text-align: start;
+    }
+  }
+</style>

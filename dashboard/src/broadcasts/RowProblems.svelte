@@ -1,0 +1,32 @@
+<!-- The first rows that have a problem. `total` is the number of all such rows. -->
+<script lang="ts">
+  import type { RowProblem } from "../api/broadcasts";
+  import Card from "../ui/Card.svelte";
+  import { formatNumber } from "../ui/format";
+  import Table from "../ui/Table.svelte";
+
+  let { title, problems = [], total = 0 }: { title: string; problems?: RowProblem[]; total?: number } = $props();
+</script>
+
+{#if problems.length}
+  <Card
+    {title}
+    description={total > problems.length ? `The first ${problems.length} of ${formatNumber(total)}.` : undefined}
+    plain
+  >
+    <Table label={title} columns={[{ label: "Row", width: "110px" }, "Field", "Problem"]} rows={problems}>
+      {#snippet row({ line, field, detail })}
+        <td class="nowrap">Line {line}</td>
+        <td>{field ?? "–"}</td>
+        <td>{detail}</td>
+      {/snippet}
+    </Table>
+  </Card>
+{/if}
+
+<style>
+  td:not(:first-child) {
+    min-width: 110px;
+    overflow-wrap: anywhere;
+  }
+</style>

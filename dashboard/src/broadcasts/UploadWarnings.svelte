@@ -1,0 +1,26 @@
+<!-- What the server found suspicious in a file. -->
+<script lang="ts">
+  import type { Upload } from "../api/broadcasts";
+  import Callout from "../ui/Callout.svelte";
+  import { plural } from "../ui/format";
+
+  let { upload }: { upload: Upload } = $props();
+  const { damage, warnings = [], perhaps = [] } = $derived(upload);
+</script>
+
+{#if damage}
+  <Callout tone="danger" title="The file looks damaged, so other rows may be wrong too">
+    Line {damage.line}: {damage.field}
+    {damage.detail}.
+  </Callout>
+{/if}
+{#if warnings.length || perhaps.length}
+  <Callout tone="warning">
+    {#each perhaps as { column, meant }, index (index)}<p>
+        The column “{column}” may be a misspelling of “{meant}”.
+      </p>{/each}
+    {#each warnings as { column, detail, line, rows }, index (index)}
+      <p>{plural(rows, "row")}, from line {line}: {column} {detail}.</p>
+    {/each}
+  </Callout>
+{/if}

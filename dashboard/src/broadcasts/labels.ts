@@ -1,0 +1,40 @@
+// A broadcast's state and settings in words.
+import type { Broadcast } from "../api/broadcasts";
+import { toMillis } from "../ui/format";
+import type { Tone } from "../ui/types";
+
+export const isDraft = ({ state }: Broadcast): boolean => state === "draft" || state === "ready";
+
+export const isUnderWay = ({ state }: Broadcast): boolean => state === "running" || state === "paused";
+
+/** The server forgets the audience's size when a broadcast ends. */
+export const totalRows = ({ rows, progress }: Broadcast): number => rows ?? progress.walked + progress.left;
+
+export function statusOf({ state, why, starts_at }: Broadcast): { label: string; tone: Tone } {
+  switch (state) {
+    case "draft":
+    case "ready":
+      return { label: "Draft", tone: "neutral" };
+    case "running":
+      return { label: starts_at && toMillis(starts_at) > Date.now() ? "Scheduled" : "Sending", tone: "info" };
+    case "paused":
+      return { label: why === "canary" ? "Canary sent" : "Paused", tone: "warning" };
+    case "done":
+      return { label: "Finished", tone: "success" };
+    case "aborted":
+      return { label: "Aborted", tone: "neutral" };
+  }
+}
+
+/** Why a broadcast is paused or aborted, unless someone simply asked for it. */
+export const HALT_REASONS: Partial<Record<NonNullable<Broadcast["why"]>, string>> = {
+  canary: "It paused after the canary. Check those messages, and then send to the rest or stop it.",
+  cancelled: "It was halted because its messages were cancelled.",
+  rows_lost: "The store lost some of its rows. Upload the audience again with the API or the command line.",
+  restored:
+    "It paused after a restore from a backup. Rows sent since the backup would be sent again, so check your providers' records before you resume.",
+  left_alone: "It was aborted because nobody touched it for 30 days.",
+};
+
+/** The audit log's reason for the steps before the start, which the user is not asked about. */
+export const preparing = (name: string): string => `Preparing the broadcast "${[...name].slice(0, 80).join("")}"`;

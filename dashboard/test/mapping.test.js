@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { importSource } from "./import-source.js";
+
+const { formatMapping, mergeColumns } = await importSource("broadcasts/mapping.ts");
+
+test("renamed and ignored columns keep their place, and only they are sent", () => {
+  const [email, first, notes] = mergeColumns(
+    [],
+    [
+      { name: "E-mail", field: "email" },
+      { name: "Förnamn", variable: "förnamn" },
+      { name: "Notes, internal", variable: "notes_internal" },
+    ],
+  );
+  const edited = [email, { ...first, variable: "name", isEdited: true }, { ...notes, use: "ignore", isEdited: true }];
+  assert.equal(formatMapping(edited), "Förnamn=data.name,Notes  internal=ignore");
+  const understood = [
+    { name: "E-mail", field: "email" },
+    { name: "name", variable: "name" },
+  ];
+  assert.deepEqual(mergeColumns(edited, understood), edited);
+});
