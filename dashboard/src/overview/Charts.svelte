@@ -1,0 +1,78 @@
+<!-- The totals and charts of one period, for all messages or for one channel, provider or template. -->
+<script lang="ts">
+  import X from "@lucide/svelte/icons/x";
+  import type { Mark } from "../api/history";
+  import type { Outcomes } from "../api/outcomes";
+  import { router, withQuery } from "../shell/router.svelte";
+  import Button from "../ui/Button.svelte";
+  import Callout from "../ui/Callout.svelte";
+  import Card from "../ui/Card.svelte";
+  import { formatNumber } from "../ui/format";
+  import Stat from "../ui/Stat.svelte";
+  import TimeChart from "../ui/TimeChart.svelte";
+  import Breakdown from "./Breakdown.svelte";
+  import { DIMENSIONS, formatLatency, formatRate, groupLabel, OUTCOMES } from "./labels";
+
+  let { outcomes, marks }: { outcomes: Outcomes; marks: Mark[] } = $props();
+
+  const dimension = $derived(DIMENSIONS.find(({ value }) => value === router.query.by)?.value ?? "channels");
+  const filter = $derived(
+    DIMENSIONS.flatMap(({ value, label }) =>
+      outcomes[value]
+        .filter(({ name }) => `${value}/${name}` === router.query.only)
+        .map((group) => ({ group, text: `${label}: ${groupLabel(value, group.name)}` })),
+    )[0],
+  );
+  const group = $derived(filter?.group ?? outcomes.all);
+  const { totals } = $derived(group);
+  const axis = $derived({
+    from: outcomes.from,
+    stepMs: outcomes.step_ms,
+    marks: marks.map(({ at, why }) => ({ at, text: why })),
+  });
+</script>
+
+{#if router.query.only}
+  <Callout tone="info">
+    {filter ? `Showing only ${filter.text}` : "The filter matches nothing in this period, so all messages are shown."}
+    {#snippet actions()}<Button size="sm" icon={X} href={withQuery({ only: "" })}>Clear filter</Button>{/snippet}
+  </Callout>
+{/if}
+<div class="stats">
+  {#each OUTCOMES as { value, label } (value)}
+    {const share = $derived(totals.sent ? `${formatRate(totals[value], totals.sent)} of sent` : "")}
+    <Stat
+      {label}
+      value={formatNumber(totals[value])}
+      note={value === "sent" ? "Accepted by a provider" : value === "failed" ? "Could not be sent" : share}
+    />
+  {/each}
+  <Stat
+    label="Median latency"
+    value={formatLatency(totals.p50_ms)}
+    note={totals.p95_ms === null ? "" : `p95 ${formatLatency(totals.p95_ms)}`}
+  />
+</div>
+<div class="split">
+  <Card title="Messages" description="All tenants. Deliveries and complaints come from receipts.">
+    <TimeChart
+      label="Messages"
+      series={OUTCOMES.map(({ value, label, color }) => ({ label, color, values: group[value] }))}
+      empty="No messages in this period"
+      {...axis}
+    />
+  </Card>
+  <Card title="Latency" description="Until a provider accepts the message.">
+    <TimeChart
+      label="Latency"
+      series={[
+        { label: "Median", color: 1, values: group.p50_ms },
+        { label: "p95", color: 5, values: group.p95_ms },
+      ]}
+      format={formatLatency}
+      empty="No messages in this period"
+      {...axis}
+    />
+  </Card>
+</div>
+<Breakdown {outcomes} {dimension} />

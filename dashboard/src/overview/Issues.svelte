@@ -1,0 +1,72 @@
+<!-- The problems that need attention. Each leads to the screen that helps. -->
+<script lang="ts">
+  import ChevronRight from "@lucide/svelte/icons/chevron-right";
+  import CircleAlert from "@lucide/svelte/icons/circle-alert";
+  import CircleCheck from "@lucide/svelte/icons/circle-check";
+  import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
+  import { live } from "../shell/live.svelte";
+  import { link } from "../shell/router.svelte";
+  import { healthIssues } from "./health";
+
+  const issues = $derived(healthIssues(live.snapshot));
+</script>
+
+{#if issues.length}
+  <ul aria-label="Needs attention">
+    {#each issues as { tone, text, to }, index (index)}
+      <li data-row data-tone={tone}>
+        <a href={link(...to)}>
+          {#if tone === "danger"}<CircleAlert size={16} />{:else}<TriangleAlert size={16} />{/if}
+          <span><span class="sr-only">{tone === "danger" ? "Urgent:" : "Warning:"}</span> {text}</span>
+          <ChevronRight size={15} />
+        </a>
+      </li>
+    {/each}
+  </ul>
+{:else}<p class="muted" data-tone="success"><CircleCheck size={16} />Nothing needs attention.</p>{/if}
+
+<style>
+  ul {
+    margin: 0;
+    padding: 0;
+    overflow: hidden;
+    border: 1px solid var(--border);
+    border-radius: var(--radius-lg);
+    background: var(--surface);
+    list-style: none;
+  }
+  li + li {
+    border-top: 1px solid var(--border);
+  }
+  a,
+  p {
+    display: flex;
+    gap: 10px;
+    font-size: var(--text-sm);
+    > :global(svg) {
+      margin-top: 2px;
+      color: var(--muted);
+    }
+    > :global(svg:first-child) {
+      color: var(--tone);
+    }
+  }
+  a {
+    position: relative;
+    padding: 10px 14px;
+    outline-offset: -2px;
+    color: inherit;
+    text-decoration: none;
+    [data-tone="danger"] > & {
+      background: color-mix(in srgb, var(--tone) 6%, var(--surface));
+      font-weight: 500;
+    }
+    li > &:hover {
+      background: var(--hover);
+    }
+    > span {
+      flex: 1;
+      overflow-wrap: anywhere;
+    }
+  }
+</style>

@@ -1,0 +1,129 @@
+// What needs an operator's attention, derived from the live snapshot.
+import { countersBelow, sumCounters } from "../api/counters";
+import { activeNodes, isSilent, STUCK_AFTER_MS, type Snapshot } from "../api/live";
+import { describePause } from "../pauses/labels";
+import { providerStatuses, queueStatuses, type ProviderStatus } from "../providers/status";
+import { formatDuration, formatNumber, plural } from "../ui/format";
+
+export interface HealthIssue {
+  tone: "danger" | "warning";
+  text: string;
+  /** The arguments of `link` for the screen that helps. */
+  to: [string, ...string[]];
+}
+
+const DAY_MS = 86_400_000;
+const CERTIFICATE_NOTICE_MS = 14 * DAY_MS;
+const MAX_NAMED_PAUSES = 3;
+/** Failures and rejections are reported once they are this share of all. */
+const NOTABLE_SHARE = 0.05;
+const BAD_ENDINGS = { failed: "failed", bounced: "bounced", expired: "expired", unknown: "had an unknown outcome" };
+
+const danger = (text: string, ...to: HealthIssue["to"]): HealthIssue => ({ tone: "danger", text, to });
+const warning = (text: string, ...to: HealthIssue["to"]): HealthIssue => ({ tone: "warning", text, to });
+
+/** The store keeps its findings for a long time, but one is an issue only for a day after the last time it names. */
+function isRecent(finding: string, now: number): boolean {
+  const time = finding.match(/[\d-]{10} [\d:]{8}(?= UTC)/g)?.at(-1);
+  return !time || Date.parse(`${time.replace(" ", "T")}Z`) >= now - DAY_MS;
+}
+
+function* storeIssues({ now, read_at, away, unfit, findings, restored_at, held_back }: Snapshot) {
+  if (away) {
+    const age = read_at ? `The figures here are ${formatDuration(now - read_at)} old.` : "There are no figures yet.";
+    yield danger(`The store is not responding. ${age}`, "nodes");
+  }
+  if (unfit.length) yield danger(`The store is rejecting writes: ${unfit[0]}`, "nodes");
+  const recent = findings.filter((finding) => isRecent(finding, now));
+  if (recent.some((finding) => finding.includes("lost"))) {
+    yield danger("The store lost its latest writes, for example in a failover. Notifications may be lost.", "nodes");
+  } else if (recent[0]) yield danger(recent[0], "nodes");
+  if (restored_at) {
+    yield danger(`${plural(held_back, "message is", "messages are")} on hold after a restore from a backup.`, "nodes");
+  }
+}
+
+function* nodeIssues(snapshot: Snapshot) {
+  const consequences = { worker: "nothing is sent", scheduler: "scheduled work does not run" };
+  for (const [role, consequence] of Object.entries(consequences)) {
+    if (!snapshot.away && !activeNodes(snapshot).some(({ roles }) => roles.includes(role))) {
+      yield danger(`No node has the ${role} role, so ${consequence}.`, "nodes");
+    }
+  }
+  for (const { node, at } of snapshot.nodes.filter((node) => isSilent(snapshot, node))) {
+    yield warning(`Node ${node} has not reported for ${formatDuration(snapshot.now - at)}.`, "nodes");
+  }
+  if (snapshot.recent.overflow) yield warning("There are too many counters, so some charts are incomplete.", "nodes");
+}
+
+function* providerIssues(provider: ProviderStatus, now: number) {
+  const { name, circuit, override, waiting, oldestDueMs, calls, accepted, certificateExpiresAt } = provider;
+  if (circuit) {
+    const backlog = plural(waiting, "message is", "messages are");
+    const text = `Provider ${name} is ${circuit.service ? "partly " : ""}stopped: ${circuit.hint}. ${backlog} waiting.`;
+    yield (circuit.service ? warning : danger)(text, "providers");
+  } else {
+    if (oldestDueMs > STUCK_AFTER_MS) {
+      yield warning(`Messages for provider ${name} are up to ${formatDuration(oldestDueMs)} late.`, "providers");
+    }
+    if ((calls >= 10 || (calls >= 3 && !accepted)) && accepted < calls * 0.8) {
+      const share = `${formatNumber(accepted)} of ${formatNumber(calls)} calls`;
+      yield warning(`Provider ${name} accepted only ${share} in the last 15 minutes.`, "providers");
+    }
+  }
+  if (override.diverted) yield warning(`Provider ${name} is diverted, so others send its messages.`, "providers");
+  if (override.rate) {
+    yield warning(`Provider ${name} is limited to ${plural(override.rate, "call")} per second.`, "providers");
+  }
+  if (certificateExpiresAt && certificateExpiresAt < now + CERTIFICATE_NOTICE_MS) {
+    const when =
+      certificateExpiresAt > now ? `expires in ${formatDuration(certificateExpiresAt - now)}` : "has expired";
+    yield warning(`The certificate of provider ${name} ${when}.`, "providers");
+  }
+}
+
+function* queueIssues(snapshot: Snapshot) {
+  for (const { side, name, trouble, paused } of queueStatuses(snapshot)) {
+    if (trouble) yield danger(`Event ${side} ${name} has a problem: ${trouble}.`, "queues");
+    else if (paused) yield warning(`Event ${side} ${name} is paused.`, "queues");
+  }
+}
+
+function* trafficIssues({ recent, parked }: Snapshot) {
+  for (const [state, verb] of Object.entries(BAD_ENDINGS)) {
+    const count = sumCounters(recent, `end/${state}`);
+    if (count >= 3 && count >= sumCounters(recent, "end") * NOTABLE_SHARE) {
+      yield warning(`${formatNumber(count)} messages ${verb} in the last 15 minutes.`, "activity", state);
+    }
+  }
+  const refused = sumCounters(recent, "refused");
+  if (refused >= 10 && refused >= sumCounters(recent, "in") * NOTABLE_SHARE) {
+    yield warning(`${formatNumber(refused)} API requests were rejected in the last 15 minutes.`, "activity", "refused");
+  }
+  const dead = sumCounters(recent, ...countersBelow(recent, "event").map(([source]) => `event/${source}/dead_letter`));
+  if (dead) yield warning(`${plural(dead, "event")} could not be accepted in the last 15 minutes.`, "dead-letters");
+  if (parked) {
+    const subject = plural(parked, "message is parked and needs", "messages are parked and need");
+    yield warning(`${subject} a decision.`, "dead-letters");
+  }
+}
+
+function* pauseIssues({ pauses }: Snapshot) {
+  if (!pauses.length) return;
+  const named = pauses.slice(0, MAX_NAMED_PAUSES).map(describePause);
+  if (pauses.length > named.length) named.push(`${pauses.length - named.length} more`);
+  yield warning(`Sending is paused for ${new Intl.ListFormat("en").format(named)}.`, "pauses");
+}
+
+/** The most serious issue is first. */
+export function healthIssues(snapshot: Snapshot): HealthIssue[] {
+  const issues = [
+    ...storeIssues(snapshot),
+    ...nodeIssues(snapshot),
+    ...providerStatuses(snapshot).flatMap((provider) => [...providerIssues(provider, snapshot.now)]),
+    ...queueIssues(snapshot),
+    ...trafficIssues(snapshot),
+    ...pauseIssues(snapshot),
+  ];
+  return issues.sort((a, b) => Number(b.tone === "danger") - Number(a.tone === "danger"));
+}

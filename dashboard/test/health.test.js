@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { importSource } from "./import-source.js";
+
+const { healthIssues } = await importSource("overview/health.ts");
+
+const NOW = Date.UTC(2026, 5, 15, 12);
+const NODE = {
+  node: "node-1",
+  roles: "api,worker,scheduler",
+  at: NOW,
+  counters: {},
+  over_ms: 3000,
+  lasting: { paces: {}, certificates: {} },
+  circuits: [],
+  flows: [],
+};
+const HEALTHY = {
+  now: NOW,
+  read_at: NOW,
+  unfit: [],
+  findings: [],
+  lanes: [],
+  recent: {},
+  nodes: [NODE],
+  orders: {},
+  providers: { mail: "email" },
+  pauses: [],
+};
+
+const issuesOf = (changes) => healthIssues({ ...HEALTHY, ...changes }).map(({ tone, to }) => `${tone} ${to.join("/")}`);
+
+test("a few failures among many messages are not an issue", () => {
+  assert.deepEqual(issuesOf({ recent: { "end/accepted": 1000, "end/failed": 3 } }), []);
+  assert.deepEqual(issuesOf({ recent: { "end/accepted": 10, "end/failed": 3 } }), ["warning activity/failed"]);
+});
+
+test("urgent issues come first, and an open circuit hides the backlog that it causes", () => {
+  const lanes = [{ provider: "mail", waiting: 6, oldest_due: NOW - 600_000 }];
+  const nodes = [
+    { ...NODE, node: "node-2", at: NOW - 60_000 },
+    { ...NODE, circuits: [{ provider: "mail", hint: "the provider is unreachable" }] },
+  ];
+  assert.deepEqual(issuesOf({ lanes }), ["warning providers"]);
+  assert.deepEqual(issuesOf({ lanes, nodes }), ["danger providers", "warning nodes"]);
+});
+
+test("nodes are not reported missing while the store is unavailable", () => {
+  assert.deepEqual(issuesOf({ nodes: [] }), ["danger nodes", "danger nodes"]);
+  assert.deepEqual(issuesOf({ nodes: [], away: "timeout" }), ["danger nodes"]);
+});
+
+test("a store's finding is an issue for a day", () => {
+  assert.deepEqual(issuesOf({ findings: ["possibly lost until 2026-06-14 13:00:00 UTC"] }), ["danger nodes"]);
+  assert.deepEqual(issuesOf({ findings: ["possibly lost until 2026-06-14 11:00:00 UTC"] }), []);
+});
