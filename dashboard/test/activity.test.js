@@ -8,7 +8,11 @@ const { findDuplicates } = await importSource("activity/detail/duplicates.ts");
 const { headlineOf } = await importSource("activity/detail/outcome.ts");
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
-const row = (id, state, ended, created_at = "2026-01-01T11:59:00Z") => ({ id, created_at, deliveries: [{ state, ended }] });
+const row = (id, state, ended, created_at = "2026-01-01T11:59:00Z") => ({
+  id,
+  created_at,
+  deliveries: [{ state, ended }],
+});
 
 /** A server that gives these answers in turn, and records the requests as they would be sent. */
 function serverWith(...answers) {
@@ -44,7 +48,10 @@ test("the tail reads again only the rows that can change, and keeps its place", 
 });
 
 test("what arrives while empty pages are skipped is found by the next poll", async () => {
-  const { list, requests } = serverWith({ head: "a", next_cursor: "1" }, { head: "b", data: [row("z", "failed", true)] });
+  const { list, requests } = serverWith(
+    { head: "a", next_cursor: "1" },
+    { head: "b", data: [row("z", "failed", true)] },
+  );
   const page = await loadFeedPage(list, { group: "g" }, { now: NOW });
   assert.deepEqual(requests, [{ group: "g" }, { group: "g", cursor: "1" }]);
   assert.deepEqual([page.head, page.rows.length], ["a", 1]);
@@ -59,10 +66,14 @@ test("a delivery that may have arrived is never called unsent", () => {
 
 test("a retry counts as a second copy only after an outcome that stayed unknown", () => {
   const verdicts = (...timeline) =>
-    findDuplicates({ deliveries: [{ timeline, slot: "email", may_have_arrived: true }] }, [], String).map(({ verdict }) => verdict);
+    findDuplicates({ deliveries: [{ timeline, slot: "email", may_have_arrived: true }] }, [], String).map(
+      ({ verdict }) => verdict,
+    );
   const attempt = (outcome) => ({ what: "attempt", outcome });
   assert.deepEqual(verdicts(attempt("not_accepted"), attempt("accepted")), []);
   assert.deepEqual(verdicts(attempt("unknown"), { what: "looked_up", found: false }, attempt("accepted")), []);
   assert.deepEqual(verdicts(attempt("unknown"), attempt("accepted")), ["Resent after an unknown outcome"]);
-  assert.deepEqual(verdicts(attempt("unknown"), { what: "sent_again", by: "ada" }, attempt("accepted")), ["Sent again"]);
+  assert.deepEqual(verdicts(attempt("unknown"), { what: "sent_again", by: "ada" }, attempt("accepted")), [
+    "Sent again",
+  ]);
 });

@@ -47,7 +47,11 @@
           <small>{owner}</small>
         </td>
         <td>{subjectLabel(notification)}<small>{contextLabel(notification)}</small></td>
-        <td><StatusBadge state={delivery?.state ?? notification.state} /><small>{delivery && reasonLabel(delivery)}</small></td>
+        <td>
+          <StatusBadge state={delivery?.state ?? notification.state} /><small>
+            {delivery && reasonLabel(delivery)}
+          </small>
+        </td>
         <td class="muted"><Time at={due} /></td>
       {/snippet}
     </Table>

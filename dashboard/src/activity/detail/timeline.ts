@@ -35,9 +35,9 @@ const repeatsTheAttempt = ({ what, state }: TimelineEntry) => what === "ended" &
 
 /** Duplicate requests belong to the notification, so they appear in each of its deliveries. */
 export function entriesOf(notification: Notification, delivery: Delivery, { repeats }: Diagnostics): TimelineEntry[] {
-  const own = (delivery.timeline ?? []).filter((entry) => !repeatsTheAttempt(entry)).map((entry) =>
-    entry.what === "received" ? { ...entry, by: notification.asked_by } : entry,
-  );
+  const own = (delivery.timeline ?? [])
+    .filter((entry) => !repeatsTheAttempt(entry))
+    .map((entry) => (entry.what === "received" ? { ...entry, by: notification.asked_by } : entry));
   const duplicates = repeats.map(({ at, hop, by }) => ({ at, what: "duplicate", via: hop, by }));
   return [...own, ...duplicates].sort((a, b) => toMillis(a.at) - toMillis(b.at));
 }
