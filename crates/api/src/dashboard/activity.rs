@@ -9,7 +9,7 @@ use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::NotificationId;
-use belfry_service::request::fields::{ObjectReader, Problems};
+use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use serde::Serialize;
 use serde_json::json;
 
@@ -23,8 +23,9 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanRead};
 use crate::state::SharedApi;
 
-/// The fields of a live tail: the newest notification when the client last asked, and the rows to read again.
-const TAIL_FIELDS: &[&str] = &["head", "refresh"];
+/// The fields that the API's search lacks: a filter, the newest notification when a live tail last asked, and the rows
+/// to read again.
+const ACTIVITY_FIELDS: &[&str] = &["provider", "head", "refresh"];
 
 struct ActivityRequest {
     query: SearchQuery,
@@ -61,6 +62,11 @@ fn parse_ids(object: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems)
     ids
 }
 
+/// Whether the query filters on something that changes after a notification is accepted.
+const fn can_start_to_match(query: &SearchQuery) -> bool {
+    query.state.is_some() || query.provider.is_some() || query.provider_ref.is_some()
+}
+
 pub(super) async fn list(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -70,16 +76,17 @@ pub(super) async fn list(
 ) -> Result<Json<ActivityPage>, Problem> {
     let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
         let is_for_any_role =
-            |name: &str| name == "asked_by" || LIST_PARAMETERS.contains(&name) || TAIL_FIELDS.contains(&name);
+            |name: &str| name == "asked_by" || LIST_PARAMETERS.contains(&name) || ACTIVITY_FIELDS.contains(&name);
+        let provider = object.text("provider", single_line(255), problems);
         Some(ActivityRequest {
-            query: parse_search(&api, &auth.caller, object, problems),
+            query: SearchQuery { provider, ..parse_search(&api, &auth.caller, object, problems) },
             other_address_hashes: other_address_hashes(&api, object),
             has_support_filter: object.members().any(|(name, _)| !is_for_any_role(name)),
             known_head: object.get("head").and_then(|node| node.text()).map(str::to_owned),
             refresh_ids: parse_ids(object, "refresh", problems),
         })
     };
-    let request = api.parse_fields(request, &[SEARCH_FIELDS, TAIL_FIELDS].concat(), parse).await?;
+    let request = api.parse_fields(request, &[SEARCH_FIELDS, ACTIVITY_FIELDS].concat(), parse).await?;
     if request.has_support_filter && !session.permissions.contains(&DashboardPermission::Support) {
         let detail = "Your role does not allow searching by recipient, address or external id.";
         admin.audit_denial(DeniedActor::User(&session.name), "POST /admin/api/activity", detail).await;
@@ -89,8 +96,7 @@ pub(super) async fn list(
     // Read before the page, so that a notification that arrives in between changes the next head.
     let newest = api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered() })).await?;
     let head = newest.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
-    // An old notification can enter a state, but can start to match no other filter.
-    let is_unchanged = request.known_head.as_ref() == Some(&head) && request.query.state.is_none();
+    let is_unchanged = request.known_head.as_ref() == Some(&head) && !can_start_to_match(&request.query);
     let page = if is_unchanged {
         NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
     } else {

@@ -31,6 +31,8 @@ pub struct SearchQuery {
     /// Classes to exclude.
     pub excluded_classes: Vec<String>,
     pub channel: Option<ChannelKind>,
+    /// The provider that one of the notification's deliveries is assigned to.
+    pub provider: Option<String>,
     pub group: Option<String>,
     /// The name of the workflow whose step sent the notification.
     pub workflow: Option<String>,
@@ -71,6 +73,7 @@ impl SearchQuery {
             class: None,
             excluded_classes: Vec::new(),
             channel: None,
+            provider: None,
             group: None,
             workflow: None,
             address_hash: None,

@@ -23,6 +23,10 @@ impl SearchQuery {
                 || record.deliveries.iter().any(|delivery| delivery.provider_ref == self.provider_ref))
             && self.channel.is_none_or(|channel| record.channels().contains(&channel))
             && self
+                .provider
+                .as_ref()
+                .is_none_or(|provider| record.deliveries.iter().any(|delivery| delivery.lane.provider == *provider))
+            && self
                 .address_hash
                 .as_ref()
                 .is_none_or(|hash| record.deliveries.iter().any(|delivery| address_hash_at_accept(delivery) == hash))

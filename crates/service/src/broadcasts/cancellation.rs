@@ -69,6 +69,7 @@ const fn can_match_whole_broadcasts(query: &SearchQuery) -> bool {
             recipient: None,
             address_hash: None,
             channel: None,
+            provider: None,
             state: None,
             template_version: None,
             workflow: None,
