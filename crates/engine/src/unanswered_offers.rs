@@ -95,7 +95,8 @@ pub(super) async fn run(engine: SharedState) {
 pub(super) async fn release_stored(engine: &EngineState) -> Result<(), StoreError> {
     let offered_deliveries = engine.unanswered_offers.lock().clone();
     for batch in offered_deliveries.chunks(MAX_BATCH_ITEMS) {
-        let deliveries = engine.deps.deliveries.load(batch.iter().map(|offered| offered.id).collect()).await?;
+        let ids = batch.iter().map(|offered| offered.id).collect();
+        let deliveries = engine.deps.deliveries.without_history().load(ids).await?;
         let mut releases = Vec::new();
         for offered in batch {
             if let Some(delivery) = deliveries.iter().find(|delivery| delivery.id == offered.id) {

@@ -223,6 +223,7 @@ fn record_sample_events(recorder: &Recorder) {
     let notification = NotificationId(test_key(1));
     let hour = Duration::from_secs(3_600);
     recorder.record(&TelemetryEvent::IntentAccepted { notification, class: "code".into(), delivery_count: 3 });
+    recorder.record(&TelemetryEvent::ClaimedAtAccept { count: 2 });
     recorder.record(&TelemetryEvent::DuplicateDetected {
         notification,
         hop: EntryPoint::Unique,
@@ -288,6 +289,7 @@ fn events_are_counted_under_their_metric_names() {
     for (name, expected) in [
         ("belfry_intents_accepted_total{class=\"code\"}", "1"),
         ("belfry_deliveries_planned_total{class=\"code\"}", "3"),
+        ("belfry_deliveries_claimed_at_accept_total", "2"),
         ("belfry_repeats_total{hop=\"unique\"}", "1"),
         ("belfry_repeat_age_seconds_bucket{le=\"3600.0\",hop=\"unique\"}", "1"),
         ("belfry_repeat_age_of_window_bucket{le=\"0.01\",hop=\"unique\"}", "1"),
