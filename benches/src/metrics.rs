@@ -27,7 +27,7 @@ const fn all_series(name: &'static str) -> Metric {
 pub(crate) const ACCEPTED: Metric = all_series("belfry_intents_accepted_total");
 pub(crate) const PLANNED: Metric = all_series("belfry_deliveries_planned_total");
 pub(crate) const ENDED: Metric = all_series("belfry_deliveries_ended_total");
-pub(crate) const CLAIMED_AT_ACCEPT: Metric = all_series("belfry_claimed_at_accept_total");
+pub(crate) const CLAIMED_AT_ACCEPT: Metric = all_series("belfry_deliveries_claimed_at_accept_total");
 pub(crate) const MOVED: Metric = all_series("belfry_history_moved_records_total");
 pub(crate) const PURGED_CONTENTS: Metric = Metric { name: "belfry_purged_total", label: "age=\"content\"" };
 pub(crate) const PURGED_RECORDS: Metric = Metric { name: "belfry_purged_total", label: "age=\"record\"" };
