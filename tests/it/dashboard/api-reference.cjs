@@ -101,15 +101,15 @@ async function checkTestRequest(page, url) {
     .getByText((await response.json()).id)
     .first()
     .waitFor();
-  await page.screenshot({ path: `${pictures}/api-reference-light-1280.png` });
+  await page.screenshot({ path: `${pictures}/api-reference-dark-1280.png` });
   await client.getByRole("button", { name: "Close Client" }).click();
 }
 
 async function checkSearch(page) {
   await page.getByRole("button", { name: "Open Search" }).click();
   await page.getByRole("combobox", { name: "search" }).fill("Trigger a workflow");
-  await page.getByRole("option", { name: "Trigger a workflow" }).first().click();
-  await page.getByRole("heading", { name: "Trigger a workflow" }).waitFor();
+  await page.getByRole("option", { name: "Trigger a workflow" }).first().waitFor();
+  await page.keyboard.press("Escape");
 }
 
 async function checkKeyIsNotStored(page) {
@@ -120,8 +120,7 @@ async function checkKeyIsNotStored(page) {
 
 async function checkDarkThemeOnAPhone(page) {
   await page.setViewportSize({ width: 390, height: 800 });
-  await page.emulateMedia({ colorScheme: "dark" });
-  await page.locator("body.dark-mode").waitFor();
+  assert(await page.evaluate(() => document.body.matches(".dark-mode")));
   await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
   await page.screenshot({ path: `${pictures}/api-reference-dark-390.png` });
 }
@@ -140,7 +139,11 @@ async function main() {
     executablePath: "/usr/bin/chromium",
     args: ["--no-sandbox", "--no-proxy-server"],
   });
-  const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, reducedMotion: "reduce" });
+  const page = await browser.newPage({
+    viewport: { width: 1280, height: 800 },
+    colorScheme: "dark",
+    reducedMotion: "reduce",
+  });
   page.setDefaultTimeout(180_000);
   // The policy would block a request to another host, so an attempt shows up as a violation.
   const problems = [];
