@@ -1,14 +1,20 @@
-//! Helpers for CLI commands that run without a server: opening the store (to manage its keys) and testing whether
-//! providers are reachable.
+//! Helpers for CLI commands that run without a server: opening and inspecting the store, and testing whether providers
+//! are reachable.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use belfry_admin::history::History;
+use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::store_health::NoopHealthListener;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock as _;
 use belfry_core::system::SystemClock;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
 use belfry_store_sqlite::OpenError;
 
+use super::components::open_vault;
 use super::restore_hold::NoopTelemetry;
 use super::stores::StoreOptions;
 use super::{StoreNotInitializedError, StoreUnreachableError, Stores};
@@ -62,6 +68,24 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
         Ok(unreachable_error) => OpenStoreError::Unavailable(unreachable_error),
         Err(error) => error.downcast().map_or_else(OpenStoreError::Other, OpenStoreError::NotInitialized),
     })
+}
+
+/// Returns how many notifications of each class all nodes accepted per second, over the last 24 hours.
+///
+/// # Errors
+/// The store is unavailable.
+pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<BTreeMap<String, f64>, StoreError> {
+    let vault = open_vault(config, stores).await?;
+    Ok(History::load(&vault, SystemClock.now(), 24 * 60).await?.accept_rates())
+}
+
+/// Returns until when a history store holds records of this installation, if one does.
+///
+/// # Errors
+/// The store is unavailable.
+pub async fn history_usage(config: &Config, stores: &Stores) -> Result<Option<HistoryUsage>, StoreError> {
+    let vault = open_vault(config, stores).await?;
+    HistoryUsage::load(&vault, SystemClock.now()).await
 }
 
 /// Checks a provider's connection as far as possible without sending anything. `Ok` describes what was found.

@@ -34,7 +34,8 @@ use belfry_core::ports::workflows::WorkflowStore;
 use belfry_core::system::SystemRng;
 use belfry_history::{CombinedStore, LiveStore};
 use belfry_store_redis::client::{
-    Address, Durability, RedisClient, RedisClientSettings, RedisConfig, RedisConnectError, RedisTarget, Topology,
+    Address, Durability, RedisClient, RedisClientSettings, RedisConfig, RedisConnectError, RedisTarget, ServerMemory,
+    Topology,
 };
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, PrepareError, RedisStore, StoreClock, wipe};
@@ -328,6 +329,12 @@ impl Stores {
     pub async fn limitations(&self) -> Vec<String> {
         let StoreBackend::Redis(store) = &self.backend else { return Vec::new() };
         store.server_limitations().await
+    }
+
+    /// Returns the memory of every Redis primary. `None` for other stores, and if a primary does not report it.
+    pub async fn redis_memory(&self) -> Option<Vec<ServerMemory>> {
+        let StoreBackend::Redis(store) = &self.backend else { return None };
+        store.server_memory().await
     }
 
     /// Closes the store. For SQLite, this checkpoints everything into the main file and releases it.

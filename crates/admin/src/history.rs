@@ -1,7 +1,9 @@
 //! Counters summed over all nodes: per minute for 48 hours and per hour for 90 days. When a node dies, its last few
 //! seconds of counts are lost.
 
-use belfry_core::crypto::vault::Document;
+use std::collections::BTreeMap;
+
+use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::observe::counters::Counters;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_domain::{Key, UnixMs};
@@ -57,26 +59,69 @@ impl Admin {
 
     /// Returns the counters of the last `minutes` minutes, at the finest resolution that is retained for that long.
     pub async fn history(&self, minutes: i64) -> Result<History> {
+        History::load(&self.deps.vault, self.deps.clock.now(), minutes).await
+    }
+}
+
+impl History {
+    /// Like [`Admin::history`], for a caller that runs no node.
+    pub async fn load(vault: &Vault, now: UnixMs, minutes: i64) -> Result<Self> {
         let (bucket_minutes, retention_minutes) = RESOLUTIONS[usize::from(minutes > RESOLUTIONS[0].1)];
-        let last_index = self.deps.clock.now().0 / MINUTE_MS / bucket_minutes;
+        let last_index = now.0 / MINUTE_MS / bucket_minutes;
         let first_index = last_index + 1 - minutes.clamp(1, retention_minutes) / bucket_minutes;
         let mut buckets = Vec::new();
         for keys in Vec::from_iter((first_index..=last_index).map(|index| bucket_key(bucket_minutes, index)))
             .chunks(MAX_BATCH_ITEMS)
         {
             buckets.extend(
-                self.deps
-                    .vault
+                vault
                     .get_all(keys.to_vec())
                     .await?
                     .into_iter()
                     .map(|stored| stored.map(|bucket: CounterBucket| bucket.counters).unwrap_or_default()),
             );
         }
-        Ok(History {
+        Ok(Self {
             from: UnixMs(first_index * bucket_minutes * MINUTE_MS),
             step_ms: bucket_minutes * MINUTE_MS,
             buckets,
         })
+    }
+
+    /// Returns the average number of notifications accepted per second, by class. The average starts at the first
+    /// bucket with any counts, since the installation may be new, but covers at least an hour, to even out bursts.
+    #[must_use]
+    pub fn accept_rates(&self) -> BTreeMap<String, f64> {
+        let bucket_count = self.buckets.iter().skip_while(|bucket| bucket.0.is_empty()).count() as i64;
+        let seconds = (bucket_count * self.step_ms).max(60 * MINUTE_MS) as f64 / 1_000.0;
+        let mut rates = BTreeMap::new();
+        for (name, count) in self.buckets.iter().flat_map(|bucket| &bucket.0) {
+            if let Some(class) = name.strip_prefix("in/") {
+                *rates.entry(class.to_owned()).or_insert(0.0) += *count as f64 / seconds;
+            }
+        }
+        rates
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the rate of a day in which only the last `busy_minutes` have counts, of one receipt a second.
+    fn rate_after(busy_minutes: usize) -> f64 {
+        let mut buckets = vec![Counters::default(); 24 * 60];
+        for bucket in buckets.iter_mut().rev().take(busy_minutes) {
+            bucket.add("in/receipt", 60);
+            bucket.add("end/accepted", 60);
+        }
+        let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets }.accept_rates();
+        assert_eq!(rates.len(), 1);
+        rates["receipt"]
+    }
+
+    #[test]
+    fn a_rate_is_averaged_from_the_first_count_and_over_at_least_an_hour() {
+        assert_eq!([6, 120, 24 * 60].map(|minutes| format!("{:.2}", rate_after(minutes))), ["0.10", "1.00", "1.00"]);
     }
 }

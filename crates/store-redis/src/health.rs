@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use belfry_core::ports::StoreError;
 
-use crate::client::WaitFor;
+use crate::client::{ServerMemory, WaitFor};
 use crate::codec::{self, Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
@@ -77,6 +77,11 @@ impl RedisStore {
     /// Returns the checks that are weaker or impossible because a server withholds information.
     pub async fn server_limitations(&self) -> Vec<String> {
         self.client.limitations().await
+    }
+
+    /// Returns the memory of every primary, or `None` if one does not report it.
+    pub async fn server_memory(&self) -> Option<Vec<ServerMemory>> {
+        self.client.memory().await
     }
 
     /// Returns the servers that report having no persistence while the configured durability does not wait for any.

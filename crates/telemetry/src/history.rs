@@ -1,6 +1,5 @@
 //! Log lines and metrics for the history store.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use belfry_core::observe::HistoryEvent;
@@ -20,7 +19,7 @@ pub(super) struct HistoryMetrics {
     restored_records: Counter,
     short_answers: Counter,
     failures: Family<[(&'static str, &'static str); 1], Counter>,
-    has_backlog: AtomicBool,
+    backlog: Gauge,
     /// The last failure that was logged since records last moved.
     last_failure: Mutex<Option<String>>,
 }
@@ -30,6 +29,8 @@ impl HistoryMetrics {
         registry.register("history_down", "1 while this node cannot reach the history store", self.down.clone());
         let help = "Records in the live store, as measured by a scheduler node that has a history store; otherwise 0";
         registry.register("history_live_records", help, self.live_records.clone());
+        let help = "1 while this node moves records without a pause, because more are ready than it has moved";
+        registry.register("history_backlog", help, self.backlog.clone());
         registry.register("history_moved_records", "Records moved to the history store", self.moved_records.clone());
         let help = "Moved records that were put back in the live store to be changed";
         registry.register("history_restored_records", help, self.restored_records.clone());
@@ -82,7 +83,7 @@ impl HistoryMetrics {
 
     fn record_progress(&self, live_records: u64, has_backlog: bool) {
         self.live_records.set(i64::try_from(live_records).unwrap_or(i64::MAX));
-        let (had_backlog, moved) = (self.has_backlog.swap(has_backlog, Ordering::Relaxed), self.moved_records.get());
+        let (had_backlog, moved) = (self.backlog.set(has_backlog.into()) == 1, self.moved_records.get());
         if has_backlog {
             info!(target: LOG_TARGET, fact = "history_backlog", moved, live_records, "moving a backlog of records to the history store");
         } else if had_backlog {

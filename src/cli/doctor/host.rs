@@ -88,7 +88,7 @@ pub(super) fn check_disk(config: &Config) -> CheckResult {
 }
 
 /// Formats a byte count, such as `27.3 GiB`.
-fn format_size(bytes: u64) -> String {
+pub(super) fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     let mut unit_index = 0;
     // Count in tenths, so that integer arithmetic avoids floating-point error.

@@ -10,7 +10,9 @@ use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print,
 use crate::app::probe::{self, OpenStoreError, open_store};
 use crate::config::{Config, StoreKind};
 
+mod history;
 mod host;
+mod memory;
 mod server;
 mod sources;
 mod store;
@@ -85,6 +87,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
             store::check_store(&config, open_result, &mut checks).await;
         }
     }
+    checks.extend(history::check_database(&config).await);
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
     checks.push(host::check_clock());

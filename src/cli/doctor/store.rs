@@ -1,7 +1,7 @@
 //! Checks the store itself, when it can be opened alongside any running server.
 
 use super::host::check_creatable;
-use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE};
+use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
 use crate::app::probe::OpenStoreError;
 use crate::app::{StoreNotInitializedError, Stores};
 use crate::config::Config;
@@ -60,6 +60,8 @@ pub(super) async fn check_store(
         // Either a single node runs all roles, or the store was just reported as unavailable.
         Ok(None) | Err(_) => {}
     }
+    checks.extend(memory::check_memory(config, &stores).await);
+    checks.extend(history::check_moved_records(config, &stores).await);
     stores.close().await;
 }
 

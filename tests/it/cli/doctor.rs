@@ -2,12 +2,18 @@
 
 use std::net::TcpListener;
 use std::path::Path;
+use std::time::Duration;
 
 use belfry_test_support::api_stub::{ApiReply, ApiStub};
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::redis::RedisServer;
+use belfry_test_support::wait::{wait_elapsed, wait_until};
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
 use super::run;
 use super::server_process::ServerProcess;
+use crate::server::LiveServer;
 
 /// Runs `doctor` and returns its exit code and each check's name, verdict and message.
 fn run_doctor(dir: &Path, args: &[&str], env: &[(&str, &str)]) -> (i32, Vec<(String, String, String)>) {
@@ -121,7 +127,7 @@ fn a_provider_finding_includes_the_address_and_the_cause() {
 
 #[test]
 fn a_redis_without_info_is_noted() {
-    let (dir, redis) = (tempfile::tempdir().unwrap(), belfry_test_support::redis::RedisServer::start_default());
+    let (dir, redis) = (tempfile::tempdir().unwrap(), RedisServer::start_default());
     let () = redis.query(&["ACL", "SETUSER", "default", "-info"]);
     let url = redis.url();
     let environment = [("BELFRY__STORE__KIND", "redis"), ("BELFRY__STORE__REDIS__URL", url.as_str())];
@@ -130,7 +136,7 @@ fn a_redis_without_info_is_noted() {
 
 #[test]
 fn refused_redis_commands_are_named() {
-    let (dir, redis) = (tempfile::tempdir().unwrap(), belfry_test_support::redis::RedisServer::start_default());
+    let (dir, redis) = (tempfile::tempdir().unwrap(), RedisServer::start_default());
     let () = redis.query(&["ACL", "SETUSER", "default", "-lpop", "-zrank"]);
     let url = redis.url();
     let (code, checks) =
@@ -161,4 +167,56 @@ fn an_sqs_source_is_checked_without_receiving() {
     assert!(
         stub.requests().iter().all(|request| request.header("x-amz-target") == Some("AmazonSQS.GetQueueAttributes"))
     );
+}
+
+#[test]
+fn history_is_checked_and_redis_memory_is_projected() {
+    let (dir, redis, mut postgres) =
+        (tempfile::tempdir().unwrap(), RedisServer::start_default(), PostgresServer::start());
+    let (redis_url, postgres_url) = (redis.url(), postgres.url());
+    let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{redis_url}'\n");
+    let history_config = format!("[history]\nurl = '{postgres_url}'\nmove_after = '0s'\n");
+    let mut server = LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, &history_config);
+    let request = json!({"class": "receipt", "channels": ["email"], "to": {"email": "ann@example.com"},
+        "content": {"subject": "Hello", "text": "Hello"}});
+    let mut keys = (0..u32::MAX).map(|index| format!("key-{index}"));
+    let mut send = |count| keys.by_ref().take(count).for_each(|key| drop(server.send(&key, &request)));
+    send(40);
+    let listen_address = belfry_test_support::ports::closed_address();
+    let env = [
+        ("BELFRY__HTTP__LISTEN", listen_address.as_str()),
+        ("BELFRY__STORE__KIND", "redis"),
+        ("BELFRY__STORE__REDIS__URL", redis_url.as_str()),
+        ("BELFRY__HISTORY__URL", postgres_url.as_str()),
+    ];
+    let (with_history, without_history) = (&env[..], &env[..3]);
+    let () = redis.query(&["CONFIG", "SET", "maxmemory", "16mb"]);
+    // A node stores its counters every few seconds. Averaged over an hour, 40 requests need 17 MB without history.
+    let expected = [("memory", "finding", "Memory may run out in about"), ("history", "finding", "url is not set")];
+    // It drops counts that it fails to store, so traffic continues.
+    wait_for_checks(dir.path(), without_history, &expected, || send(4));
+    server.stop();
+    let expected = [("memory", "ok", "with history ("), ("history", "ok", "Postgres is reachable")];
+    wait_for_checks(dir.path(), with_history, &expected, || ());
+
+    postgres.stop();
+    let (code, checks) = run_doctor(dir.path(), &[], with_history);
+    assert_eq!(code, 3, "{checks:?}");
+    assert_check(&checks, "history", "finding", "Sending continues");
+}
+
+/// Runs `doctor` once a second until it reports each check with the given verdict and text.
+fn wait_for_checks(dir: &Path, env: &[(&str, &str)], expected: &[(&str, &str, &str)], mut before_retry: impl FnMut()) {
+    wait_until(&format!("doctor reports {expected:?}"), Duration::from_secs(120), || {
+        let checks = run_doctor(dir, &[], env).1;
+        let is_reported = |(name, verdict, text): &(&str, &str, &str)| {
+            checks.iter().any(|check| check.0 == *name && check.1 == *verdict && check.2.contains(*text))
+        };
+        if expected.iter().all(is_reported) {
+            return Some(());
+        }
+        before_retry();
+        wait_elapsed(Duration::from_secs(1));
+        None
+    });
 }

@@ -9,7 +9,7 @@ use belfry_core::observe::certificate::CertificateExpiry;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::incidents::IncidentKind;
 use belfry_core::observe::{
-    MaintenanceEvent, MonitoringEvent, ProviderEvent, TelemetryEvent, TelemetrySink, WorkflowEvent,
+    HistoryEvent, MaintenanceEvent, MonitoringEvent, ProviderEvent, TelemetryEvent, TelemetrySink, WorkflowEvent,
 };
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{LaneDepth, QueueDepths};
@@ -88,12 +88,16 @@ fn sample_events() -> Vec<TelemetryEvent> {
     events
 }
 
-fn sample_background_events(key: Key) -> [TelemetryEvent; 4] {
+fn sample_background_events(key: Key) -> [TelemetryEvent; 5] {
     let sample_name = || "main".to_owned();
     let (trigger, run) = (TriggerId(key), RunId(key));
     [
         TelemetryEvent::Workflow(WorkflowEvent::RunEnded { trigger, run, outcome: "failed" }),
         TelemetryEvent::Monitoring(MonitoringEvent::SpanDropped),
+        TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::Failed {
+            operation: "move",
+            error: sample_name(),
+        })),
         TelemetryEvent::Maintenance(MaintenanceEvent::ReconciliationFailed {
             report: sample_name(),
             error: sample_name(),

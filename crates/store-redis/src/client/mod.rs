@@ -21,6 +21,7 @@ mod dial;
 mod durable_batcher;
 mod errors;
 mod identity;
+mod memory;
 mod node;
 mod persistence;
 mod sentinel;
@@ -33,6 +34,7 @@ pub mod wakes;
 pub use check::RedisFinding;
 pub use commands::{REQUIRED_COMMANDS, RefusedOperation};
 pub use errors::{RecoveryAction, RedisErrorKind, classify};
+pub use memory::ServerMemory;
 pub use settings::{
     Address, Durability, RedisClientSettings, RedisConfig, RedisConfigError, RedisCredentials, RedisTarget, Topology,
 };
@@ -320,6 +322,12 @@ impl RedisClient {
     pub async fn limitations(&self) -> Vec<String> {
         self.ensure_topology_watch();
         check::limitations(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
+    }
+
+    /// Returns the memory of every primary, or `None` if one does not report it.
+    pub async fn memory(&self) -> Option<Vec<ServerMemory>> {
+        self.ensure_topology_watch();
+        memory::of_primaries(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
     /// Returns an id of the server process that serves `key`. It equals `known_id`, an earlier result on any node, only

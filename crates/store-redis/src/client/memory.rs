@@ -1,0 +1,34 @@
+//! Reads how much memory the primaries use and may use.
+
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use super::node::RedisNode;
+use super::topology::ServerMap;
+
+/// The memory of one primary, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServerMemory {
+    pub used: u64,
+    /// `maxmemory` or, without it, the machine's memory. `None` if the server reports neither.
+    pub limit: Option<u64>,
+}
+
+/// Returns the memory of every primary, or `None` if one is unreachable or refuses `INFO`.
+pub(super) async fn of_primaries(servers: &ServerMap, deadline: Instant) -> Option<Vec<ServerMemory>> {
+    let primaries = servers.primaries(deadline).await.ok()?;
+    join_all(primaries.nodes.iter().map(|node| of_node(node, deadline))).await.into_iter().collect()
+}
+
+async fn of_node(node: &RedisNode, deadline: Instant) -> Option<ServerMemory> {
+    let limit = match read_size(node, "maxmemory", deadline).await {
+        Some(limit) => Some(limit),
+        None => read_size(node, "total_system_memory", deadline).await,
+    };
+    Some(ServerMemory { used: read_size(node, "used_memory", deadline).await?, limit })
+}
+
+/// Redis reports a size that is unset or unknown as 0.
+async fn read_size(node: &RedisNode, field: &str, deadline: Instant) -> Option<u64> {
+    node.info_field("memory", field, deadline).await.ok()??.parse().ok().filter(|bytes| *bytes > 0)
+}

@@ -1,0 +1,203 @@
+//! Projects Redis's memory from the recent rate of notifications. The sizes are explained in `docs/sizing.md`.
+
+use std::time::Duration;
+
+use belfry_store_redis::client::ServerMemory;
+
+use super::host::format_size;
+use super::{CheckResult, CheckVerdict};
+use crate::app::{Stores, probe};
+use crate::config::{Config, PolicyParts};
+
+const BYTES_WITH_CONTENT: f64 = 1_700.0;
+const BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
+const BYTES_PER_TOMBSTONE: f64 = 65.0;
+const BYTES_PER_MOVED_RECORD: f64 = 60.0;
+/// The share of the limit above which memory is a finding. The rest is for backlogs, and for data that is not
+/// projected, such as recipients and inboxes.
+const MAX_SHARE: f64 = 0.8;
+
+/// The notifications of one class.
+struct ClassLoad {
+    per_second: f64,
+    content_retention: Duration,
+    dedup_window: Duration,
+}
+
+struct Projection {
+    loads: Vec<ClassLoad>,
+    record_retention: Duration,
+    move_after: Duration,
+    has_history: bool,
+}
+
+/// Returns `None` for SQLite, and if Redis does not report its memory.
+pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<CheckResult> {
+    let servers = stores.redis_memory().await?;
+    let rates = match probe::recent_rates(config, stores).await {
+        Ok(rates) => rates,
+        Err(error) => return Some(CheckResult::new("memory", CheckVerdict::Note, format!("not projected: {error}"))),
+    };
+    let PolicyParts { classes, record_retention, .. } = config.policy_parts();
+    // A class that is no longer configured receives no more notifications.
+    let loads = classes.values().filter_map(|class| {
+        let per_second = *rates.get(&class.name)?;
+        Some(ClassLoad { per_second, content_retention: class.content_retention, dedup_window: class.dedup_window })
+    });
+    let projection = Projection {
+        loads: loads.collect(),
+        record_retention,
+        move_after: config.history.move_after.0,
+        has_history: config.history.url.is_some() && config.history.move_records,
+    };
+    Some(projection.assess(&servers))
+}
+
+impl Projection {
+    fn per_second(&self) -> f64 {
+        self.loads.iter().map(|load| load.per_second).sum()
+    }
+
+    /// Returns the memory at which records expire as fast as they arrive, if each stays in Redis for `record_lifetime`.
+    fn steady_bytes(&self, record_lifetime: Duration, tombstone_bytes: f64) -> f64 {
+        let class_bytes = |load: &ClassLoad| {
+            let with_content = load.content_retention.min(record_lifetime);
+            let as_tombstone = load.dedup_window.max(self.record_retention).saturating_sub(record_lifetime);
+            let byte_seconds = with_content.as_secs_f64() * BYTES_WITH_CONTENT
+                + record_lifetime.saturating_sub(with_content).as_secs_f64() * BYTES_WITHOUT_CONTENT
+                + as_tombstone.as_secs_f64() * tombstone_bytes;
+            load.per_second * byte_seconds
+        };
+        self.loads.iter().map(class_bytes).sum()
+    }
+
+    fn bytes_without_history(&self) -> f64 {
+        self.steady_bytes(self.record_retention, BYTES_PER_TOMBSTONE)
+    }
+
+    fn bytes_with_history(&self) -> f64 {
+        self.steady_bytes(self.move_after.min(self.record_retention), BYTES_PER_MOVED_RECORD)
+    }
+
+    fn describe_need(&self) -> String {
+        if self.loads.is_empty() {
+            return "No notifications were accepted in the last 24 hours.".into();
+        }
+        let [with_history, without_history] =
+            [self.bytes_with_history(), self.bytes_without_history()].map(|bytes| format_size(bytes as u64));
+        let need = match self.has_history {
+            true => format!("{with_history} with history ({without_history} without)"),
+            false => format!("{without_history} ({with_history} with [history])"),
+        };
+        format!(
+            "At the recent rate of {:.0} notifications a day, they need about {need}.",
+            self.per_second() * 86_400.0
+        )
+    }
+
+    fn assess(&self, servers: &[ServerMemory]) -> CheckResult {
+        let used: u64 = servers.iter().map(|server| server.used).sum();
+        let Some(limit) = servers.iter().map(|server| server.limit).sum::<Option<u64>>() else {
+            let message = format!("Redis uses {} and reports no limit. {}", format_size(used), self.describe_need());
+            return CheckResult::new("memory", CheckVerdict::Note, message);
+        };
+        let mut message =
+            format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_need());
+        // Assumes that nothing expires meanwhile.
+        let time_to_fill =
+            |bytes_each: f64| format_time(limit.saturating_sub(used) as f64 / bytes_each / self.per_second());
+        let (need, bytes_each, advice) = match self.has_history {
+            true => (self.bytes_with_history(), BYTES_PER_MOVED_RECORD, "Add memory"),
+            false => (self.bytes_without_history(), BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
+        };
+        // In a cluster, one full primary is enough for requests to fail.
+        let is_nearly_full =
+            |server: &ServerMemory| server.limit.is_some_and(|limit| server.used as f64 > limit as f64 * MAX_SHARE);
+        let problem = if servers.iter().any(is_nearly_full) {
+            format!("A server has used more than {:.0}% of its memory", MAX_SHARE * 100.0)
+        } else if need > limit as f64 * MAX_SHARE {
+            format!("Memory may run out in {}", time_to_fill(bytes_each))
+        } else {
+            if self.has_history && self.bytes_without_history() > limit as f64 {
+                message += &format!(" A Postgres outage would fill Redis in {}.", time_to_fill(BYTES_WITH_CONTENT));
+            }
+            return CheckResult::new("memory", CheckVerdict::Good, message);
+        };
+        message += &format!(
+            " {problem}, and a full Redis makes requests fail with 503. {advice} or shorten retention; see docs/sizing.md."
+        );
+        CheckResult::new("memory", CheckVerdict::Finding, message)
+    }
+}
+
+/// Formats an estimate, such as `about 5 hours`.
+fn format_time(seconds: f64) -> String {
+    let units = [(86_400.0, "days"), (3_600.0, "hours"), (60.0, "minutes")];
+    match units.into_iter().find(|(unit_seconds, _)| seconds >= 2.0 * unit_seconds) {
+        Some((unit_seconds, unit)) => format!("about {:.0} {unit}", seconds / unit_seconds),
+        None => "less than 2 minutes".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(86_400);
+    const MIB: u64 = 1 << 20;
+
+    /// Returns the projection for the default retention periods.
+    fn at_rate(per_second: f64, has_history: bool) -> Projection {
+        Projection {
+            loads: vec![ClassLoad { per_second, content_retention: 3 * DAY, dedup_window: 15 * DAY }],
+            record_retention: 15 * DAY,
+            move_after: Duration::from_secs(60),
+            has_history,
+        }
+    }
+
+    fn server(used_mib: u64, limit_mib: u64) -> ServerMemory {
+        ServerMemory { used: used_mib * MIB, limit: Some(limit_mib * MIB) }
+    }
+
+    #[track_caller]
+    fn assert_result(result: &CheckResult, verdict: CheckVerdict, text: &str) {
+        assert!(result.verdict == verdict && result.message.contains(text), "{:?}: {}", result.verdict, result.message);
+    }
+
+    #[test]
+    fn projections_match_the_sizing_guide() {
+        let gigabytes = |bytes: f64| format!("{:.1}", bytes / 1e9);
+        assert_eq!(gigabytes(at_rate(10.0, false).bytes_without_history()), "15.8");
+        assert_eq!(gigabytes(at_rate(10.0, true).bytes_with_history()), "0.8");
+        let short_retention = Projection {
+            loads: vec![ClassLoad { per_second: 3_000.0, content_retention: Duration::ZERO, dedup_window: 3 * DAY }],
+            record_retention: Duration::from_secs(3_600),
+            ..at_rate(0.0, false)
+        };
+        assert_eq!(gigabytes(short_retention.bytes_without_history()), "61.7");
+    }
+
+    #[test]
+    fn a_rate_that_fits_only_with_history_is_a_finding_without_it() {
+        let servers = [server(24, 1_024)];
+        let without_history = at_rate(10.0, false).assess(&servers);
+        assert_result(&without_history, CheckVerdict::Finding, "14.7 GiB (742.5 MiB with [history])");
+        assert_result(&without_history, CheckVerdict::Finding, "Memory may run out in about 17 hours");
+        assert_result(&at_rate(10.0, true).assess(&servers), CheckVerdict::Good, "would fill Redis in about 17 hours");
+        assert_result(&at_rate(20.0, true).assess(&servers), CheckVerdict::Finding, "run out in about 10 days");
+    }
+
+    #[test]
+    fn one_nearly_full_primary_is_a_finding_even_without_traffic() {
+        let idle = Projection { loads: Vec::new(), ..at_rate(0.0, true) };
+        assert_result(&idle.assess(&[server(10, 100), server(10, 100)]), CheckVerdict::Good, "No notifications");
+        assert_result(&idle.assess(&[server(10, 100), server(90, 100)]), CheckVerdict::Finding, "more than 80%");
+    }
+
+    #[test]
+    fn without_a_limit_the_projection_is_a_note() {
+        let servers = [ServerMemory { used: MIB, limit: None }];
+        assert_result(&at_rate(10.0, false).assess(&servers), CheckVerdict::Note, "864000 notifications a day");
+    }
+}
