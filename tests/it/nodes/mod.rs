@@ -8,6 +8,7 @@ mod claim_contention;
 mod clocks;
 mod failover;
 mod fleet;
+mod history;
 mod memory;
 mod redis_failures;
 mod repeated_kills;

@@ -181,6 +181,7 @@ impl AcceptPath {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => {
                 Some(receipt.id.parse().expect("an id"))
             }
+            AcceptOutcome::Remembered(tombstone) => Some(tombstone.id.parse().expect("an id")),
             AcceptOutcome::Refused(refusal) if refusal.is_timeout() => None,
             other => panic!("the simulation sends only valid requests: {other:?}"),
         }

@@ -46,6 +46,20 @@ pub enum Bug {
     ClaimedAndQueued,
     /// Hands the delivery of a duplicate request to the accepting node's worker.
     DuplicateIsClaimed,
+    /// Replaces a record with its tombstone although the copy to the history store failed.
+    ReplacedWithoutCommit,
+    /// Replaces a record with its tombstone although it has changed since it was copied.
+    ReplacedAlthoughChanged,
+    /// Lets a late copy of an old revision overwrite a newer one.
+    LastCopyWins,
+    /// Gives a moved record another search position.
+    PositionNotKept,
+    /// Treats a moved record as missing while the history store is unavailable.
+    UnavailableIsNotFound,
+    /// Deletes an erased record from the history store without blocking later copies.
+    NoErasureMarker,
+    /// Makes calls to the live store wait for the history store.
+    SendingWaitsForHistory,
 }
 
 pub const CORE_BUGS: [Bug; 10] = [
@@ -63,3 +77,14 @@ pub const CORE_BUGS: [Bug; 10] = [
 
 /// Bugs that only runs with caps can detect.
 pub const CAP_BUGS: [Bug; 2] = [Bug::UsedReservationReleased, Bug::CountedAtReservation];
+
+/// Bugs that only runs with history can detect.
+pub const HISTORY_BUGS: [Bug; 7] = [
+    Bug::ReplacedWithoutCommit,
+    Bug::ReplacedAlthoughChanged,
+    Bug::LastCopyWins,
+    Bug::PositionNotKept,
+    Bug::UnavailableIsNotFound,
+    Bug::NoErasureMarker,
+    Bug::SendingWaitsForHistory,
+];

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_domain::delivery::ParkReason;
-use belfry_domain::{Delivery, State};
+use belfry_domain::outcome::ThrottleScope;
+use belfry_domain::{Delivery, Outcome, Reason, ReasonCode, State};
+use tokio::sync::oneshot;
 
 use super::accept_path::Intent;
 use super::invariants;
@@ -80,6 +82,51 @@ fn claiming_at_accept_stops_during_a_backlog_and_resumes_after_it() {
             observed.events.iter().rposition(|event| matches!(event, TelemetryEvent::ClaimedAtAccept { .. }));
         assert!(last_claim > last_accept, "seed {seed}: the last intent was queued");
     }
+}
+
+#[test]
+fn nothing_is_claimed_at_accept_until_an_open_circuit_has_fully_closed() {
+    let intents = [("opens", 0), ("open", 2), ("recovering", 12), ("closed", 30)].map(|(key, secs)| Intent {
+        request_at: Duration::from_millis(secs * 1_000 + 100),
+        ..intent(key.into(), "receipt")
+    });
+    let run = SimRun::new(plan(0, 1, intents.into()));
+    run.world.observations().next_call_failure = Some(Outcome::Throttled {
+        retry_after: Duration::from_secs(10),
+        scope: ThrottleScope::Provider,
+        reason: Reason::new(ReasonCode::RateLimited),
+    });
+    assert!(run.run_to_completion());
+    assert_eq!(claimed_at_accept_count(&run), 2, "only the first and the last");
+    // One claim and one settle: it was not claimed only to be deferred.
+    let waited = stored_delivery(&run, "open");
+    assert_eq!((waited.state, waited.rev), (State::Accepted, 2));
+}
+
+#[test]
+fn a_drain_waits_for_an_offer_in_flight_and_no_offer_is_made_after_it() {
+    let run = SimRun::new(plan(0, 1, Vec::new()));
+    run.world.observations().next_accept_fault = Some(AcceptFault::ReplyDelayed(Duration::from_millis(200)));
+    let (engine, world, accept_path) = (run.start_node(1), run.world.clone(), run.node_accept_path(1));
+    let (result_tx, mut result_rx) = oneshot::channel();
+    let script = async move {
+        world.sim.sleep(Duration::from_millis(100)).await;
+        let drain = async {
+            world.sim.sleep(Duration::from_millis(100)).await;
+            engine.drain(LEASE_DURATION, LEASE_DURATION).await;
+            world.observations().received_messages.len()
+        };
+        let [before, after] = ["before", "after"].map(|key| intent(key.into(), "receipt"));
+        let (_, sent_count) = tokio::join!(accept_path.submit(&before), drain);
+        let late_id = accept_path.submit(&after).await.unwrap();
+        result_tx.send((sent_count, late_id)).unwrap();
+    };
+    run.world.sim.spawn(1, Box::pin(script));
+    run.world.sim.run(run.world.sim.now() + LEASE_DURATION, || false);
+    let (sent_when_drained, late_id) = result_rx.try_recv().unwrap();
+    assert_eq!((sent_when_drained, claimed_at_accept_count(&run)), (1, 1));
+    let late_delivery = run.read_record(late_id).unwrap().deliveries.remove(0);
+    assert_eq!((late_delivery.state, late_delivery.rev), (State::Queued, 0));
 }
 
 #[test]

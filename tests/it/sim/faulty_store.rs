@@ -61,6 +61,9 @@ impl FaultyStore {
     ) -> Result<R, StoreError> {
         let sim = &self.world.sim;
         sim.yield_times(sim.random_below(3)).await;
+        while self.bug == Some(Bug::SendingWaitsForHistory) && self.world.observations().history_outage.is_some() {
+            sim.sleep(Duration::from_secs(1)).await;
+        }
         if self.world.faults_enabled() {
             if sim.chance(1) {
                 sim.sleep(Duration::from_millis(sim.random_below(3 * LEASE_DURATION.as_millis() as u64))).await;

@@ -17,6 +17,7 @@ mod fan_out;
 mod faulty_store;
 mod faulty_workflow_store;
 mod guarantees;
+mod history;
 mod invariants;
 mod pauses;
 mod provider;
@@ -107,7 +108,9 @@ fn a_thousand_seeds_violate_no_guarantee() {
                     if seed >= seeds.end {
                         return;
                     }
-                    let violations = run_seed(seed, None);
+                    // A quarter of the seeds run with history.
+                    let violations =
+                        if seed.is_multiple_of(4) { history::run_seed(seed, None) } else { run_seed(seed, None) };
                     if !violations.is_empty() {
                         failed_seeds.lock().unwrap().push((seed, violations));
                     }

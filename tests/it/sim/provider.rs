@@ -22,6 +22,8 @@ use super::world::{LEASE_DURATION, Phase, ReceivedMessage, World};
 
 /// A message that contains this text crashes the worker that sends it.
 pub const POISON_MARKER: &str = "poison";
+/// A message that contains this text is refused the first time, so that it can be redriven.
+pub const REFUSED_ONCE_MARKER: &str = "refused-once";
 
 pub struct ScriptedProvider {
     pub world: World,
@@ -41,8 +43,9 @@ impl ScriptedProvider {
     /// May inject a failure or a stall before the provider has received the message.
     async fn inject_early_failure(&self) -> Option<Outcome> {
         let sim = &self.world.sim;
-        if !self.world.faults_enabled() {
-            return None;
+        let scripted_failure = self.world.observations().next_call_failure.take();
+        if scripted_failure.is_some() || !self.world.faults_enabled() {
+            return scripted_failure;
         }
         let account_error = self.world.observations().account_error.clone();
         if account_error.is_some() {
@@ -168,7 +171,12 @@ impl Provider for ScriptedProvider {
             observed.phase = Some(Phase::InCall);
         }
         sim.yield_times(sim.random_below(2)).await;
-        if serde_json::to_string(&outgoing.message).unwrap().contains(POISON_MARKER) {
+        let text = serde_json::to_string(&outgoing.message).unwrap();
+        if text.contains(REFUSED_ONCE_MARKER) && self.world.observations().refused_deliveries.insert(outgoing.delivery)
+        {
+            return Outcome::Refused { reason: Reason::new(ReasonCode::PolicyRefused) };
+        }
+        if text.contains(POISON_MARKER) {
             sim.schedule_crash(self.node, sim.poll_count(self.node) + 1);
         }
         sim.sleep(Duration::from_millis(sim.random_below(20))).await;

@@ -26,6 +26,7 @@ use super::accept_path::{AcceptPath, Intent};
 use super::bugs::Bug;
 use super::executor::{NodeId, Sim, WORLD};
 use super::faulty_store::FaultyStore;
+use super::history::HistoryCluster;
 use super::render::SimRender;
 use super::workflows::cluster::WorkflowCluster;
 use super::world::{LEASE_DURATION, Phase, World};
@@ -61,7 +62,7 @@ pub struct RunPlan {
 pub struct SimRun {
     pub world: World,
     pub store: Arc<InlineStore>,
-    plan: RunPlan,
+    pub plan: RunPlan,
     rules: BTreeMap<String, AdmissionRules>,
     /// Schedules that are in the store from the start.
     pub initial_schedules: Vec<Schedule>,
@@ -70,6 +71,7 @@ pub struct SimRun {
     /// If set, there is a second email provider with this response time.
     pub standby_latency: Option<Duration>,
     pub workflows: Option<Arc<WorkflowCluster>>,
+    pub history: Option<Arc<HistoryCluster>>,
 }
 
 impl SimRun {
@@ -86,6 +88,7 @@ impl SimRun {
             has_broadcast: false,
             standby_latency: None,
             workflows: None,
+            history: None,
         }
     }
 
@@ -109,6 +112,9 @@ impl SimRun {
             self.world.sim.spawn(WORLD, Box::pin(run_caller(self.caller_context(), intent)));
         }
         self.world.sim.spawn(WORLD, Box::pin(restart_crashed_nodes(self.clone_for_restarts())));
+        if let Some(history) = &self.history {
+            history.start(self);
+        }
         if self.plan.inject_clock_jumps {
             let world = self.world.clone();
             self.world.sim.spawn(WORLD, Box::pin(step_clock_randomly(world)));
@@ -122,7 +128,9 @@ impl SimRun {
                 world.observations().faults_enabled = false;
             }),
         );
-        let deadline = self.world.sim.now() + Duration::from_secs(24 * 3600);
+        // Movers poll all the time, so a run with history that cannot finish is given up sooner.
+        let deadline =
+            self.world.sim.now() + Duration::from_secs(if self.history.is_some() { 1_200 } else { 24 * 3600 });
         let mut idle_check_count = 0_u32;
         self.world.sim.run(deadline, || {
             idle_check_count += 1;
@@ -138,6 +146,10 @@ impl SimRun {
 
     fn is_finished(&self) -> bool {
         let observed = self.world.observations();
+        // The run has failed, and may never end.
+        if self.history.is_some() && !observed.violations.is_empty() {
+            return true;
+        }
         // While faults are on, stalled workers that have lost their lease may still send messages.
         if observed.acknowledged_ids.len() < self.plan.intents.len()
             || (observed.faults_enabled && self.plan.inject_faults)
@@ -145,7 +157,7 @@ impl SimRun {
             return false;
         }
         drop(observed);
-        if !self.schedules_finished() {
+        if !self.schedules_finished() || self.history.as_ref().is_some_and(|history| !history.is_finished(self)) {
             return false;
         }
         let observed = self.world.observations();
@@ -165,12 +177,20 @@ impl SimRun {
         deliveries.iter().filter_map(|delivery| delivery.merged_into()).collect()
     }
 
+    /// Returns all records, wherever they are stored, without faults or delays.
+    fn records(&self) -> Arc<dyn DeliveryStore> {
+        match &self.history {
+            Some(history) => history.observer.clone(),
+            None => self.store.clone(),
+        }
+    }
+
     pub fn read_record(&self, id: NotificationId) -> Option<NotificationRecord> {
         self.read_record_for_owner(&owner(), id)
     }
 
     pub fn read_record_for_owner(&self, owner: &Owner, id: NotificationId) -> Option<NotificationRecord> {
-        self.store.read(owner, id).now_or_never().expect("the inline store never waits").unwrap()
+        self.records().read(owner, id).now_or_never().expect("the inline store never waits").unwrap()
     }
 
     pub fn read_inputs(&self, id: NotificationId) -> Option<String> {
@@ -187,6 +207,7 @@ impl SimRun {
             has_broadcast: self.has_broadcast,
             standby_latency: self.standby_latency,
             workflows: self.workflows.clone(),
+            history: self.history.clone(),
         }
     }
 
@@ -195,13 +216,14 @@ impl SimRun {
         CallerContext {
             world: self.world.clone(),
             store: self.store.clone(),
+            history: self.history.clone(),
             policy: self.policy(WORLD, &receipt_tx),
             node_count: self.plan.node_count,
             bug: self.plan.bug,
         }
     }
 
-    fn start_node(&self, node: NodeId) {
+    pub fn start_node(&self, node: NodeId) -> Engine {
         self.world.sim.mark_up(node);
         self.world.observations().loaded_pauses.remove(&node);
         let runtime = self.world.node_runtime(node);
@@ -217,7 +239,7 @@ impl SimRun {
         drop(receipt_tx);
         let faulty_store = Arc::new(faulty_store);
         let deps = EngineDeps {
-            deliveries: faulty_store.clone(),
+            deliveries: self.start_history(faulty_store.clone()),
             paces: faulty_store.clone(),
             caps: faulty_store.clone(),
             recipients: self.store.clone(),
@@ -240,8 +262,8 @@ impl SimRun {
             poll_interval: Duration::from_secs(1),
             purge_interval: Duration::from_secs(3600),
         };
-        let worker = Engine::start(deps, settings, receipt_rx).local_worker();
-        self.world.observations().workers.insert(node, worker);
+        let engine = Engine::start(deps, settings, receipt_rx);
+        self.world.observations().workers.insert(node, engine.local_worker());
         if self.rules.values().any(|rules| rules.digest.is_some()) {
             digests::start_digest_worker(node, self.accept_path(node, policy.clone()), self);
         }
@@ -261,6 +283,15 @@ impl SimRun {
         if let Some(next_crash_poll) = self.plan.crash_polls.get(&node).and_then(|crashes| crashes.first()) {
             self.world.sim.schedule_crash(node, *next_crash_poll);
         }
+        engine
+    }
+
+    /// Starts the node's mover if the run has history, and returns the store through which the node sees records.
+    fn start_history(&self, live: Arc<FaultyStore>) -> Arc<dyn DeliveryStore> {
+        match &self.history {
+            Some(history) => history.start_node(self, live),
+            None => live,
+        }
     }
 
     /// Returns an accept path for a part of the node that calls no provider.
@@ -269,7 +300,7 @@ impl SimRun {
     }
 
     fn accept_path(&self, node: NodeId, policy: Arc<Policy>) -> AcceptPath {
-        new_accept_path(node, &self.world, &self.store, (policy, self.plan.bug))
+        new_accept_path(node, &self.world, &self.store, self.history.as_deref(), (policy, self.plan.bug))
     }
 }
 
@@ -277,6 +308,7 @@ fn new_accept_path(
     node: NodeId,
     world: &World,
     store: &Arc<InlineStore>,
+    history: Option<&HistoryCluster>,
     (policy, bug): (Arc<Policy>, Option<Bug>),
 ) -> AcceptPath {
     let faulty_store =
@@ -284,7 +316,10 @@ fn new_accept_path(
     AcceptPath {
         node,
         runtime: world.node_runtime(node),
-        store: faulty_store.clone(),
+        store: match history {
+            Some(history) => history.node_store(node),
+            None => faulty_store.clone(),
+        },
         recipients: store.clone(),
         suppressions: store.clone(),
         preferences: store.clone(),
@@ -329,6 +364,7 @@ async fn step_clock_randomly(world: World) {
 struct CallerContext {
     world: World,
     store: Arc<InlineStore>,
+    history: Option<Arc<HistoryCluster>>,
     policy: Arc<Policy>,
     node_count: usize,
     bug: Option<Bug>,
@@ -338,7 +374,8 @@ impl CallerContext {
     /// Sends one request to a random node. Returns `None` if the node crashed meanwhile or the store was unavailable.
     async fn submit(&self, intent: &Intent) -> Option<NotificationId> {
         let node = 1 + usize::try_from(self.world.sim.random_below(self.node_count as u64)).unwrap();
-        let accept_path = new_accept_path(node, &self.world, &self.store, (self.policy.clone(), self.bug));
+        let accept_path =
+            new_accept_path(node, &self.world, &self.store, self.history.as_deref(), (self.policy.clone(), self.bug));
         let (reply_tx, reply_rx) = oneshot::channel();
         let intent = intent.clone();
         let request = async move {

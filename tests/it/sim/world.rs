@@ -1,7 +1,7 @@
 //! Ground truth outside the nodes: the messages that reached recipients, the acknowledgements that callers received,
 //! and how far a delivery had got when a node crashed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use belfry_domain::pause::Pause;
 use belfry_domain::{DeliveryId, NotificationId, Outcome, UnixMs};
 
 use super::executor::{NodeId, Sim};
+use super::history::OutageKind;
 
 /// A message that reached a recipient.
 #[derive(Clone, Debug)]
@@ -78,6 +79,8 @@ pub struct Observations {
     pub faults_enabled: bool,
     /// If set, providers respond to every call with this while faults are enabled.
     pub account_error: Option<Outcome>,
+    /// If set, the next provider call ends with this, whether or not faults are enabled.
+    pub next_call_failure: Option<Outcome>,
     pub events: Vec<TelemetryEvent>,
     /// Guarantee violations detected during the run.
     pub violations: Vec<String>,
@@ -96,6 +99,9 @@ pub struct Observations {
     pub always_queues: bool,
     /// What happens to the reply to the next accept with a claim offer.
     pub next_accept_fault: Option<AcceptFault>,
+    pub history_outage: Option<OutageKind>,
+    /// The deliveries that a provider has refused because their text asks for it.
+    pub refused_deliveries: BTreeSet<DeliveryId>,
 }
 
 #[derive(Clone, Copy)]

@@ -1,0 +1,196 @@
+//! What users do with records that may have moved: browse them, report them seen, redrive them and erase them. Each
+//! request goes to the real service of a random node, and is retried until it succeeds.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::ports::history::{LiveRecordStore, LiveState};
+use belfry_core::ports::search::SearchQuery;
+use belfry_domain::{ActionRequest, ChannelKind, Delivery, DeliveryId, NotificationId, State};
+use belfry_history::CombinedStore;
+use belfry_service::accept::Intake;
+use belfry_service::deliveries::seen::SeenResult;
+use belfry_service::deliveries::{ActionOutcome, DeliveryService};
+use belfry_service::privacy::{DataSubject, PrivacyService};
+use belfry_service::request::caller::Caller;
+use tokio::sync::oneshot;
+
+use super::HistoryCluster;
+use super::oracle::Expectations;
+use crate::sim::accept_path::Intent;
+use crate::sim::scenario::{SimRun, owner};
+
+/// Starts the key of an intent whose recipient is erased. The rest of the key after `to-` is their name.
+const ERASED_KEY_PREFIX: &str = "to-erased";
+/// Small, so that records move between the pages of one search.
+const PAGE_SIZE: u16 = 3;
+
+/// Addresses the intent to a person of its own, who will be erased.
+pub fn to_erased_person(index: usize, intent: &Intent) -> Intent {
+    Intent { key: format!("{ERASED_KEY_PREFIX}{index}"), channel: ChannelKind::Email, ..intent.clone() }
+}
+
+pub fn is_to_erased_person(intent: &Intent) -> bool {
+    intent.key.starts_with(ERASED_KEY_PREFIX)
+}
+
+fn operator() -> Caller {
+    let (tenant, environment) = (owner().tenant, owner().environment);
+    Caller { tenant, environment, namespace: "main".into(), key_id: "key_000000000000".into() }
+}
+
+async fn pause(run: &SimRun, max_ms: u64) {
+    run.world.sim.sleep(Duration::from_millis(1 + run.world.sim.random_below(max_ms))).await;
+}
+
+/// Sends a request to random nodes until one completes it.
+async fn request<T, F>(run: &SimRun, handle: impl Fn(Intake, Arc<CombinedStore>) -> F) -> T
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, StoreError>> + Send + 'static,
+{
+    loop {
+        let node = 1 + usize::try_from(run.world.sim.random_below(run.plan.node_count as u64)).unwrap();
+        let response = handle(run.node_accept_path(node).intake(), HistoryCluster::of(run).node_store(node));
+        let (reply_tx, reply_rx) = oneshot::channel();
+        run.world.sim.spawn(node, Box::pin(async move { drop(reply_tx.send(response.await)) }));
+        match reply_rx.await {
+            Ok(Ok(response)) => return response,
+            // The node has crashed, or a store is unavailable.
+            Err(_) | Ok(Err(StoreError::Unavailable(_))) => pause(run, 2_000).await,
+            Ok(Err(error)) => {
+                run.world.observations().violations.push(format!("H1: a request failed for good: {error}"));
+                return std::future::pending().await;
+            }
+        }
+    }
+}
+
+/// Lists all notifications and opens one of them, again and again.
+pub async fn browse(run: Arc<SimRun>) {
+    while run.world.faults_enabled() {
+        pause(&run, 6_000).await;
+        let expectations = Expectations::now(&run);
+        let moved_count_before = HistoryCluster::of(&run).rows.entries().len();
+        let (mut records, mut after) = (Vec::new(), None);
+        loop {
+            let query = move || SearchQuery { after, limit: PAGE_SIZE, ..SearchQuery::for_owner(owner()) };
+            let page = request(&run, move |_, store| async move { store.search(query()).await }).await;
+            records.extend(page.records);
+            after = page.next_cursor;
+            if after.is_none() {
+                break;
+            }
+        }
+        expectations.check_shown(&run, &expectations.ids(), &records);
+        if HistoryCluster::of(&run).rows.entries().len() > moved_count_before {
+            HistoryCluster::of(&run).ledger().reached_cases.insert("search during a move");
+        }
+        let ids = expectations.ids();
+        if let Some(&id) = ids.get(usize::try_from(run.world.sim.random_below(ids.len().max(1) as u64)).unwrap()) {
+            let record = request(&run, move |_, store| async move { store.read(&owner(), id).await }).await;
+            expectations.check_shown(&run, &[id], record.as_slice());
+        }
+    }
+}
+
+/// Waits until the intent is acknowledged, and then changes its notification and, if planned, erases it meanwhile.
+pub async fn follow_up(run: Arc<SimRun>, intent: Intent) {
+    run.world.sim.sleep(intent.request_at).await;
+    let id = loop {
+        let acknowledged_id = run.world.observations().acknowledged_ids.get(&intent.key).copied();
+        match acknowledged_id {
+            Some(id) => break id,
+            None => pause(&run, 500).await,
+        }
+    };
+    let erase_if_planned = async {
+        if is_to_erased_person(&intent) {
+            pause(&run, 10_000).await;
+            erase(&run, id, &intent).await;
+        }
+    };
+    futures::join!(change(&run, id), erase_if_planned);
+}
+
+/// Waits until the delivery has no more calls to make. Returns `None` if its record is gone.
+async fn wait_until_settled(run: &SimRun, id: NotificationId) -> Option<Delivery> {
+    loop {
+        let delivery = run.read_record(id)?.deliveries.remove(0);
+        if !delivery.state.is_waiting() && !matches!(delivery.state, State::Sending { .. }) {
+            return Some(delivery);
+        }
+        pause(run, 1_500).await;
+    }
+}
+
+/// Redrives the delivery if it has failed, and reports it seen if it has arrived.
+async fn change(run: &SimRun, id: NotificationId) {
+    let Some(delivery) = wait_until_settled(run, id).await else { return };
+    if delivery.state == State::Failed && !delivery.maybe_sent {
+        pause(run, 6_000).await;
+        redrive(run, id, delivery.id).await;
+    }
+    if wait_until_settled(run, id).await.is_some_and(|delivery| delivery.state == State::Accepted) {
+        pause(run, 6_000).await;
+        report_seen(run, id, delivery.id).await;
+    }
+}
+
+async fn note_if_moved(run: &SimRun, id: NotificationId, case: &'static str) {
+    if matches!(run.store.look_up(vec![id]).await.unwrap()[0], LiveState::Moved(_)) {
+        HistoryCluster::of(run).ledger().reached_cases.insert(case);
+    }
+}
+
+async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
+    note_if_moved(run, id, "redrive of a moved record").await;
+    let outcome = request(run, move |intake, _| async move {
+        let action = ActionRequest::Redrive { after_send: 1 };
+        DeliveryService::new(&intake).perform_action(&operator(), delivery, "redrive", action).await
+    });
+    match outcome.await {
+        ActionOutcome::Done { delivery, .. } => HistoryCluster::of(run).ledger().raise_revision(id, delivery.rev),
+        // The late result of an earlier call has arrived meanwhile.
+        ActionOutcome::InvalidState(_) => {}
+        outcome => Expectations::report_missing(run, id, &format!("a redrive got {outcome:?}")),
+    }
+}
+
+async fn report_seen(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
+    note_if_moved(run, id, "late receipt for a moved record").await;
+    let Some(revision_before) = run.read_record(id).map(|record| record.deliveries[0].rev) else { return };
+    let result = request(run, move |intake, _| async move {
+        let service = DeliveryService::new(&intake);
+        service.record_seen(delivery, &service.seen_token(delivery)).await
+    });
+    match result.await {
+        SeenResult::Recorded => HistoryCluster::of(run).ledger().raise_revision(id, revision_before + 1),
+        result => Expectations::report_missing(run, id, &format!("a receipt got {result:?}")),
+    }
+}
+
+async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
+    note_if_moved(run, id, "erasure of a moved record").await;
+    let Some(mut record) = run.read_record(id) else {
+        return Expectations::report_missing(run, id, "it cannot be read");
+    };
+    HistoryCluster::of(run).ledger().erasures_started.insert(id, record.deliveries.remove(0));
+    let address = format!("{}@example.com", intent.key.trim_start_matches("to-"));
+    let erase_step = |intake, store: Arc<CombinedStore>| {
+        let (live, subject) = (&run.store, DataSubject { recipient: None, addresses: vec![address.clone()] });
+        let service = PrivacyService::new(Arc::new(intake), store, live.clone(), live.clone(), live.clone(), None);
+        async move { service.erase(&operator(), &subject, &[]).await }
+    };
+    loop {
+        let report = request(run, &erase_step).await;
+        if report.is_done {
+            break;
+        }
+        pause(run, if report.in_flight_count > 0 { 2_000 } else { 50 }).await;
+    }
+    HistoryCluster::of(run).ledger().erased_ids.insert(id);
+    Expectations::now(run).check_erased(run);
+}
