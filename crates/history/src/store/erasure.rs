@@ -1,7 +1,9 @@
 //! Erases records from both stores.
 //!
-//! The history store's marker is written first. Whatever crashes or races afterwards, the record cannot be stored there
-//! again, and a copy that is left in the live store is removed by the next attempt or by the mover.
+//! An interrupted erasure is resumed by searching, so each step closes the way back before it deletes what a search
+//! finds. First a moved tombstone becomes an ordinary one, which no restore accepts. Then the history store gets its
+//! marker, which no upsert passes. Last, a record that is in the live store is deleted. If that step is interrupted,
+//! the next attempt or the mover deletes it.
 
 use std::collections::HashSet;
 
@@ -30,7 +32,7 @@ impl CombinedStore {
         let states = self.live_states(&ids).await?;
         let rows = self.rows_by_id(&ids).await?;
         let now = self.clock.now();
-        let (mut kept_ids, mut versions) = (HashSet::new(), Vec::new());
+        let (mut kept_ids, mut versions, mut moved) = (HashSet::new(), Vec::new(), Vec::new());
         let mut markers: Vec<ErasureMarker> = Vec::new();
         for (version, state) in batch.iter().zip(&states) {
             let record = match (state, rows.get(&version.id)) {
@@ -40,11 +42,16 @@ impl CombinedStore {
             };
             let is_deleted = matches!(state, LiveState::Deleted(_));
             if is_deleted || (is_finished(record) && RecordVersion::from_record(record) == *version) {
-                markers.push(erasure_marker(record, now));
+                let marker = erasure_marker(record, now);
+                moved.extend(matches!(state, LiveState::Moved(_)).then(|| marker.tombstone.clone()));
+                markers.push(marker);
                 versions.push(*version);
             } else {
                 kept_ids.insert(version.id);
             }
+        }
+        if !moved.is_empty() {
+            self.live.erase_moved(moved).await?;
         }
         if !markers.is_empty() {
             self.breaker.call(Need::Required, self.history.erase(&markers)).await?;

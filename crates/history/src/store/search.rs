@@ -6,12 +6,19 @@ use std::collections::HashSet;
 use belfry_core::ports::deliveries::{Owner, find_sms_to};
 use belfry_core::ports::history::{HistoryRow, LiveState};
 use belfry_core::ports::search::{SearchPage, SearchQuery};
+use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, NotificationId, UnixMs};
 
 use super::CombinedStore;
 use crate::Result;
 use crate::breaker::Need;
+use crate::expiry::erasure_marker;
+
+/// Whether a record in this state is always in the live store.
+const fn is_unfinished(state: StateName) -> bool {
+    matches!(state, StateName::Scheduled | StateName::Queued | StateName::Deferred | StateName::Sending)
+}
 
 impl CombinedStore {
     /// Returns one page, ignoring rows that expire at or before `cutoff`.
@@ -20,6 +27,9 @@ impl CombinedStore {
             let mut records = self.records_by_id(ids).await?;
             records.retain(|record| query.matches(record));
             return Ok(SearchPage { records, next_cursor });
+        }
+        if query.state.is_some_and(is_unfinished) {
+            return self.live.search(query).await;
         }
         // The live store is searched first: a record that leaves it meanwhile is already in the history store.
         let live_page = self.live.search_with_positions(query.clone()).await?;
@@ -41,30 +51,42 @@ impl CombinedStore {
 
     /// Returns the position and current record of each row that still exists, in no particular order.
     async fn current_records(&self, rows: Vec<HistoryRow>) -> Result<Vec<(u64, NotificationRecord)>> {
-        let (mut records, mut uncertain_rows, mut deleted_rows) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut records, mut uncertain_rows, mut markers) = (Vec::new(), Vec::new(), Vec::new());
+        // Rows whose id now belongs to a later notification.
+        let mut replaced_rows = Vec::new();
         for (row, state) in self.with_live_states(rows).await? {
             match state {
                 LiveState::Record(record) if record.notification.created_at == row.record.notification.created_at => {
                     records.push((row.position, *record));
                 }
-                // The id now belongs to a later notification.
-                LiveState::Record(_) => {}
                 LiveState::Moved(moved) if moved == row.moved_tombstone() => records.push((row.position, row.record)),
                 // The record may have moved again, or been erased, since the row was read.
-                LiveState::Moved(_) | LiveState::Absent => uncertain_rows.push(row.version()),
+                LiveState::Moved(_) | LiveState::Absent => uncertain_rows.push(row),
                 LiveState::Deleted(tombstone) if tombstone.dedup_until == row.record.notification.dedup_until => {
-                    deleted_rows.push(row.version());
+                    markers.push(erasure_marker(&row.record, self.clock.now()));
                 }
-                LiveState::Deleted(_) => {}
+                LiveState::Record(_) | LiveState::Deleted(_) => replaced_rows.push(row),
             }
         }
-        let uncertain_ids: Vec<NotificationId> = uncertain_rows.iter().map(|version| version.id).collect();
+        let uncertain_ids: Vec<NotificationId> = uncertain_rows.iter().map(|row| row.version().id).collect();
         let latest_rows = self.rows_by_id(&uncertain_ids).await?;
-        records.extend(uncertain_rows.iter().filter_map(|version| {
-            let row = latest_rows.get(&version.id).filter(|row| row.version().created_at == version.created_at)?;
-            Some((row.position, row.record.clone()))
-        }));
+        for row in uncertain_rows {
+            match latest_rows.get(&row.version().id) {
+                Some(latest) if latest.version().created_at == row.version().created_at => {
+                    records.push((latest.position, latest.record.clone()));
+                }
+                Some(_) => replaced_rows.push(row),
+                None => {}
+            }
+        }
+        // With an archive, these count as unexpired and are left to the archiver.
+        let cutoff = self.expiry_cutoff();
+        let deleted_rows: Vec<_> =
+            replaced_rows.iter().filter(|row| row.expires_at <= cutoff).map(HistoryRow::version).collect();
         // An erasure finds records by searching, so a row that no search shows must not stay.
+        if !markers.is_empty() {
+            self.breaker.call(Need::Required, self.history.erase(&markers)).await?;
+        }
         if !deleted_rows.is_empty() {
             self.breaker.call(Need::Required, self.history.delete(&deleted_rows)).await?;
         }
