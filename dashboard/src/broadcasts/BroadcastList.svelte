@@ -58,6 +58,8 @@
         <td>
           {#if isDraft(broadcast)}
             <span class="muted">{total ? plural(total, "row") : "No audience yet"}</span>
+          {:else if broadcast.state === "aborted" && total}
+            <span class="muted">Stopped after {plural(progress.walked, "row")}</span>
           {:else if total}
             <div class="progress">
               <span>

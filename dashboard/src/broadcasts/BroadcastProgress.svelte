@@ -34,18 +34,22 @@
   <Callout tone="warning">A <a href={link("pauses")}>pause</a> holds this broadcast's queued messages.</Callout>
 {/if}
 <Card label="Progress">
-  <div class="row spread">
-    <p>
-      <strong>{formatNumber(progress.walked)}</strong> <span class="muted">of {plural(total, "row")} processed</span>
-    </p>
-    <span class="muted">
-      {#if phase === "running" && estimated_end}
-        About {formatDuration(Math.max(1000, toMillis(estimated_end) - live.snapshot.now))} left ·
-      {/if}
-      {formatPercent(progress.walked, total)}
-    </span>
-  </div>
-  <Progress label="Rows processed" value={progress.walked} max={total} tone={statusOf(broadcast).tone} />
+  {#if phase === "aborted"}
+    <p><strong>{formatNumber(progress.walked)}</strong> <span class="muted">processed before it was aborted</span></p>
+  {:else}
+    <div class="row spread">
+      <p>
+        <strong>{formatNumber(progress.walked)}</strong> <span class="muted">of {plural(total, "row")} processed</span>
+      </p>
+      <span class="muted">
+        {#if phase === "running" && estimated_end}
+          About {formatDuration(Math.max(1000, toMillis(estimated_end) - live.snapshot.now))} left ·
+        {/if}
+        {formatPercent(progress.walked, total)}
+      </span>
+    </div>
+    <Progress label="Rows processed" value={progress.walked} max={total} tone={statusOf(broadcast).tone} />
+  {/if}
 </Card>
 <div class="stats">
   <Stat

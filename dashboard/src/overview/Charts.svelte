@@ -44,7 +44,7 @@
     <Stat
       {label}
       value={formatNumber(totals[value])}
-      note={value === "sent" ? "Accepted by a provider" : value === "failed" ? "Could not be sent" : share}
+      note={value === "sent" ? "Provider accepted" : value === "failed" ? "Could not be sent" : share}
     />
   {/each}
   <Stat

@@ -31,7 +31,7 @@
       .map(([name, rate]) => `${name} ${formatNumber(rate)}/s`),
   );
   const duplicates = $derived(
-    countersBelow(recent, "repeat").map(([hop, count]) => `${humanize(hop)} ${formatNumber(count)}`),
+    countersBelow(recent, "repeat").map(([hop, count]) => `${formatNumber(count)} via ${humanize(hop)}`),
   );
 
   const ended = (...states: string[]) => formatNumber(sumCounters(recent, ...states.map((state) => `end/${state}`)));
