@@ -59,7 +59,7 @@ fn is_any_lifted(previous: &[Pause], current: &[Pause], now: UnixMs) -> bool {
 async fn resume_all_lanes(engine: &EngineState) -> Result<(), StoreError> {
     // The whole pass uses one due time, so that the resumed deliveries are claimed in the order of acceptance.
     let context = engine.step_context(None);
-    for depth in engine.deps.deliveries.queue_depths().await?.lanes {
+    for depth in engine.deps.deliveries.without_history().queue_depths().await?.lanes {
         if depth.waiting > 0 {
             resume_lane(engine, depth.lane, context).await?;
         }

@@ -32,7 +32,10 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
     loop {
         let sweep = async {
             reclaim(&engine, &mut watched_claims).await?;
-            time_out_overdue_receipts(&engine).await?;
+            // This may depend on the history store, whose failures must not keep expired leases from being reclaimed.
+            if let Err(error) = time_out_overdue_receipts(&engine).await {
+                engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
+            }
             measure_lanes(&engine).await
         };
         if let Err(error) = sweep.await {

@@ -16,8 +16,9 @@ use crate::{CombinedStore, Result};
 /// The [`RetentionStore`] for one archiver. Unlike an erasure, it leaves no markers in the history store.
 pub struct ArchiveView {
     store: Arc<CombinedStore>,
-    /// The rows that the latest purge returned. Their ids may belong to later notifications in the live store by now.
-    leased_rows: Mutex<HashMap<NotificationId, RowVersion>>,
+    /// The rows that purges have returned, with the end of each lease. Their ids may belong to later notifications in
+    /// the live store by now.
+    leased_rows: Mutex<HashMap<NotificationId, (RowVersion, UnixMs)>>,
 }
 
 impl ArchiveView {
@@ -63,24 +64,27 @@ impl RetentionStore for ArchiveView {
             0 => Vec::new(),
             _ => self.lease_rows(request.now, lease, limit).await.unwrap_or_default(),
         };
-        let mut leased_rows = HashMap::new();
+        let mut leased_rows = self.leased_rows.lock().unwrap_or_else(PoisonError::into_inner);
+        leased_rows.retain(|_, (_, leased_until)| *leased_until > request.now);
+        for record in &purge.records {
+            leased_rows.remove(&record.notification.id);
+        }
         for row in rows {
             let version = row.version();
             // The archiver names records by id, so a second record with an id waits for its lease to end.
             if purge.records.iter().all(|record| record.notification.id != version.id) {
-                leased_rows.insert(version.id, version);
+                leased_rows.insert(version.id, (version, request.now.plus(lease)));
                 purge.records.push(row.record);
                 purge.purged.records += 1;
             }
         }
-        *self.leased_rows.lock().unwrap_or_else(PoisonError::into_inner) = leased_rows;
         Ok(purge)
     }
 
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {
         let rows: Vec<Option<RowVersion>> = {
             let leased_rows = self.leased_rows.lock().unwrap_or_else(PoisonError::into_inner);
-            batch.iter().map(|version| leased_rows.get(&version.id).copied()).collect()
+            batch.iter().map(|version| leased_rows.get(&version.id).map(|(row, _)| *row)).collect()
         };
         let live_versions: Vec<RecordVersion> =
             batch.iter().zip(&rows).filter(|(_, row)| row.is_none()).map(|(version, _)| *version).collect();

@@ -241,11 +241,7 @@ impl HistoryStore for MemoryHistory {
 
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage> {
         let tables = self.tables()?;
-        let moved = tables.entries.values().map(|stored| RebuiltTombstone {
-            tombstone: stored.entry.row.moved_tombstone().tombstone,
-            moved_revision: Some(stored.entry.row.revision),
-            position: stored.entry.row.position,
-        });
+        let moved = tables.entries.values().map(|stored| stored.entry.row.rebuilt_tombstone());
         let erased = tables.markers.values().filter(|marker| marker.expires_at > now).map(|marker| RebuiltTombstone {
             tombstone: marker.tombstone.clone(),
             moved_revision: None,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::ports::history::{LiveState, RebuiltTombstone};
+use belfry_core::ports::history::{HistoryRow, LiveState, RebuiltTombstone};
 use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::NotificationId;
 use futures::future::try_join_all;
@@ -72,6 +72,21 @@ impl CombinedStore {
                 versions.push(RecordVersion::from_record(&record));
             }
         }
-        self.finish_erasures(&versions).await
+        self.finish_erasures(&versions).await?;
+        self.rebuild_reused_ids(batch).await
+    }
+
+    /// A row that exists despite an erasure marker is a later notification with the same id. The marker has just
+    /// removed its tombstone, or the erased record was in its way.
+    async fn rebuild_reused_ids(&self, batch: &[RebuiltTombstone]) -> Result<()> {
+        let markers = batch.iter().filter(|rebuilt| rebuilt.moved_revision.is_none());
+        let erased_ids: Vec<NotificationId> = markers.map(|rebuilt| rebuilt.tombstone.id).collect();
+        let rows = self.rows_by_id(&erased_ids).await?;
+        let tombstones: Vec<RebuiltTombstone> =
+            erased_ids.iter().filter_map(|id| rows.get(id)).map(HistoryRow::rebuilt_tombstone).collect();
+        if !tombstones.is_empty() {
+            self.live.rebuild_tombstones(tombstones).await?;
+        }
+        Ok(())
     }
 }

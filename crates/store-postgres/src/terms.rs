@@ -55,6 +55,7 @@ impl Terms {
             terms.add_key("provider_ref", delivery.provider_ref.as_deref());
             terms.add_key("address", delivery.original_address_hash.as_deref().or(Some(&delivery.address_hash)));
             terms.add_attribute("channel", Some(delivery.channel.name()));
+            terms.add_attribute("provider", Some(&delivery.lane.provider));
         }
         terms.add_key("event", notification.event_id.as_deref());
         terms.add_key("trace", notification.trace_id());
@@ -89,6 +90,7 @@ impl Terms {
             terms.add_state(state);
         }
         terms.add_attribute("channel", query.channel.map(ChannelKind::name));
+        terms.add_attribute("provider", query.provider.as_deref());
         terms.add_attribute("class", query.class.as_deref());
         terms.add_attribute("workflow", query.workflow.as_deref());
         terms.add_attribute("requested_by", query.requested_by.as_deref());

@@ -151,7 +151,8 @@ pub trait LiveRecordStore: Send + Sync + 'static {
     async fn erase_moved(&self, batch: Vec<Tombstone>) -> Result<Vec<bool>, StoreError>;
 
     /// Writes each tombstone where the id is absent, or has a moved tombstone with a lower revision. An ordinary one
-    /// replaces any moved one. Records and ordinary tombstones stay. Returns `false` where the live store has a record.
+    /// replaces any moved one. Records and ordinary tombstones stay, but an expired tombstone of either kind counts as
+    /// absent, because its id may have been used again. Returns `false` where the live store has a record.
     async fn rebuild_tombstones(&self, batch: Vec<RebuiltTombstone>) -> Result<Vec<bool>, StoreError>;
 
     /// Like [`DeliveryStore::search`](super::deliveries::DeliveryStore::search). The query has no `ids`.
@@ -200,6 +201,12 @@ impl HistoryRow {
             dedup_until: notification.dedup_until.max(self.expires_at),
         };
         MovedTombstone { tombstone, revision: self.revision }
+    }
+
+    #[must_use]
+    pub fn rebuilt_tombstone(&self) -> RebuiltTombstone {
+        let tombstone = self.moved_tombstone().tombstone;
+        RebuiltTombstone { tombstone, moved_revision: Some(self.revision), position: self.position }
     }
 }
 

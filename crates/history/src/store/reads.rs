@@ -14,7 +14,7 @@ use crate::breaker::Need;
 
 impl CombinedStore {
     /// Returns the history store's rows for any number of ids, whether or not they are current.
-    pub(super) async fn rows_by_id(&self, ids: &[NotificationId]) -> Result<HashMap<NotificationId, HistoryRow>> {
+    pub(crate) async fn rows_by_id(&self, ids: &[NotificationId]) -> Result<HashMap<NotificationId, HistoryRow>> {
         let mut rows = HashMap::new();
         for batch in ids.chunks(MAX_BATCH_ITEMS) {
             let found = self.breaker.call(Need::Required, self.history.get(batch)).await?;

@@ -30,7 +30,7 @@ impl CombinedStore {
             let existing_ids = match self.restore_records(&wanted, &mut restored_rows).await {
                 Ok(existing_ids) => existing_ids,
                 // Other items have been written, and their results must not be lost.
-                Err(StoreError::Unavailable(_)) if pending.len() < batch.len() => break,
+                Err(_) if pending.len() < batch.len() => break,
                 Err(error) => return Err(error),
             };
             pending.retain(|index| existing_ids.contains(&batch[*index].id));

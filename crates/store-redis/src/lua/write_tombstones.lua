@@ -6,6 +6,8 @@ local answers, at = {}, math.min(tonumber(ARGV[7]), clock())
 
 local function write_tombstone(nid, tombstone)
   local stored = call('HGET', tombstone_key(nid, buckets), nid)
+  -- The id of an expired tombstone may have been used again.
+  if stored and ARGV[6] == 'rebuild' and read_u48(stored, ${tombstone.REMEMBERED_UNTIL}) <= at then stored = false end
   local old, new = moved_revision(stored), moved_revision(tombstone)
   if (stored and not old) or (not stored and ARGV[6] == 'erase') or (old and new and new <= old) then return end
   if new or read_u48(tombstone, ${tombstone.REMEMBERED_UNTIL}) > at then

@@ -53,8 +53,9 @@ impl SqliteCore {
             return Ok(false);
         }
         match (self.reads().tombstone_state(tombstone.id)?, *moved_revision) {
-            (LiveState::Deleted(_), _) => {}
-            (LiveState::Moved(stored), Some(revision)) if revision <= stored.revision => {}
+            (LiveState::Deleted(stored), _) if stored.dedup_until > now => {}
+            (LiveState::Moved(stored), Some(revision))
+                if revision <= stored.revision && stored.tombstone.dedup_until > now => {}
             (_, Some(revision)) => self.put_tombstone(tombstone, Some(revision))?,
             (_, None) => self.put_erased(tombstone, now)?,
         }
