@@ -65,6 +65,12 @@ impl LiveServer {
         self.start_app(sections, false);
     }
 
+    /// Restarts as `serve --after-restore` does.
+    pub fn restart_after_restore(&mut self, sections: &str) {
+        self.stop();
+        self.start_app_with(sections, StartOptions { after_restore: true, ..StartOptions::default() });
+    }
+
     /// Stops the server, if it is running, which releases its store.
     pub fn stop(&mut self) {
         if let Some(app) = self.app.take() {
@@ -83,8 +89,11 @@ impl LiveServer {
     }
 
     fn start_app(&mut self, sections: &str, ephemeral: bool) {
-        let config = self.load_config(sections);
-        let options = StartOptions { ephemeral, port: Some(0), ..StartOptions::default() };
+        self.start_app_with(sections, StartOptions { ephemeral, ..StartOptions::default() });
+    }
+
+    fn start_app_with(&mut self, sections: &str, options: StartOptions) {
+        let (config, options) = (self.load_config(sections), StartOptions { port: Some(0), ..options });
         self.app = Some(self.runtime.block_on(app::start(config, options)).unwrap());
     }
 

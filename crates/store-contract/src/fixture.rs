@@ -190,13 +190,30 @@ pub fn query_all(owner: Owner) -> SearchQuery {
     SearchQuery::for_owner(owner)
 }
 
-/// Single-item wrappers of the store operations, for tests that are not about batching.
+/// Wrappers of the store operations. With a history store, each write is followed by a move.
 impl Harness {
     pub async fn accept(&self, intent: NewNotification) -> AcceptResult {
-        let mut results = self.records().accept(vec![intent]).await.unwrap();
+        let mut results = self.accept_batch(vec![intent]).await;
         assert_eq!(results.len(), 1);
-        self.move_finished().await;
         results.remove(0)
+    }
+
+    pub async fn accept_batch(&self, batch: Vec<NewNotification>) -> Vec<AcceptResult> {
+        let notifications: Vec<_> = batch.iter().map(|new| new.notification.clone()).collect();
+        let results = self.records().accept(batch).await.unwrap();
+        for (notification, result) in notifications.iter().zip(&results) {
+            if matches!(result, AcceptResult::Created) {
+                self.note_created(notification);
+            }
+        }
+        self.move_finished().await;
+        results
+    }
+
+    pub async fn settle_batch(&self, batch: Vec<SettleRequest>) -> Vec<WriteResult> {
+        let results = self.records().settle(batch).await.unwrap();
+        self.move_finished().await;
+        results
     }
 
     pub async fn create(&self, intent: NewNotification) {
@@ -207,12 +224,12 @@ impl Harness {
     pub async fn accept_and_claim(&self, nonce: u64, intent: NewNotification) -> Vec<Claim> {
         let batch = vec![intent];
         let offer = offer_all(nonce, &batch);
-        let accepted = self.store.accept_and_claim(batch, offer).await.unwrap();
+        let accepted = self.records().accept_and_claim(batch, offer).await.unwrap();
         accepted.claims.into_iter().flatten().map(|claim| *claim).collect()
     }
 
     pub async fn claim_batch(&self, request: ClaimRequest) -> ClaimBatch {
-        self.store.claim(request).await.unwrap()
+        self.records().claim(request).await.unwrap()
     }
 
     /// Claims the only delivery that is due.
@@ -223,9 +240,7 @@ impl Harness {
     }
 
     pub async fn settle(&self, claim: &Claim, next: &Delivery) -> WriteResult {
-        let result = self.settle_in_place(claim, next).await;
-        self.move_finished().await;
-        result
+        single_result(self.settle_batch(vec![SettleRequest::new(next.clone(), claim.token)]).await)
     }
 
     /// Settles without moving the record afterwards.
@@ -255,7 +270,7 @@ impl Harness {
     }
 
     pub async fn renew(&self, claim: &Claim) -> bool {
-        let results = self.store.renew(vec![(claim.delivery.id, claim.token)]).await.unwrap();
+        let results = self.records().renew(vec![(claim.delivery.id, claim.token)]).await.unwrap();
         assert_eq!(results.iter().map(|renewal| renewal.id).collect::<Vec<_>>(), [claim.delivery.id]);
         results[0].is_held
     }

@@ -32,6 +32,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::WorkflowStore;
 use belfry_domain::UnixMs;
+use belfry_history::memory::MemoryHistory;
 use belfry_store_redis::client::{Durability, RedisClient, RedisClientSettings};
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
@@ -240,6 +241,11 @@ fn attachment_keys(connection: &mut redis::Connection, prefix: &str) -> Vec<Vec<
 pub fn in_memory() -> Harness {
     let clock = ManualClock::new();
     Harness { store: InlineStore::open(clock.clone()), clock, backend: BackendAccess::Unavailable, _temp_dir: None }
+}
+
+pub fn in_memory_with_history() -> Harness {
+    let clock = ManualClock::new();
+    Harness::with_history(InlineStore::open(clock.clone()), Arc::new(MemoryHistory::default()), &clock)
 }
 
 pub fn in_a_file() -> Harness {

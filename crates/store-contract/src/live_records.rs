@@ -44,12 +44,20 @@ impl Harness {
 
     /// Moves every finished record, and returns them lowest position first.
     pub async fn move_all_finished(&self) -> Vec<WholeRecord> {
-        let records = self.take_all_movable(0).await;
-        for batch in records.chunks(100) {
-            let replaced = self.store.replace_with_moved(batch.iter().map(tombstone_of).collect()).await.unwrap();
-            assert_eq!(replaced, vec![true; batch.len()]);
+        let mut moved_records: Vec<WholeRecord> = Vec::new();
+        // A store may look only so far past records that are taken and not yet replaced.
+        loop {
+            let records = self.take_all_movable(0).await;
+            if records.is_empty() {
+                moved_records.sort_by_key(|whole| whole.position);
+                return moved_records;
+            }
+            for batch in records.chunks(100) {
+                let replaced = self.store.replace_with_moved(batch.iter().map(tombstone_of).collect()).await.unwrap();
+                assert_eq!(replaced, vec![true; batch.len()]);
+            }
+            moved_records.extend(records);
         }
-        records
     }
 
     pub async fn try_replace_with_moved(&self, whole: &WholeRecord) -> bool {

@@ -1,23 +1,25 @@
 //! A harness with a history store, in which every record moves as soon as it is finished.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
-use belfry_core::ports::deliveries::WriteResult;
+use belfry_core::ports::deliveries::{Owner, PurgeCounts, PurgeRequest, WriteResult};
 use belfry_core::ports::history::HistoryStore;
+use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::search::SearchQuery;
-use belfry_domain::{State, UnixMs};
-use belfry_history::{CombinedStore, CombinedStoreDeps, LiveStore, Mover, RecordHashes};
+use belfry_domain::{Notification, NotificationId, State, UnixMs};
+use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, LiveStore, Mover, RecordHashes};
 
 use crate::fixture::{ended, weak_hash};
 use crate::harness::{AllStores, BackendAccess, Harness, ManualClock, RecordStores};
 
-/// How long the harness's moved records are retained.
-pub const RECORD_RETENTION: Duration = Duration::from_secs(20 * 86_400);
+/// The retention of records that move, unless a test calls [`Harness::with_retention`].
+pub const RECORD_RETENTION: Duration = Duration::from_secs(5 * 86_400);
 
 /// Follows the harness's clock, and never ends a sleep, so that no call times out.
 struct NoTimeouts(Arc<ManualClock>);
@@ -43,10 +45,29 @@ impl TelemetrySink for NoopTelemetry {
     fn record(&self, _event: &TelemetryEvent) {}
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Archive {
+    On,
+    Off,
+}
+
+/// What can still be read of a notification, in the order in which it expires.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Remains {
+    Content,
+    Record,
+    Tombstone,
+    Nothing,
+}
+
 pub struct HistoryParts {
     pub combined: Arc<CombinedStore>,
     pub history: Arc<dyn HistoryStore>,
     pub mover: Mover,
+    archive: ArchiveView,
+    live: Arc<dyn LiveStore>,
+    /// Every notification that was created, as the last purge left it.
+    notifications: Mutex<BTreeMap<NotificationId, (Owner, Remains)>>,
 }
 
 impl Harness {
@@ -55,8 +76,31 @@ impl Harness {
         live: Arc<S>,
         history: Arc<dyn HistoryStore>,
         clock: &Arc<ManualClock>,
-        has_archive: bool,
     ) -> Self {
+        let mut harness = Self::with_store(live.clone(), clock);
+        let parts = harness.combine(live, history, RECORD_RETENTION, Archive::Off);
+        harness.backend = BackendAccess::WithHistory(Box::new(parts));
+        harness
+    }
+
+    /// Tells a history store, if there is one, what a live store learns from each purge.
+    #[must_use]
+    pub fn with_retention(mut self, retention: Duration, archive: Archive) -> Self {
+        if let Some(old) = self.history_parts() {
+            let mut parts = self.combine(old.live.clone(), old.history.clone(), retention, archive);
+            parts.notifications = Mutex::new(old.notifications.lock().unwrap().clone());
+            self.backend = BackendAccess::WithHistory(Box::new(parts));
+        }
+        self
+    }
+
+    fn combine(
+        &self,
+        live: Arc<dyn LiveStore>,
+        history: Arc<dyn HistoryStore>,
+        retention: Duration,
+        archive: Archive,
+    ) -> HistoryParts {
         let combined = CombinedStore::new(CombinedStoreDeps {
             live: live.clone(),
             history: history.clone(),
@@ -64,15 +108,14 @@ impl Harness {
                 recipient_hash: record.notification.recipient.as_deref().map(weak_hash),
                 collapse_groups: vec![None; record.deliveries.len()],
             }),
-            has_archive,
-            clock: Arc::new(NoTimeouts(clock.clone())),
+            has_archive: archive == Archive::On,
+            clock: Arc::new(NoTimeouts(self.clock.clone())),
             telemetry: Arc::new(NoopTelemetry),
         });
-        let vault = Vault::new(live.clone(), clock.clone(), "", &[7; 32]);
-        let mover = Mover::new(combined.clone(), vault, Duration::ZERO, || RECORD_RETENTION);
-        let mut harness = Self::with_store(live, clock);
-        harness.backend = BackendAccess::WithHistory(Box::new(HistoryParts { combined, history, mover }));
-        harness
+        let vault = Vault::new(self.store.clone(), self.clock.clone(), "", &[7; 32]);
+        let mover = Mover::new(combined.clone(), vault, Duration::ZERO, move || retention);
+        let archive = ArchiveView::new(combined.clone());
+        HistoryParts { combined, history, mover, archive, live, notifications: Mutex::default() }
     }
 
     pub fn history_parts(&self) -> Option<&HistoryParts> {
@@ -90,6 +133,14 @@ impl Harness {
         }
     }
 
+    /// Returns the store that an archiver would use.
+    pub fn archive_source(&self) -> &dyn RetentionStore {
+        match self.history_parts() {
+            Some(parts) => &parts.archive,
+            None => &*self.store,
+        }
+    }
+
     /// Moves every finished record, if there is a history store.
     pub async fn move_finished(&self) {
         let Some(parts) = self.history_parts() else { return };
@@ -102,9 +153,10 @@ impl Harness {
         while self.history_parts().is_some() {
             let page = self.store.search(query.clone()).await.unwrap();
             let deliveries = page.records.iter().flat_map(|record| &record.deliveries);
-            for delivery in deliveries.filter(|delivery| delivery.state.is_waiting()) {
-                let results = self.store.apply(vec![ended(self, delivery, State::Cancelled)]).await.unwrap();
-                assert_eq!(results, [WriteResult::Done]);
+            let waiting = deliveries.filter(|delivery| delivery.state.is_waiting());
+            let cancelled: Vec<_> = waiting.map(|delivery| ended(self, delivery, State::Cancelled)).collect();
+            for batch in cancelled.chunks(100) {
+                assert_eq!(self.store.apply(batch.to_vec()).await.unwrap(), vec![WriteResult::Done; batch.len()]);
             }
             query.after = page.next_cursor;
             if query.after.is_none() {
@@ -112,5 +164,44 @@ impl Harness {
             }
         }
         self.move_finished().await;
+    }
+
+    pub(crate) fn note_created(&self, notification: &Notification) {
+        if let Some(parts) = self.history_parts() {
+            let created = (Owner::from_notification(notification), Remains::Content);
+            parts.notifications.lock().unwrap().insert(notification.id, created);
+        }
+    }
+
+    /// Purges every store. A history store reports no counts, so with one, the result counts what can no longer be read
+    /// since the last purge.
+    pub async fn purge_all(&self, request: PurgeRequest) -> PurgeCounts {
+        let live_counts = self.records().purge(request).await.unwrap();
+        let Some(parts) = self.history_parts() else { return live_counts };
+        parts.combined.expire_once().await.unwrap();
+        let mut counts = PurgeCounts::default();
+        let notifications = parts.notifications.lock().unwrap().clone();
+        for (id, (owner, before)) in notifications {
+            let after = self.remains_of(&owner, id).await;
+            assert!(before <= after, "{id} has come back");
+            counts.contents += u32::from(before == Remains::Content && after > Remains::Content);
+            counts.records += u32::from(before <= Remains::Record && after > Remains::Record);
+            counts.tombstones += u32::from(before == Remains::Tombstone && after == Remains::Nothing);
+            parts.notifications.lock().unwrap().insert(id, (owner, after));
+        }
+        counts
+    }
+
+    async fn remains_of(&self, owner: &Owner, id: NotificationId) -> Remains {
+        let store = self.records();
+        if store.get_inputs(id).await.unwrap().is_some() {
+            Remains::Content
+        } else if store.read(owner, id).await.unwrap().is_some() {
+            Remains::Record
+        } else if store.get_tombstone(id).await.unwrap().is_some() {
+            Remains::Tombstone
+        } else {
+            Remains::Nothing
+        }
     }
 }

@@ -1,5 +1,5 @@
 //! Real Postgres and PgBouncer servers on loopback ports. Each exits with the process that started it, however that
-//! process ends. Starting Postgres takes about a second of CPU, so prefer several databases to several servers.
+//! process ends.
 
 use std::fs;
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use tempfile::TempDir;
+use tempfile::{NamedTempFile, TempDir};
 
 use crate::ports::free_ports;
 use crate::wait::wait_until;
@@ -54,6 +54,27 @@ fn unprivileged(folder: &Path, script: &str, script_name: &str) -> Command {
     command
 }
 
+fn run(command: &mut Command) {
+    let output = command.output().expect("failed to run a command");
+    assert!(output.status.success(), "{command:?} failed: {output:?}");
+}
+
+/// Creates the folder `data` for a new server. The first one is kept as an archive beside the test binaries, because
+/// `initdb` costs five times as much as unpacking it.
+fn create_data_folder(parent: &Path) {
+    let initdb = program("initdb");
+    let version = initdb.ancestors().nth(2).and_then(Path::file_name).unwrap().to_string_lossy();
+    let archive = std::env::current_exe().unwrap().with_file_name(format!("postgres-{version}-data.tar"));
+    if archive.exists() {
+        return run(Command::new("tar").arg("-xpf").arg(&archive).current_dir(parent));
+    }
+    let args = ["-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync", "--wal-segsize=1"];
+    run(unprivileged(parent, r#"exec "$@""#, "initdb").arg(&initdb).args(args));
+    let new_archive = NamedTempFile::new_in(archive.parent().unwrap()).unwrap();
+    run(Command::new("tar").arg("-cf").arg(new_archive.path()).arg("data").current_dir(parent));
+    new_archive.persist(&archive).unwrap();
+}
+
 /// A running server, which is stopped on drop.
 struct Process(Child);
 
@@ -90,12 +111,7 @@ impl PostgresServer {
     /// content. A `pg_hba.conf` must trust the user `postgres`.
     pub fn start_with(settings: &str, files: &[(&str, &str)]) -> Self {
         let (folder, [port]) = (tempfile::tempdir().unwrap(), free_ports());
-        let output = unprivileged(folder.path(), r#"exec "$@""#, "initdb")
-            .arg(program("initdb"))
-            .args(["-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync"])
-            .output()
-            .expect("failed to run bash");
-        assert!(output.status.success(), "initdb failed: {output:?}");
+        create_data_folder(folder.path());
         let data = folder.path().join("data");
         let listen = format!("listen_addresses = '127.0.0.1'\nport = {port}\nunix_socket_directories = ''");
         fs::write(data.join("postgresql.conf"), format!("{listen}{TEST_SETTINGS}{settings}\n")).unwrap();
@@ -139,6 +155,17 @@ impl PostgresServer {
         let name = format!("test_{}", self.database_count.fetch_add(1, Ordering::Relaxed));
         self.sql(&format!("CREATE DATABASE {name}"));
         name
+    }
+
+    /// Deletes all history from the database `postgres`, which is much cheaper than creating another database.
+    pub fn clear_history(&self) {
+        self.sql(
+            "DO $$ DECLARE name text; BEGIN
+                FOR name IN SELECT relname FROM pg_class
+                    WHERE relkind = 'r' AND relname LIKE 'belfry%' AND relname <> 'belfry_migrations'
+                LOOP EXECUTE format('DELETE FROM %I', name); END LOOP;
+            END $$",
+        );
     }
 
     /// Runs statements in the database `postgres`. Returns one line per row, with `|` between columns.

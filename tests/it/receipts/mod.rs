@@ -1,5 +1,6 @@
 //! Email receipts, tested through the API of a complete server.
 
+mod history;
 mod http_api;
 mod mailbox;
 mod ordering;

@@ -5,24 +5,19 @@ use std::time::Duration;
 use belfry_domain::delivery::State;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 
-use super::{on_every_store, with_every_record_moved};
+use super::on_every_record_store;
 use crate::fixture::{ended, intent, next_revision, requeued};
 use crate::harness::{Harness, in_redis};
 
-on_every_store!(
+on_every_record_store!(
     a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it,
     each_outcome_is_stored_once_per_sink_until_it_is_published,
     a_sink_that_no_node_registers_is_dropped
 );
 
-with_every_record_moved!(
-    a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it,
-    each_outcome_is_stored_once_per_sink_until_it_is_published,
-);
-
 impl Harness {
     async fn register_sinks(&self, sinks: &[&str]) {
-        self.store
+        self.records()
             .register_sinks(sinks.iter().map(ToString::to_string).collect(), Duration::from_secs(60))
             .await
             .unwrap();
@@ -53,7 +48,7 @@ async fn each_outcome_is_stored_once_per_sink_until_it_is_published(h: Harness) 
     let (change, _) = h.records().fetch_changes("a", "node").await.unwrap().entries[1];
     assert_eq!((change.delivery, change.rev, change.at), (failed.id, failed.rev, Some(h.now())));
     for _ in 0..2 {
-        h.store.mark_published("a", vec![change]).await.unwrap();
+        h.records().mark_published("a", vec![change]).await.unwrap();
         assert_eq!(h.unpublished_states("a").await, ["queued", "queued"]);
     }
     assert_eq!(h.unpublished_states("b").await, ["queued", "failed", "queued"]);
@@ -74,7 +69,7 @@ async fn a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it(h: Harnes
     let entries = h.records().fetch_changes("a:seen", "node").await.unwrap().entries;
     let changes: Vec<_> = entries.iter().map(|(change, _)| *change).collect();
     assert_eq!(changes.iter().map(|change| (change.rev, change.at)).collect::<Vec<_>>(), [(seen.rev, Some(h.now()))]);
-    h.store.mark_published("a:seen", changes).await.unwrap();
+    h.records().mark_published("a:seen", changes).await.unwrap();
     assert!(h.unpublished_states("a:seen").await.is_empty());
 }
 

@@ -73,16 +73,27 @@ macro_rules! on_every_store_of_one_shard {
     };
 }
 
-/// Defines `run_with_history`, with which [`moved_records`] runs the named tests again. List the tests that finish a
-/// record, except those that count what a purge of the live store deletes.
+/// A test's name, and the test.
+type Case = (&'static str, fn(crate::harness::Harness) -> futures::future::LocalBoxFuture<'static, ()>);
+
+/// Runs each named test with a history store, to which every record moves as soon as it is finished. [`moved_records`]
+/// runs `HISTORY_CASES` on Redis and Postgres.
 macro_rules! with_every_record_moved {
     ($($name:ident),+ $(,)?) => {
-        pub(crate) async fn run_with_history(new_harness: &dyn Fn() -> crate::harness::Harness) {
-            $(
-                eprintln!("running {}", stringify!($name));
-                Box::pin($name(new_harness())).await;
-            )+
+        mod with_history {
+            $(#[tokio::test] async fn $name() { super::$name(crate::harness::in_memory_with_history()).await; })+
         }
+
+        pub(in crate::suites) const HISTORY_CASES: &[crate::suites::Case] =
+            &[$((stringify!($name), |harness| Box::pin($name(harness)))),+];
     };
 }
-pub(crate) use {on_every_store, on_every_store_of_one_shard, with_every_record_moved};
+
+/// Combines `on_every_store` and `with_every_record_moved`. Each test under `without history` must give its reason.
+macro_rules! on_every_record_store {
+    ($($name:ident),+ $(,)? $(; without history: $($live_only:ident),+ $(,)?)?) => {
+        crate::suites::on_every_store!($($name,)+ $($($live_only,)+)?);
+        crate::suites::with_every_record_moved!($($name),+);
+    };
+}
+pub(crate) use {on_every_record_store, on_every_store, on_every_store_of_one_shard, with_every_record_moved};

@@ -1,6 +1,7 @@
 //! Runs the record suites again with every finished record moved at once, and tests what only a store with history
 //! does.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,11 +10,10 @@ use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, WriteResult};
 use belfry_core::ports::history::UpsertResult;
-use belfry_core::ports::retention::{RecordVersion, RetentionStore as _};
+use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, NotificationId, State, UnixMs};
-use belfry_history::ArchiveView;
 use belfry_history::memory::MemoryHistory;
 use belfry_store_postgres::{PostgresHistory, PostgresOptions};
 use belfry_store_redis::client::RedisClient;
@@ -22,14 +22,15 @@ use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_store_sqlite::InlineStore;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::redis::{shared, unique_node_marker};
+use futures::FutureExt as _;
 
-use super::with_every_record_moved;
+use super::{deliveries, journal, retention, support, with_every_record_moved};
 use crate::fixture::{
     KEEP_CONTENT_MS, PARKED, acme, as_sms, ended, intent, next_revision, notification_id, query_all,
     query_by_recipient, requeued, to_recipient,
 };
 use crate::harness::{Harness, ManualClock};
-use crate::moved::{HistoryParts, RECORD_RETENTION};
+use crate::moved::{Archive, HistoryParts};
 
 with_every_record_moved!(
     a_moved_record_is_read_whole_and_its_duplicates_are_counted,
@@ -39,44 +40,46 @@ with_every_record_moved!(
     content_and_record_expire_separately,
     content_without_retention_is_never_copied,
     an_erased_record_cannot_be_stored_again,
+    a_search_completes_an_erasure_that_stopped_before_the_marker,
     a_journal_entry_finds_its_moved_record,
+    an_erasure_leaves_no_expired_row_behind_a_reused_id,
+    a_rebuild_keeps_the_record_that_reuses_an_erased_id,
+    a_slow_mover_cannot_undo_a_later_change,
 );
 
-async fn run_all_suites(new_harness: &dyn Fn() -> Harness) {
-    run_with_history(new_harness).await;
-    super::deliveries::run_with_history(new_harness).await;
-    super::journal::run_with_history(new_harness).await;
-    super::support::run_with_history(new_harness).await;
-}
+/// Longer than the deduplication window.
+const LONG_RETENTION: Duration = Duration::from_secs(20 * 86_400);
 
-fn in_memory_with(history: &Arc<MemoryHistory>, has_archive: bool) -> Harness {
+fn in_memory_with(history: &Arc<MemoryHistory>) -> Harness {
     let clock = ManualClock::new();
-    Harness::with_history(InlineStore::open(clock.clone()), history.clone(), &clock, has_archive)
+    Harness::with_history(InlineStore::open(clock.clone()), history.clone(), &clock)
 }
 
-#[tokio::test]
-async fn the_suites_pass_on_sqlite_with_history_in_memory() {
-    run_all_suites(&|| in_memory_with(&Arc::default(), false)).await;
-}
-
-/// One test for all cases, because starting Postgres costs more than any of them.
+/// One test with one database for all cases, because either costs more to set up than most cases do.
 #[tokio::test]
 async fn the_suites_pass_on_redis_with_history_in_postgres() {
     let postgres = PostgresServer::start();
-    let new_harness = || {
-        let (database, clock) = (postgres.create_database(), ManualClock::new());
-        let mut options = PostgresOptions::new(postgres.url_of(&database));
-        options.timeout = Duration::from_secs(600);
+    let options = PostgresOptions { timeout: Duration::from_secs(600), ..PostgresOptions::new(postgres.url()) };
+    let history = Arc::new(PostgresHistory::new(&options).unwrap());
+    let suites = [HISTORY_CASES, journal::HISTORY_CASES, retention::HISTORY_CASES, support::HISTORY_CASES];
+    let sharded_cases = suites.iter().chain(deliveries::HISTORY_SUITES).copied().flatten().map(|case| (case, 4));
+    let one_shard_cases = deliveries::ONE_SHARD_HISTORY_CASES.iter().map(|case| (case, 1));
+    let mut failed_names = Vec::new();
+    for (index, ((name, run), shard_count)) in sharded_cases.chain(one_shard_cases).enumerate() {
+        let clock = ManualClock::new();
         let live = RedisStore::new(
             RedisClient::from_url(&shared()).unwrap(),
-            KeyNames::new(format!("moved-{database}"), 4),
+            KeyNames::new(format!("moved{index}"), shard_count),
             Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) },
             Arc::new(NoopHealthListener),
             unique_node_marker(),
         );
-        Harness::with_history(live, Arc::new(PostgresHistory::new(&options).unwrap()), &clock, false)
-    };
-    run_all_suites(&new_harness).await;
+        if AssertUnwindSafe(run(Harness::with_history(live, history.clone(), &clock))).catch_unwind().await.is_err() {
+            failed_names.push(name);
+        }
+        postgres.clear_history();
+    }
+    assert!(failed_names.is_empty(), "{failed_names:#?}");
 }
 
 fn parts(h: &Harness) -> &HistoryParts {
@@ -184,6 +187,7 @@ async fn the_latest_sms_is_found_in_either_store(h: Harness) {
 }
 
 async fn content_and_record_expire_separately(h: Harness) {
+    let h = h.with_retention(LONG_RETENTION, Archive::Off);
     for (nonce, key, state) in [(1, "sent", State::Delivered), (2, "failed", State::Failed)] {
         h.create(intent(&h, key)).await;
         h.claim_and_finish(nonce, state).await;
@@ -194,8 +198,8 @@ async fn content_and_record_expire_separately(h: Harness) {
     assert!(h.records().get_inputs(notification_id("failed")).await.unwrap().is_some());
 
     // The deduplication window has closed by now, but the record still makes a request a duplicate.
-    step(&h, RECORD_RETENTION - keep_content - Duration::from_millis(1));
-    let purge_request = || PurgeRequest { now: h.now(), record_retention: RECORD_RETENTION, limit: 100 };
+    step(&h, LONG_RETENTION - keep_content - Duration::from_millis(1));
+    let purge_request = || PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 100 };
     h.records().purge(purge_request()).await.unwrap();
     assert!(matches!(h.accept(intent(&h, "sent")).await, AcceptResult::Duplicate(_)));
     h.clock.step(1);
@@ -241,6 +245,20 @@ async fn an_erased_record_cannot_be_stored_again(h: Harness) {
     assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
 }
 
+async fn a_search_completes_an_erasure_that_stopped_before_the_marker(h: Harness) {
+    let ids = [notification_id("k")];
+    h.create(to_recipient(intent(&h, "k"), "anna")).await;
+    h.claim_and_finish(1, State::Delivered).await;
+    let slow_movers_copy = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+    let mut tombstone = slow_movers_copy.row.moved_tombstone().tombstone;
+    tombstone.dedup_until = slow_movers_copy.row.record.notification.dedup_until;
+    assert_eq!(h.store.erase_moved(vec![tombstone]).await.unwrap(), [true]);
+
+    assert_eq!(found_ids(&h, query_by_recipient("anna")).await, []);
+    assert_eq!(parts(&h).history.upsert(&[slow_movers_copy]).await.unwrap(), [UpsertResult::Erased]);
+    assert_eq!(parts(&h).history.get_entries(&ids).await.unwrap(), [None]);
+}
+
 async fn a_journal_entry_finds_its_moved_record(h: Harness) {
     h.store.register_sinks(vec!["sink".into()], Duration::from_secs(60)).await.unwrap();
     h.create(intent(&h, "k")).await;
@@ -250,10 +268,55 @@ async fn a_journal_entry_finds_its_moved_record(h: Harness) {
     assert_eq!(records, vec![Some(h.load_record("k").await.unwrap()); 2]);
 }
 
+/// Accepts a notification whose deduplication window lasts one second, and finishes it.
+async fn finish_with_short_window(h: &Harness, nonce: u64, recipient: &str) {
+    let mut new = to_recipient(intent(h, "k"), recipient);
+    new.notification.dedup_until = UnixMs(h.now().0 + 1_000);
+    h.create(new).await;
+    h.claim_and_finish(nonce, State::Delivered).await;
+}
+
+async fn an_erasure_leaves_no_expired_row_behind_a_reused_id(h: Harness) {
+    let h = h.with_retention(Duration::from_secs(1), Archive::Off);
+    finish_with_short_window(&h, 1, "anna").await;
+    h.clock.step(1_000);
+    h.store.purge(PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 100 }).await.unwrap();
+    finish_with_short_window(&h, 2, "bert").await;
+    h.records().search_including_expired(query_by_recipient("anna")).await.unwrap();
+    assert_eq!(parts(&h).history.search(&query_by_recipient("anna"), UnixMs(0)).await.unwrap().rows, []);
+    assert_eq!(found_ids(&h, query_by_recipient("bert")).await, [notification_id("k")]);
+}
+
+async fn a_rebuild_keeps_the_record_that_reuses_an_erased_id(h: Harness) {
+    finish_with_short_window(&h, 1, "anna").await;
+    h.clock.step(1_000);
+    let version = RecordVersion::from_record(&h.load_record("k").await.unwrap());
+    assert_eq!(h.records().tombstone_records(vec![version]).await.unwrap(), [true]);
+    finish_with_short_window(&h, 2, "bert").await;
+    parts(&h).combined.rebuild_tombstones(|reason| panic!("{reason}")).await.unwrap();
+    assert_eq!(h.load_record("k").await.unwrap().notification.recipient.as_deref(), Some("bert"));
+}
+
+async fn a_slow_mover_cannot_undo_a_later_change(h: Harness) {
+    h.create(intent(&h, "k")).await;
+    let failed = h.claim_and_finish(1, State::Failed).await;
+    let slow_copy = parts(&h).history.get_entries(&[failed.notification]).await.unwrap().remove(0).unwrap();
+    let finish_slow_move = async || {
+        parts(&h).history.upsert(std::slice::from_ref(&slow_copy)).await.unwrap();
+        assert_eq!(h.store.replace_with_moved(vec![slow_copy.row.moved_tombstone()]).await.unwrap(), [false]);
+    };
+    h.apply(&requeued(&h, &failed)).await;
+    finish_slow_move().await;
+    let delivered = h.claim_and_finish(2, State::Delivered).await;
+    finish_slow_move().await;
+    assert_eq!(h.load_delivery(&failed).await, delivered);
+    assert_eq!(found_ids(&h, query_all(acme())).await, [failed.notification]);
+}
+
 #[tokio::test]
 async fn an_outage_affects_only_moved_records() {
     let history = Arc::new(MemoryHistory::default());
-    let h = in_memory_with(&history, false);
+    let h = in_memory_with(&history);
     h.create(intent(&h, "moved")).await;
     let parked = h.claim_and_finish(1, PARKED).await;
     let version = RecordVersion::from_record(&h.load_record("moved").await.unwrap());
@@ -270,6 +333,8 @@ async fn an_outage_affects_only_moved_records() {
 
     let results = store.accept(vec![intent(&h, "moved"), intent(&h, "new")]).await.unwrap();
     assert!(matches!(results[..], [AcceptResult::Tombstoned(_), AcceptResult::Created]));
+    let queued = SearchQuery { state: Some(StateName::Queued), ..query_all(acme()) };
+    assert_eq!(found_ids(&h, queued).await, [notification_id("new")]);
     let claim = h.claim_one(2).await;
     assert_eq!(h.settle_in_place(&claim, &ended(&h, &claim.delivery, State::Accepted)).await, WriteResult::Done);
     assert!(parts(&h).mover.move_once().await.is_err() && is_live(&h, "new").await);
@@ -285,7 +350,7 @@ async fn an_outage_affects_only_moved_records() {
 #[tokio::test]
 async fn a_restored_backup_learns_of_moved_and_erased_records() {
     let history = Arc::new(MemoryHistory::default());
-    let (original, backup) = (in_memory_with(&history, false), in_memory_with(&history, false));
+    let (original, backup) = (in_memory_with(&history), in_memory_with(&history));
     backup.create(intent(&backup, "erased")).await;
     let claim = backup.claim_one(1).await;
     backup.settle_in_place(&claim, &ended(&backup, &claim.delivery, State::Delivered)).await;
@@ -308,15 +373,15 @@ async fn a_restored_backup_learns_of_moved_and_erased_records() {
 #[tokio::test]
 async fn an_expired_row_stays_until_it_is_archived() {
     let history = Arc::new(MemoryHistory::default());
-    let h = in_memory_with(&history, true);
+    let h = in_memory_with(&history).with_retention(LONG_RETENTION, Archive::On);
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
     let record = h.load_record("k").await.unwrap();
-    let (archive, lease) = (ArchiveView::new(parts(&h).combined.clone()), Duration::from_secs(10));
-    for (elapsed, expected_count) in [(lease, 0), (RECORD_RETENTION, 1), (Duration::ZERO, 0), (lease, 1)] {
+    let (archive, lease) = (h.archive_source(), Duration::from_secs(10));
+    for (elapsed, expected_count) in [(lease, 0), (LONG_RETENTION, 1), (Duration::ZERO, 0), (lease, 1)] {
         step(&h, elapsed);
         parts(&h).combined.expire_once().await.unwrap();
-        let request = PurgeRequest { now: h.now(), record_retention: RECORD_RETENTION, limit: 10 };
+        let request = PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 10 };
         let offered = archive.purge_keeping_records(request, lease).await.unwrap().records;
         assert_eq!(offered, vec![record.clone(); expected_count]);
     }

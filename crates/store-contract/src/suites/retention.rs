@@ -7,14 +7,15 @@ use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, NotificationId, State, UnixMs};
 
-use super::on_every_store;
+use super::on_every_record_store;
 use crate::fixture::{
     DEDUP_WINDOW_MS, PARKED, claim_request, ended, intent, intent_for, next_revision, notification_id,
     query_by_recipient, requeued, to_recipient,
 };
 use crate::harness::Harness;
+use crate::moved::Archive;
 
-on_every_store!(
+on_every_record_store!(
     an_expired_record_is_leased_for_archiving_and_stays_until_tombstoned,
     records_awaiting_archive_block_no_others_and_a_normal_purge_deletes_them,
     a_failed_record_is_offered_for_archiving_once_its_window_has_closed,
@@ -23,16 +24,17 @@ on_every_store!(
 );
 
 const RETENTION_MS: i64 = 60_000;
+const RETENTION: Duration = Duration::from_millis(RETENTION_MS as u64);
 const ARCHIVE_LEASE_MS: i64 = 10_000;
 
 impl Harness {
     fn purge_request(&self, limit: u16) -> PurgeRequest {
-        PurgeRequest { now: self.now(), record_retention: Duration::from_millis(RETENTION_MS as u64), limit }
+        PurgeRequest { now: self.now(), record_retention: RETENTION, limit }
     }
 
     async fn take_for_archive(&self, limit: u16) -> Vec<NotificationId> {
         let result = self
-            .store
+            .archive_source()
             .purge_keeping_records(self.purge_request(limit), Duration::from_millis(ARCHIVE_LEASE_MS as u64))
             .await
             .unwrap();
@@ -44,12 +46,17 @@ impl Harness {
         RecordVersion::from_record(&self.load_record(key).await.unwrap())
     }
 
+    async fn confirm_archived(&self, version: RecordVersion) -> bool {
+        self.archive_source().tombstone_records(vec![version]).await.unwrap() == [true]
+    }
+
     async fn try_tombstone(&self, version: RecordVersion) -> bool {
-        self.store.tombstone_records(vec![version]).await.unwrap() == [true]
+        self.records().tombstone_records(vec![version]).await.unwrap() == [true]
     }
 }
 
 async fn an_expired_record_is_leased_for_archiving_and_stays_until_tombstoned(h: Harness) {
+    let h = h.with_retention(RETENTION, Archive::On);
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
     let record = h.load_record("k").await.unwrap();
@@ -59,19 +66,23 @@ async fn an_expired_record_is_leased_for_archiving_and_stays_until_tombstoned(h:
         assert_eq!(h.load_record("k").await.as_ref(), Some(&record));
     }
     assert_eq!(
-        h.store.get_inputs(notification_id("k")).await.unwrap(),
+        h.records().get_inputs(notification_id("k")).await.unwrap(),
         None,
         "the content must be purged without waiting for the archive"
     );
-    assert!(h.try_tombstone(RecordVersion::from_record(&record)).await);
+    assert!(h.confirm_archived(RecordVersion::from_record(&record)).await);
     h.clock.step(ARCHIVE_LEASE_MS);
     assert_eq!((h.take_for_archive(100).await, h.load_record("k").await), (vec![], None));
     assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
     h.clock.step(DEDUP_WINDOW_MS);
-    assert_eq!(h.store.purge_keeping_records(h.purge_request(100), Duration::ZERO).await.unwrap().purged.tombstones, 1);
+    assert_eq!(
+        h.archive_source().purge_keeping_records(h.purge_request(100), Duration::ZERO).await.unwrap().purged.tombstones,
+        1
+    );
 }
 
 async fn records_awaiting_archive_block_no_others_and_a_normal_purge_deletes_them(h: Harness) {
+    let h = h.with_retention(RETENTION, Archive::On);
     for (nonce, key) in (1..).zip(["a", "b", "c"]) {
         h.create(intent(&h, key)).await;
         h.claim_and_finish(nonce, State::Delivered).await;
@@ -81,20 +92,22 @@ async fn records_awaiting_archive_block_no_others_and_a_normal_purge_deletes_the
     assert_eq!(batches.each_ref().map(Vec::len), [2, 1]);
     let last_id = batches[1].remove(0);
     assert!(!batches[0].contains(&last_id));
-    // The archive was turned off.
+    let h = h.with_retention(RETENTION, Archive::Off);
     h.clock.step(ARCHIVE_LEASE_MS);
-    assert_eq!(h.store.purge(h.purge_request(100)).await.unwrap().records, 3);
+    assert_eq!(h.purge_all(h.purge_request(100)).await.records, 3);
 }
 
 async fn a_failed_record_is_offered_for_archiving_once_its_window_has_closed(h: Harness) {
+    let h = h.with_retention(RETENTION, Archive::On);
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Failed).await;
+    let version = h.record_version("k").await;
     h.clock.step(DEDUP_WINDOW_MS - 1);
     assert_eq!(h.take_for_archive(100).await, []);
     h.clock.step(1);
     assert_eq!(h.take_for_archive(100).await, [notification_id("k")]);
-    assert!(h.try_tombstone(h.record_version("k").await).await);
-    assert_eq!(h.store.get_tombstone(notification_id("k")).await.unwrap(), None);
+    assert!(h.confirm_archived(version).await);
+    assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap(), None);
 }
 
 async fn any_ended_record_can_be_tombstoned_at_any_age(h: Harness) {
@@ -112,30 +125,34 @@ async fn any_ended_record_can_be_tombstoned_at_any_age(h: Harness) {
     versions.insert(1, h.record_version("stays").await);
     // The second call simulates a retry after a lost reply.
     for _ in 0..2 {
-        assert_eq!(h.store.tombstone_records(versions.clone()).await.unwrap(), [true, false, true, true, true]);
+        assert_eq!(h.records().tombstone_records(versions.clone()).await.unwrap(), [true, false, true, true, true]);
     }
     for (key, state) in terminal_states {
-        assert_eq!((h.load_record(key).await, h.store.get_inputs(notification_id(key)).await.unwrap()), (None, None));
+        assert_eq!(
+            (h.load_record(key).await, h.records().get_inputs(notification_id(key)).await.unwrap()),
+            (None, None)
+        );
         assert!(
             matches!(h.accept(intent(&h, key)).await, AcceptResult::Tombstoned(tombstone) if tombstone.state == state.name())
         );
     }
     assert_eq!(
-        h.store.search(query_by_recipient("anna")).await.unwrap().records,
+        h.records().search(query_by_recipient("anna")).await.unwrap().records,
         [h.load_record("stays").await.unwrap()]
     );
-    let depths = h.store.queue_depths().await.unwrap();
+    let depths = h.records().queue_depths().await.unwrap();
     assert_eq!(
         (depths.unknown_count, depths.parked_count, depths.oldest_unknown_at, depths.lanes[0].waiting),
         (0, 0, None, 1)
     );
     h.clock.step(DEDUP_WINDOW_MS);
-    assert_eq!(h.store.list_receipt_overdue(h.now(), 10).await.unwrap(), []);
-    let purge_counts = h.store.purge(h.purge_request(100)).await.unwrap();
+    assert_eq!(h.records().list_receipt_overdue(h.now(), 10).await.unwrap(), []);
+    let purge_counts = h.records().purge(h.purge_request(100)).await.unwrap();
     assert_eq!((purge_counts.contents, purge_counts.records, purge_counts.tombstones), (0, 0, 4));
 }
 
 async fn an_unfinished_or_changed_record_is_not_tombstoned(h: Harness) {
+    let h = h.with_retention(RETENTION, Archive::On);
     h.create(intent_for(&h, "k", "acme", 2)).await;
     let claims = h.claim_batch(claim_request(1, 2)).await.claims;
     let [first_accepted, second_accepted] = [0, 1].map(|index| ended(&h, &claims[index].delivery, State::Accepted));

@@ -9,21 +9,16 @@ use belfry_core::ports::support::{CapUsage, DuplicateRequest, MAX_STORED_DUPLICA
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, KeyKind, Lane, NotificationId, Priority, State, UnixMs, derive_key};
 
-use super::{on_every_store, with_every_record_moved};
+use super::on_every_record_store;
 use crate::fixture::{DEDUP_WINDOW_MS, acme, ended, in_lane, intent, next_revision, notification_id, query_all};
 use crate::harness::{Harness, START};
 
-on_every_store!(
+on_every_record_store!(
     the_latest_duplicates_are_stored_and_purged_with_their_record,
     notifications_are_found_by_event_id_and_trace_id,
     a_provider_ref_finds_its_deliveries_in_any_assignment_order,
     lifting_a_full_cap_admits_exactly_one_more,
     waiting_deliveries_are_listed_by_provider,
-);
-
-with_every_record_moved!(
-    notifications_are_found_by_event_id_and_trace_id,
-    a_provider_ref_finds_its_deliveries_in_any_assignment_order,
 );
 
 async fn search_ids(h: &Harness, query: SearchQuery) -> Vec<NotificationId> {
@@ -52,9 +47,9 @@ async fn the_latest_duplicates_are_stored_and_purged_with_their_record(h: Harnes
     assert_eq!(h.records().list_duplicates(notification_id("k")).await.unwrap(), expected[3..]);
 
     h.claim_and_finish(1, State::Delivered).await;
+    assert_eq!(h.records().list_duplicates(notification_id("k")).await.unwrap(), expected[3..]);
     h.clock.step(2 * DEDUP_WINDOW_MS);
-    let purge_counts =
-        h.store.purge(PurgeRequest { now: h.now(), record_retention: Duration::ZERO, limit: 10 }).await.unwrap();
+    let purge_counts = h.purge_all(PurgeRequest { now: h.now(), record_retention: Duration::ZERO, limit: 10 }).await;
     assert_eq!(purge_counts.records, 1);
     h.create(intent(&h, "k")).await;
     assert_eq!(h.records().list_duplicates(notification_id("k")).await.unwrap(), []);
@@ -132,35 +127,32 @@ async fn lifting_a_full_cap_admits_exactly_one_more(h: Harness) {
     let full_until =
         |seconds: i64| CapUsage { reservation_count: 2, available_at: Some(UnixMs(START.0 + seconds * 1_000)) };
     assert!(try_reserve(1).await);
-    h.store.lift_cap_once(cap).await.unwrap();
+    h.records().lift_cap_once(cap).await.unwrap();
     assert_eq!(
-        h.store.cap_usage(cap).await.unwrap(),
+        h.records().cap_usage(cap).await.unwrap(),
         CapUsage { reservation_count: 1, available_at: None },
         "lifting a cap that is not full must change nothing"
     );
     assert!(try_reserve(2).await);
-    assert_eq!(h.store.cap_usage(cap).await.unwrap(), full_until(61));
-    h.store.lift_cap_once(cap).await.unwrap();
-    h.store.lift_cap_once(cap).await.unwrap();
+    assert_eq!(h.records().cap_usage(cap).await.unwrap(), full_until(61));
+    h.records().lift_cap_once(cap).await.unwrap();
+    h.records().lift_cap_once(cap).await.unwrap();
     assert_eq!((try_reserve(3).await, try_reserve(4).await), (true, false));
-    assert_eq!(h.store.cap_usage(cap).await.unwrap(), full_until(62));
+    assert_eq!(h.records().cap_usage(cap).await.unwrap(), full_until(62));
     h.clock.step(60_000);
-    assert_eq!(h.store.cap_usage(cap).await.unwrap(), CapUsage { reservation_count: 0, available_at: None });
+    assert_eq!(h.records().cap_usage(cap).await.unwrap(), CapUsage { reservation_count: 0, available_at: None });
 }
 
 async fn waiting_deliveries_are_listed_by_provider(h: Harness) {
     let lanes = [("main", Priority::High), ("main", Priority::Low), ("main-2", Priority::Low)];
     for (provider, priority) in lanes {
         let intents = (0..100).map(|index| intent(&h, &format!("{provider} {priority} {index}")));
-        h.store
-            .accept(intents.map(|new_intent| in_lane(new_intent, &Lane::new(provider, priority))).collect())
-            .await
-            .unwrap();
+        h.accept_batch(intents.map(|new_intent| in_lane(new_intent, &Lane::new(provider, priority))).collect()).await;
     }
     for (provider, expected_count) in [("main", 200), ("main-2", 100), ("mai", 0)] {
         let (mut ids, mut cursor) = (std::collections::BTreeSet::new(), None);
         loop {
-            let page = h.store.list_waiting_for_provider(provider, cursor.as_deref()).await.unwrap();
+            let page = h.records().list_waiting_for_provider(provider, cursor.as_deref()).await.unwrap();
             assert!(
                 page.deliveries.iter().all(|delivery| delivery.lane.provider == provider && ids.insert(delivery.id))
             );

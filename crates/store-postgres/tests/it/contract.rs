@@ -10,6 +10,7 @@ use belfry_domain::delivery::ParkReason;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, State, UnixMs};
 use belfry_history::memory::MemoryHistory;
+use belfry_store_postgres::PostgresHistory;
 use belfry_test_support::postgres::{PgBouncer, PostgresServer};
 
 use crate::contract_search as search;
@@ -38,6 +39,11 @@ async fn run_contract<S: HistoryStore>(empty_store: impl Fn() -> S) {
     all_tombstones_are_listed(&store, &many_entries).await;
 }
 
+fn open_empty(server: &PostgresServer, url: &str) -> PostgresHistory {
+    server.clear_history();
+    open(url)
+}
+
 #[tokio::test]
 async fn in_memory() {
     run_contract(MemoryHistory::default).await;
@@ -46,14 +52,14 @@ async fn in_memory() {
 #[tokio::test]
 async fn in_postgres() {
     let server = PostgresServer::start();
-    run_contract(|| open(&server.url_of(&server.create_database()))).await;
+    run_contract(|| open_empty(&server, &server.url())).await;
 }
 
 #[tokio::test]
 async fn behind_pgbouncer() {
     let server = PostgresServer::start();
     let pgbouncer = PgBouncer::start(&server);
-    run_contract(|| open(&pgbouncer.url_of(&server.create_database()))).await;
+    run_contract(|| open_empty(&server, &pgbouncer.url_of("postgres"))).await;
 }
 
 fn duplicate_request(ms: i64) -> DuplicateRequest {

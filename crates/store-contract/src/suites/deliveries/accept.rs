@@ -8,9 +8,9 @@ use crate::fixture::{
     acme, claim_request, due_in, ended, in_collapse_group, in_lane, intent, intent_for, notification_id,
 };
 use crate::harness::Harness;
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     an_accepted_intent_reads_back,
     the_message_key_is_the_same_at_accept_read_and_claim,
     a_duplicate_gets_the_first_record_and_changes_only_its_count,
@@ -23,8 +23,6 @@ on_every_store!(
     collapse_versions_are_raised_and_never_lowered,
     a_newly_due_delivery_wakes_a_waiter,
 );
-
-with_every_record_moved!(a_new_intent_may_be_scheduled_or_ended_already,);
 
 fn expect_duplicate(result: AcceptResult) -> NotificationRecord {
     match result {
@@ -81,7 +79,7 @@ async fn a_duplicate_gets_the_first_record_and_changes_only_its_count(h: Harness
 }
 
 async fn a_repeated_id_within_a_batch_is_a_duplicate(h: Harness) {
-    let results = h.store.accept(vec![intent(&h, "k"), intent(&h, "k"), intent(&h, "k")]).await.unwrap();
+    let results = h.accept_batch(vec![intent(&h, "k"), intent(&h, "k"), intent(&h, "k")]).await;
     let [AcceptResult::Created, AcceptResult::Duplicate(second), AcceptResult::Duplicate(third)] = &results[..] else {
         panic!("{results:?}")
     };
@@ -91,7 +89,7 @@ async fn a_repeated_id_within_a_batch_is_a_duplicate(h: Harness) {
 
 async fn accept_results_are_in_batch_order(h: Harness) {
     h.create(intent(&h, "b")).await;
-    let results = h.store.accept(vec![intent(&h, "a"), intent(&h, "b"), intent(&h, "c")]).await.unwrap();
+    let results = h.accept_batch(vec![intent(&h, "a"), intent(&h, "b"), intent(&h, "c")]).await;
     let [AcceptResult::Created, AcceptResult::Duplicate(duplicate), AcceptResult::Created] = &results[..] else {
         panic!("{results:?}")
     };
@@ -100,7 +98,7 @@ async fn accept_results_are_in_batch_order(h: Harness) {
 
 async fn a_full_batch_is_stored_completely(h: Harness) {
     let batch: Vec<_> = (0..128).map(|n| intent(&h, &format!("k{n}"))).collect();
-    assert!(h.store.accept(batch).await.unwrap().iter().all(|result| matches!(result, AcceptResult::Created)));
+    assert!(h.accept_batch(batch).await.iter().all(|result| matches!(result, AcceptResult::Created)));
     for n in 0..128 {
         assert_eq!(h.load_record(&format!("k{n}")).await.unwrap().notification.id, notification_id(&format!("k{n}")));
     }
@@ -155,12 +153,12 @@ async fn collapse_versions_are_raised_and_never_lowered(h: Harness) {
 
 async fn a_newly_due_delivery_wakes_a_waiter(h: Harness) {
     // The wake-up arrives whether the waiter starts waiting before or after the accept.
-    let wait_for_due = h.store.wait_for_due();
-    let accept = h.store.accept(vec![intent(&h, "k")]);
+    let wait_for_due = h.records().wait_for_due();
+    let accept = h.records().accept(vec![intent(&h, "k")]);
     let (_, results) = tokio::join!(wait_for_due, accept);
     assert_eq!(results.unwrap().len(), 1);
     h.create(intent(&h, "l")).await;
-    assert_eq!(h.store.wait_for_due().await, DueUrgency::Ordinary);
+    assert_eq!(h.records().wait_for_due().await, DueUrgency::Ordinary);
     h.create(in_lane(intent(&h, "code"), &Lane::new("main", Priority::High))).await;
-    assert_eq!(h.store.wait_for_due().await, DueUrgency::Urgent);
+    assert_eq!(h.records().wait_for_due().await, DueUrgency::Urgent);
 }

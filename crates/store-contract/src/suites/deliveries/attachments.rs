@@ -9,15 +9,18 @@ use belfry_domain::{Delivery, NotificationId, State};
 use super::purge::{CONTENT_RETENTION_MS, purge};
 use crate::fixture::{DEDUP_WINDOW_MS, claim_request, ended, intent_for, notification_id};
 use crate::harness::Harness;
-use crate::suites::on_every_store;
+use crate::moved::Archive;
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     attachments_read_back_in_the_requested_order,
     content_shared_by_notifications_is_stored_once,
     content_is_deleted_with_its_last_reference,
     purging_a_record_releases_the_content_it_still_references,
     a_duplicate_adds_no_content_reference,
-    two_owners_share_nothing,
+    two_owners_share_nothing;
+    without history:
+    // It edits the live store's tables.
     externally_deleted_content_is_stored_again_and_purged_once,
 );
 
@@ -56,7 +59,7 @@ fn assert_stored_count(h: &Harness, expected: usize) {
 }
 
 async fn is_stored(h: &Harness, intent: &NewNotification, index: usize) -> bool {
-    let found = h.store.get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
+    let found = h.records().get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
     assert_eq!(found.len(), 1);
     assert!(found[0].as_ref().is_none_or(|found| **found == *intent.attachments[index].content));
     found[0].is_some()
@@ -74,14 +77,17 @@ async fn attachments_read_back_in_the_requested_order(h: Harness) {
     h.create(intent.clone()).await;
     let absent_id = AttachmentId::new(&Owner::from_notification(&intent.notification), b"absent");
     let contents = h
-        .store
+        .records()
         .get_attachments(notification_id("k"), vec![attachment_id(&intent, 1), absent_id, attachment_id(&intent, 0)])
         .await
         .unwrap();
     assert_eq!(contents, [Some(content(2)), None, Some(content(1))]);
-    assert_eq!(h.store.get_attachments(notification_id("k"), Vec::new()).await.unwrap(), Vec::<Option<Vec<u8>>>::new());
+    assert_eq!(
+        h.records().get_attachments(notification_id("k"), Vec::new()).await.unwrap(),
+        Vec::<Option<Vec<u8>>>::new()
+    );
     // The inputs come back unchanged, whether read directly or with a claim.
-    assert_eq!(h.store.get_inputs(notification_id("k")).await.unwrap(), Some(intent.inputs.clone()));
+    assert_eq!(h.records().get_inputs(notification_id("k")).await.unwrap(), Some(intent.inputs.clone()));
     let claims = h.claim_batch(claim_request(1, 10)).await.claims;
     assert!(claims.len() == 2 && claims.iter().all(|claim| claim.inputs.as_ref() == Some(&intent.inputs)));
     assert_eq!(h.load_record("k").await.unwrap().deliveries.len(), 2);
@@ -93,7 +99,7 @@ async fn content_shared_by_notifications_is_stored_once(h: Harness) {
     h.create(intents[0].clone()).await;
     assert_stored_count(&h, 1);
     // The same holds within one batch.
-    h.store.accept(intents[1..].to_vec()).await.unwrap();
+    h.accept_batch(intents[1..].to_vec()).await;
     assert_stored_count(&h, 1);
     for intent in &intents {
         assert!(is_stored(&h, intent, 0).await);
@@ -106,7 +112,7 @@ async fn content_is_deleted_with_its_last_reference(h: Harness) {
     let mut short_lived = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[2, 3]);
     short_lived.notification.keep_content_ms = 0;
     let without_attachments = intent_for(&h, &keys.next().unwrap(), "acme", 1);
-    h.store.accept(vec![long_lived.clone(), short_lived.clone(), without_attachments]).await.unwrap();
+    h.accept_batch(vec![long_lived.clone(), short_lived.clone(), without_attachments]).await;
     assert_stored_count(&h, 3);
     finish_all(&h, 1).await;
     assert_eq!(purge(&h).await.contents, 1);
@@ -125,6 +131,8 @@ async fn content_is_deleted_with_its_last_reference(h: Harness) {
 
 /// The record's deduplication window closes before its content is due for deletion.
 async fn purging_a_record_releases_the_content_it_still_references(h: Harness) {
+    let keep_record = Duration::from_millis(1);
+    let h = h.with_retention(keep_record, Archive::Off);
     let mut keys = same_shard_keys("acme");
     let mut long_retention = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
     long_retention.notification.keep_content_ms = 10 * DEDUP_WINDOW_MS as u64;
@@ -133,22 +141,21 @@ async fn purging_a_record_releases_the_content_it_still_references(h: Harness) {
     finish_all(&h, 1).await;
     h.create(second_intent.clone()).await;
     h.clock.step(DEDUP_WINDOW_MS);
-    let keep_record = Duration::from_millis(1);
     let request = PurgeRequest { now: h.now(), record_retention: keep_record, limit: 10 };
-    assert_eq!(h.store.purge(request).await.unwrap().records, 1);
+    assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 1);
     assert!(is_stored(&h, &second_intent, 0).await);
     finish_all(&h, 2).await;
     h.clock.step(1);
     let request = PurgeRequest { now: h.now(), record_retention: keep_record, limit: 10 };
-    assert_eq!(h.store.purge(request).await.unwrap().records, 1);
+    assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 0);
     assert!(!is_stored(&h, &second_intent, 0).await);
 }
 
 async fn a_duplicate_adds_no_content_reference(h: Harness) {
     let original = with_attachments(intent_for(&h, "k", "acme", 1), &[1]);
-    let results = h.store.accept(vec![original.clone(), original.clone()]).await.unwrap();
+    let results = h.accept_batch(vec![original.clone(), original.clone()]).await;
     assert!(matches!(&results[..], [AcceptResult::Created, AcceptResult::Duplicate(_)]), "{results:?}");
     assert!(matches!(h.accept(original.clone()).await, AcceptResult::Duplicate(_)));
     // A different request with the same key is rejected, and none of its attachments are stored.
@@ -176,7 +183,7 @@ async fn two_owners_share_nothing(h: Harness) {
         with_attachments(intent_for(&h, &key, tenant, 1), &[1])
     });
     assert_ne!(attachment_id(&intents[0], 0), attachment_id(&intents[1], 0));
-    h.store.accept(intents.to_vec()).await.unwrap();
+    h.accept_batch(intents.to_vec()).await;
     assert_stored_count(&h, 2);
     let claims = h.claim_batch(claim_request(1, 10)).await.claims;
     let acme_claim = claims.iter().find(|claim| claim.notification.tenant == "acme").unwrap();

@@ -6,9 +6,9 @@ use belfry_domain::{Delivery, Lane, Priority, State, UnixMs};
 
 use crate::fixture::{LEASE_MS, claim_request, due_in, ended, in_lane, intent, intent_for, main_lane, requeued};
 use crate::harness::{Harness, START};
-use crate::suites::on_every_store;
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     a_claimed_delivery_becomes_sending_under_a_fence,
     nothing_is_claimed_before_it_is_due,
     the_next_due_time_covers_only_the_requested_lanes,
@@ -18,10 +18,12 @@ on_every_store!(
     a_claim_returns_a_bounded_number_of_deliveries,
     repeating_a_nonce_returns_the_claims_still_held,
     the_same_nonce_of_another_worker_is_another_claim,
-    fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
     one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended,
     suspected_poison_deliveries_are_claimed_only_one_at_a_time,
-    a_claim_has_no_inputs_once_the_content_is_purged,
+    a_claim_has_no_inputs_once_the_content_is_purged;
+    without history:
+    // It is slow, and finishes no record.
+    fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
 );
 
 async fn a_claimed_delivery_becomes_sending_under_a_fence(h: Harness) {
@@ -36,7 +38,7 @@ async fn a_claimed_delivery_becomes_sending_under_a_fence(h: Harness) {
     assert_eq!(claim.newest_version, None);
     let record = h.load_record("k").await.unwrap();
     assert_eq!((record.state(), &record.deliveries), (StateName::Sending, &vec![expected]));
-    let active_claims = h.store.list_active_claims(10).await.unwrap();
+    let active_claims = h.records().list_active_claims(10).await.unwrap();
     assert_eq!(active_claims.len(), 1);
     assert_eq!((active_claims[0].token, active_claims[0].worker.as_str()), (claim.token, "w1"));
     assert_eq!(active_claims[0].lease_until, UnixMs(START.0 + LEASE_MS));
@@ -137,7 +139,7 @@ async fn repeating_a_nonce_returns_the_claims_still_held(h: Harness) {
     h.clock.step(10_000);
     h.claim_batch(claim_request(1, 3)).await;
     let lease_ends: Vec<_> =
-        h.store.list_active_claims(10).await.unwrap().iter().map(|active_claim| active_claim.lease_until).collect();
+        h.records().list_active_claims(10).await.unwrap().iter().map(|active_claim| active_claim.lease_until).collect();
     assert_eq!(lease_ends, [UnixMs(START.0 + 10_000 + LEASE_MS); 3]);
     assert_eq!(
         h.settle(&first_claims[0], &ended(&h, &first_claims[0].delivery, State::Accepted)).await,
@@ -173,7 +175,7 @@ async fn fences_grow_over_ten_thousand_claims_under_a_frozen_clock(h: Harness) {
             assert_eq!(claim.delivery.state, State::Sending { fence: claim.token.fence });
         }
         let requeues = claims.iter().map(|claim| SettleRequest::new(requeued(&h, &claim.delivery), claim.token));
-        let results = h.store.settle(requeues.collect()).await.unwrap();
+        let results = h.settle_batch(requeues.collect()).await;
         assert!(results.iter().all(|result| *result == WriteResult::Done));
     }
 }
@@ -183,7 +185,7 @@ async fn one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended(h: Harn
         h.create(intent(&h, &format!("k{round}"))).await;
         let claim_attempts = (0..50).map(|worker| {
             let request = ClaimRequest { worker: format!("w{worker}"), ..claim_request(round * 100 + worker, 1) };
-            let store = h.store.clone();
+            let store = h.records();
             async move { store.claim(request).await.unwrap().claims }
         });
         let winning_claims: Vec<_> = futures::future::join_all(claim_attempts).await.into_iter().flatten().collect();
@@ -212,7 +214,7 @@ async fn suspected_poison_deliveries_are_claimed_only_one_at_a_time(h: Harness) 
     let second_solo_claims = h.claim_batch(solo_request(4)).await.claims;
     assert_eq!((first_solo_claims.len(), second_solo_claims.len()), (1, 1));
     assert!(h.claim_batch(solo_request(5)).await.claims.is_empty());
-    let held = h.store.list_active_claims(10).await.unwrap();
+    let held = h.records().list_active_claims(10).await.unwrap();
     for held in held {
         assert_eq!(held.ran_alone, held.id != claims[2].delivery.id);
     }

@@ -5,15 +5,17 @@ use std::time::Duration;
 use belfry_core::ports::claim_at_accept::ClaimOffer;
 use belfry_core::ports::deliveries::{AcceptResult, Claim, ClaimToken, NewNotification, ReclaimRequest, WriteResult};
 use belfry_domain::delivery::StateName;
+use belfry_domain::digest::{DigestMembership, DigestSlot};
+use belfry_domain::escalation::{EscalationStage, SkipCondition};
 use belfry_domain::{Lane, Priority, State};
 
 use crate::fixture::{
     LEASE_MS, claim_request, due_in, ended, in_collapse_group, in_lane, intent, intent_for, offer_all, requeued,
 };
 use crate::harness::{Harness, in_one_shard, in_redis};
-use crate::suites::on_every_store;
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     the_claim_is_what_claiming_from_the_queue_returns,
     the_claim_is_counted_and_journalled_like_any_other,
     the_claim_expires_like_any_other,
@@ -32,7 +34,7 @@ async fn claim_at_accept(h: &Harness, key: &str) -> Claim {
 }
 
 async fn which_are_claimed(h: &Harness, batch: Vec<NewNotification>, offer: ClaimOffer) -> Vec<bool> {
-    h.store.accept_and_claim(batch, offer).await.unwrap().claims.iter().map(Option::is_some).collect()
+    h.records().accept_and_claim(batch, offer).await.unwrap().claims.iter().map(Option::is_some).collect()
 }
 
 async fn the_claim_is_what_claiming_from_the_queue_returns(h: Harness) {
@@ -40,36 +42,36 @@ async fn the_claim_is_what_claiming_from_the_queue_returns(h: Harness) {
     assert_eq!((claim.token, claim.delivery.rev), (ClaimToken { fence: 1, nonce: 7 }, 1));
     assert_eq!(h.load_delivery(&claim.delivery).await, claim.delivery);
     assert_eq!(h.load_record("k").await.unwrap().notification, claim.notification);
-    assert_eq!(h.store.get_inputs(claim.notification.id).await.unwrap(), claim.inputs);
+    assert_eq!(h.records().get_inputs(claim.notification.id).await.unwrap(), claim.inputs);
     assert!(h.claim_batch(claim_request(1, 10)).await.claims.is_empty());
     assert!(h.renew(&claim).await);
     assert_eq!(h.mark_attempted(&claim, 1).await, WriteResult::Done);
     let accepted = ended(&h, &h.load_delivery(&claim.delivery).await, State::Accepted);
     assert_eq!(h.settle(&claim, &accepted).await, WriteResult::Done);
     assert_eq!(h.load_record("k").await.unwrap().state(), StateName::Accepted);
-    assert!(h.store.list_active_claims(10).await.unwrap().is_empty());
+    assert!(h.records().list_active_claims(10).await.unwrap().is_empty());
 }
 
 async fn the_claim_is_counted_and_journalled_like_any_other(h: Harness) {
-    h.store.register_sinks(vec!["sink".into()], Duration::from_secs(60)).await.unwrap();
+    h.records().register_sinks(vec!["sink".into()], Duration::from_secs(60)).await.unwrap();
     let waiting_and_sending = async || {
-        let lanes = h.store.queue_depths().await.unwrap().lanes;
+        let lanes = h.records().queue_depths().await.unwrap().lanes;
         (lanes.iter().map(|lane| lane.waiting).sum::<u64>(), lanes.iter().map(|lane| lane.sending).sum::<u64>())
     };
     let claim = claim_at_accept(&h, "k").await;
     assert_eq!(waiting_and_sending().await, (0, 1));
     h.settle(&claim, &ended(&h, &claim.delivery, State::Accepted)).await;
     assert_eq!(waiting_and_sending().await, (0, 0));
-    let entries = h.store.fetch_changes("sink", "node").await.unwrap().entries;
+    let entries = h.records().fetch_changes("sink", "node").await.unwrap().entries;
     let changes: Vec<_> = entries.iter().map(|(change, _)| (change.state, change.rev)).collect();
     assert_eq!(changes, [(StateName::Queued, 0), (StateName::Accepted, 2)]);
 }
 
 async fn the_claim_expires_like_any_other(h: Harness) {
     let claim = claim_at_accept(&h, "k").await;
-    assert!(!h.store.list_active_claims(1).await.unwrap()[0].is_expired);
+    assert!(!h.records().list_active_claims(1).await.unwrap()[0].is_expired);
     h.clock.step(LEASE_MS);
-    let observed = h.store.list_active_claims(1).await.unwrap().remove(0);
+    let observed = h.records().list_active_claims(1).await.unwrap().remove(0);
     assert_eq!((observed.token, observed.worker.as_str()), (claim.token, "w1"));
     assert!(observed.is_expired && !observed.ran_alone);
     assert_eq!(h.reclaim(ReclaimRequest { next: requeued(&h, &claim.delivery), observed }).await, WriteResult::Done);
@@ -87,17 +89,26 @@ async fn only_the_offered_deliveries_are_claimed(h: Harness) {
 
 async fn a_duplicate_is_never_claimed(h: Harness) {
     let batch = vec![intent(&h, "k"), intent(&h, "k")];
-    let accepted = h.store.accept_and_claim(batch.clone(), offer_all(7, &batch)).await.unwrap();
+    let accepted = h.records().accept_and_claim(batch.clone(), offer_all(7, &batch)).await.unwrap();
     assert!(matches!(accepted.results[..], [AcceptResult::Created, AcceptResult::Duplicate(_)]));
     assert!(matches!(accepted.claims[..], [Some(_), None]));
     assert!(h.accept_and_claim(8, intent(&h, "k")).await.is_empty());
-    assert_eq!(h.store.list_active_claims(10).await.unwrap().len(), 1);
+    assert_eq!(h.records().list_active_claims(10).await.unwrap().len(), 1);
 }
 
 async fn deliveries_that_do_not_qualify_are_queued(h: Harness) {
     let mut solo = intent(&h, "solo");
     solo.deliveries[0].expired_leases = 2;
-    for intent in [due_in(intent(&h, "later"), 1_000), solo, in_collapse_group(intent(&h, "collapsed"), "group", 1)] {
+    let mut digest_item = intent(&h, "item");
+    let slot = DigestSlot { group: digest_item.notification.id.0, ends_at: h.now() };
+    digest_item.deliveries[0].digest_membership = Some(DigestMembership::new(slot));
+    let mut later_stage = intent(&h, "stage");
+    later_stage.deliveries[0].escalation_stage =
+        Some(EscalationStage { number: 2, delay: Duration::ZERO, skip_if: SkipCondition::Seen, started_at: None });
+    let (scheduled, collapsed) = (due_in(intent(&h, "later"), 1_000), in_collapse_group(intent(&h, "c"), "group", 1));
+    for (index, intent) in [scheduled, solo, collapsed, digest_item, later_stage].into_iter().enumerate() {
+        // In a lane of its own, so that it is not queued merely behind the previous one.
+        let intent = in_lane(intent, &Lane::new(format!("provider-{index}"), Priority::Normal));
         let delivery = intent.deliveries[0].clone();
         assert!(h.accept_and_claim(7, intent).await.is_empty());
         assert_eq!(h.load_delivery(&delivery).await, delivery);
@@ -151,6 +162,6 @@ async fn the_claims_of_a_batch_that_spans_shards_are_in_the_order_of_the_offer()
     let h = in_redis();
     let batch: Vec<_> = (0..20).map(|index| intent_for(&h, &format!("k{index}"), "acme", 2)).collect();
     let expected: Vec<_> = batch.iter().flat_map(|intent| &intent.deliveries).map(|delivery| delivery.id).collect();
-    let accepted = h.store.accept_and_claim(batch.clone(), offer_all(7, &batch)).await.unwrap();
+    let accepted = h.records().accept_and_claim(batch.clone(), offer_all(7, &batch)).await.unwrap();
     assert_eq!(accepted.claims.iter().flatten().map(|claim| claim.delivery.id).collect::<Vec<_>>(), expected);
 }

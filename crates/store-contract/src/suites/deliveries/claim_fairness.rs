@@ -5,9 +5,18 @@ use belfry_domain::{ChannelKind, State};
 
 use crate::fixture::{claim_request, due_in, ended, intent_for};
 use crate::harness::Harness;
-use crate::suites::on_every_store_of_one_shard;
+use crate::suites::{on_every_store_of_one_shard, with_every_record_moved};
 
 on_every_store_of_one_shard!(
+    tenants_take_turns_within_a_claim,
+    endpoints_of_one_tenant_take_turns,
+    tenants_take_turns_from_claim_to_claim,
+    within_a_tenant_the_earliest_due_goes_first,
+    a_tenant_with_nothing_due_costs_nobody_a_turn,
+    among_a_thousand_waiting_tenants_the_due_ones_are_found,
+);
+
+with_every_record_moved!(
     tenants_take_turns_within_a_claim,
     endpoints_of_one_tenant_take_turns,
     tenants_take_turns_from_claim_to_claim,
@@ -90,7 +99,7 @@ async fn a_tenant_with_nothing_due_costs_nobody_a_turn(h: Harness) {
 async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
     let intents: Vec<_> = (0..1_000).map(|n| due_in(intent_for(&h, "k", &format!("t{n:04}"), 1), 100_000)).collect();
     for batch in intents.chunks(128) {
-        h.store.accept(batch.to_vec()).await.unwrap();
+        h.accept_batch(batch.to_vec()).await;
     }
     for tenant in ["t0700x", "t0900x"] {
         h.create(intent_for(&h, "k", tenant, 2)).await;
@@ -100,7 +109,7 @@ async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
         let claims = h.claim_batch(claim_request(nonce, 1)).await.claims;
         assert_eq!(claims.len(), 1, "round {nonce}");
         let next = ended(&h, &claims[0].delivery, State::Accepted);
-        h.store.settle(vec![SettleRequest::new(next, claims[0].token)]).await.unwrap();
+        h.settle_batch(vec![SettleRequest::new(next, claims[0].token)]).await;
         served_tenants.extend(tenants_of(&claims).into_iter().map(str::to_owned));
     }
     served_tenants.sort();

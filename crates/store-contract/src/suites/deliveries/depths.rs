@@ -3,15 +3,13 @@ use belfry_domain::{Delivery, Lane, Priority, State, UnixMs};
 
 use crate::fixture::{PARKED, claim_request, due_in, ended, in_lane, intent, intent_for, main_lane, requeued};
 use crate::harness::{Harness, START};
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     lane_depths_count_due_waiting_and_sending_deliveries,
     unknown_and_parked_are_counted,
     a_rerouted_delivery_counts_in_its_new_lane
 );
-
-with_every_record_moved!(unknown_and_parked_are_counted,);
 
 /// Returns the depths without empty lanes, which a store may list.
 pub async fn non_empty_depths(h: &Harness) -> QueueDepths {

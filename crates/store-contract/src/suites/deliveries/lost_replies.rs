@@ -5,9 +5,9 @@ use belfry_domain::State;
 
 use crate::fixture::{LEASE_MS, claim_request, ended, intent, next_revision, requeued};
 use crate::harness::Harness;
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     accept_twice,
     claim_twice,
     renew_twice,
@@ -19,8 +19,6 @@ on_every_store!(
     reclaim_twice,
     purge_and_probe_twice,
 );
-
-with_every_record_moved!(settle_twice, apply_twice,);
 
 async fn accept_twice(h: Harness) {
     h.create(intent(&h, "k")).await;
@@ -99,7 +97,7 @@ async fn reclaim_twice(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     h.clock.step(LEASE_MS);
-    let observed_claim = h.store.list_active_claims(1).await.unwrap().remove(0);
+    let observed_claim = h.records().list_active_claims(1).await.unwrap().remove(0);
     let reclaim = ReclaimRequest { next: requeued(&h, &claim.delivery), observed: observed_claim };
     assert_eq!(h.reclaim(reclaim.clone()).await, WriteResult::Done);
     assert_eq!(h.reclaim(reclaim.clone()).await, WriteResult::Done);
@@ -112,6 +110,6 @@ async fn purge_and_probe_twice(h: Harness) {
     h.create(intent(&h, "k")).await;
     assert_eq!(super::purge::purge(&h).await, Default::default());
     assert_eq!(super::purge::purge(&h).await, Default::default());
-    h.store.probe().await.unwrap();
-    h.store.probe().await.unwrap();
+    h.records().probe().await.unwrap();
+    h.records().probe().await.unwrap();
 }

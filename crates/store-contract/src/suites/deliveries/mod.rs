@@ -15,12 +15,20 @@ mod sequences;
 mod sweep;
 mod write;
 
-pub(super) async fn run_with_history(new_harness: &dyn Fn() -> crate::harness::Harness) {
-    accept::run_with_history(new_harness).await;
-    read::run_with_history(new_harness).await;
-    write::run_with_history(new_harness).await;
-    depths::run_with_history(new_harness).await;
-    lost_replies::run_with_history(new_harness).await;
-    sweep::run_with_history(new_harness).await;
-    search::run_with_history(new_harness).await;
-}
+/// Every suite but two: `claim_fairness`, which needs one shard, and `sequences`, whose model has one store's purge
+/// counts and fences. The simulation runs random sequences with history.
+pub(super) const HISTORY_SUITES: &[&[super::Case]] = &[
+    accept::HISTORY_CASES,
+    attachments::HISTORY_CASES,
+    claim::HISTORY_CASES,
+    claim_at_accept::HISTORY_CASES,
+    depths::HISTORY_CASES,
+    lost_replies::HISTORY_CASES,
+    purge::HISTORY_CASES,
+    read::HISTORY_CASES,
+    search::HISTORY_CASES,
+    sweep::HISTORY_CASES,
+    write::HISTORY_CASES,
+];
+
+pub(super) use claim_fairness::HISTORY_CASES as ONE_SHARD_HISTORY_CASES;

@@ -1,5 +1,3 @@
-use std::time::Duration;
-
 use belfry_core::ports::deliveries::{AcceptResult, PurgeCounts, PurgeRequest, WriteResult};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
@@ -10,9 +8,10 @@ use crate::fixture::{
     next_revision, notification_id, requeued,
 };
 use crate::harness::{Harness, START};
-use crate::suites::on_every_store;
+use crate::moved::RECORD_RETENTION;
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     content_is_purged_once_all_deliveries_ended_and_retention_passed,
     content_with_zero_retention_is_purged_immediately,
     a_notification_that_ends_on_accept_expires_like_any_other,
@@ -23,15 +22,18 @@ on_every_store!(
     a_tombstone_is_readable_while_its_window_is_open,
     an_end_time_in_the_future_does_not_block_other_purges,
     parked_and_failed_records_stay_while_their_window_is_open,
-    a_record_that_has_not_ended_is_never_purged,
     a_tombstone_is_purged_when_its_window_closes,
+    a_collapse_group_lasts_as_long_as_the_windows_of_its_intents;
+    without history:
+    // It never closes its receipt window. A moved record expires as if the sweeper had.
+    a_record_that_has_not_ended_is_never_purged,
+    // Moved records expire by time alone, without a limit.
     the_purge_limit_applies_to_contents_records_and_tombstones,
-    a_collapse_group_lasts_as_long_as_the_windows_of_its_intents,
 );
 
 /// Time from a notification's end until its content is due for deletion.
 pub const CONTENT_RETENTION_MS: i64 = KEEP_CONTENT_MS as i64;
-const KEEP_RECORD_MS: i64 = 5 * 86_400_000;
+const KEEP_RECORD_MS: i64 = RECORD_RETENTION.as_millis() as i64;
 const ONE_CONTENT: PurgeCounts = PurgeCounts { contents: 1, records: 0, tombstones: 0 };
 const ONE_RECORD: PurgeCounts = PurgeCounts { contents: 0, records: 1, tombstones: 0 };
 const ONE_TOMBSTONE: PurgeCounts = PurgeCounts { contents: 0, records: 0, tombstones: 1 };
@@ -42,8 +44,7 @@ pub async fn purge(h: &Harness) -> PurgeCounts {
 }
 
 async fn purge_up_to(h: &Harness, limit: u16) -> PurgeCounts {
-    let keep_record = Duration::from_millis(KEEP_RECORD_MS as u64);
-    h.store.purge(PurgeRequest { now: h.now(), record_retention: keep_record, limit }).await.unwrap()
+    h.purge_all(PurgeRequest { now: h.now(), record_retention: RECORD_RETENTION, limit }).await
 }
 
 async fn content_is_purged_once_all_deliveries_ended_and_retention_passed(h: Harness) {
@@ -55,11 +56,11 @@ async fn content_is_purged_once_all_deliveries_ended_and_retention_passed(h: Har
     assert_eq!(h.settle(&claims[1], &ended(&h, &claims[1].delivery, State::Delivered)).await, WriteResult::Done);
     h.clock.step(CONTENT_RETENTION_MS - 1);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
-    assert!(h.store.get_inputs(notification_id("k")).await.unwrap().is_some());
+    assert!(h.records().get_inputs(notification_id("k")).await.unwrap().is_some());
     h.clock.step(1);
     let record_before_purge = h.load_record("k").await.unwrap();
     assert_eq!(purge(&h).await, ONE_CONTENT);
-    assert_eq!(h.store.get_inputs(notification_id("k")).await.unwrap(), None);
+    assert_eq!(h.records().get_inputs(notification_id("k")).await.unwrap(), None);
     assert_eq!(h.load_record("k").await.unwrap(), record_before_purge);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
 }
@@ -67,8 +68,8 @@ async fn content_is_purged_once_all_deliveries_ended_and_retention_passed(h: Har
 async fn a_tombstone_is_readable_while_its_window_is_open(h: Harness) {
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
-    // There is no tombstone while the record exists.
-    assert_eq!(h.store.get_tombstone(notification_id("k")).await.unwrap(), None);
+    // There is no tombstone while the record exists, unless it has moved.
+    assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap().is_some(), h.history_parts().is_some());
     let record = h.load_record("k").await.unwrap();
     h.clock.step(KEEP_RECORD_MS);
     assert_eq!(purge(&h).await.records, 1);
@@ -78,8 +79,8 @@ async fn a_tombstone_is_readable_while_its_window_is_open(h: Harness) {
         state: StateName::Delivered,
         dedup_until: record.notification.dedup_until,
     };
-    assert_eq!(h.store.get_tombstone(notification_id("k")).await.unwrap(), Some(expected));
-    assert_eq!(h.store.get_tombstone(notification_id("absent")).await.unwrap(), None);
+    assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap(), Some(expected));
+    assert_eq!(h.records().get_tombstone(notification_id("absent")).await.unwrap(), None);
 }
 
 /// Simulates an end time written by a node whose clock was far ahead.
@@ -125,7 +126,7 @@ async fn a_notification_that_ends_on_accept_expires_like_any_other(h: Harness) {
     assert_eq!(purge(&h).await, ONE_CONTENT);
     h.clock.step(KEEP_RECORD_MS - CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await, ONE_RECORD);
-    assert_eq!(h.store.get_tombstone(notification_id("k")).await.unwrap().unwrap().state, StateName::Suppressed);
+    assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap().unwrap().state, StateName::Suppressed);
 }
 
 async fn content_is_retained_while_a_delivery_is_failed_or_parked(h: Harness) {
@@ -142,7 +143,7 @@ async fn content_is_retained_while_a_delivery_is_failed_or_parked(h: Harness) {
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await, ONE_CONTENT);
-    assert!(h.store.get_inputs(notification_id("k1")).await.unwrap().is_some());
+    assert!(h.records().get_inputs(notification_id("k1")).await.unwrap().is_some());
 }
 
 async fn content_of_a_reopened_delivery_is_retained(h: Harness) {
@@ -166,8 +167,8 @@ async fn a_record_is_purged_by_its_end_time_and_leaves_a_tombstone(h: Harness) {
     h.clock.step(1);
     assert_eq!(purge(&h).await, ONE_RECORD);
     assert_eq!(h.load_record("k").await, None);
-    assert_eq!(h.store.load(vec![settled_delivery.id]).await.unwrap(), []);
-    assert_eq!(h.store.read_by_delivery(&acme(), settled_delivery.id).await.unwrap(), None);
+    assert_eq!(h.records().load(vec![settled_delivery.id]).await.unwrap(), []);
+    assert_eq!(h.records().read_by_delivery(&acme(), settled_delivery.id).await.unwrap(), None);
     assert_eq!(h.apply(&next_revision(&settled_delivery, State::Bounced)).await, WriteResult::NotFound);
     let expected = Tombstone {
         id: notification_id("k"),
@@ -200,14 +201,14 @@ async fn parked_and_failed_records_stay_while_their_window_is_open(h: Harness) {
         h.create(intent(&h, &format!("k{nonce}"))).await;
         h.claim_and_finish(nonce, state).await;
     }
-    assert_eq!(h.store.queue_depths().await.unwrap().parked_count, 1);
+    assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 1);
     h.clock.step(DEDUP_WINDOW_MS - 1);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     h.clock.step(1);
     // The records are purged with all their content and leave no tombstone.
     assert_eq!(purge(&h).await.records, 2);
-    assert_eq!(h.store.get_inputs(notification_id("k1")).await.unwrap(), None);
-    assert_eq!(h.store.queue_depths().await.unwrap().parked_count, 0);
+    assert_eq!(h.records().get_inputs(notification_id("k1")).await.unwrap(), None);
+    assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 0);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
 }
 

@@ -3,9 +3,9 @@ use belfry_domain::{Delivery, DeliveryId, State, UnixMs};
 
 use crate::fixture::{acme, claim_request, ended, intent_for, next_revision, notification_id};
 use crate::harness::Harness;
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     only_the_owner_reads_a_record,
     a_record_is_found_by_each_of_its_deliveries,
     load_leaves_out_what_is_absent,
@@ -13,8 +13,6 @@ on_every_store!(
     receipts_are_overdue_when_their_window_has_closed,
     a_probe_is_written_and_read,
 );
-
-with_every_record_moved!(receipts_are_overdue_when_their_window_has_closed,);
 
 async fn only_the_owner_reads_a_record(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 1)).await;
@@ -78,7 +76,7 @@ async fn receipts_are_overdue_when_their_window_has_closed(h: Harness) {
 
 async fn a_probe_is_written_and_read(h: Harness) {
     for _ in 0..3 {
-        h.store.probe().await.unwrap();
+        h.records().probe().await.unwrap();
         h.clock.step(-1);
     }
 }

@@ -8,9 +8,9 @@ use crate::fixture::{
     query_by_recipient, to_recipient, with_template,
 };
 use crate::harness::Harness;
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     results_are_paged_newest_first,
     all_filters_must_match,
     an_address_finds_each_record_once,
@@ -22,19 +22,10 @@ on_every_store!(
     a_rare_match_is_found_behind_many_others,
     a_phone_number_finds_the_latest_sms_of_each_owner,
     search_filters_by_template_version_and_accept_time,
-    search_by_ids_returns_them_in_the_given_order,
+    search_by_ids_returns_them_in_the_given_order;
+    without history:
+    // It asserts where a live store's scan stops. Postgres has its own test of that.
     a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range,
-);
-
-with_every_record_moved!(
-    results_are_paged_newest_first,
-    all_filters_must_match,
-    an_address_finds_each_record_once,
-    a_recipient_filter_finds_that_recipients_notifications,
-    the_state_filter_uses_the_state_of_the_notification,
-    search_never_returns_another_owners_notifications,
-    search_filters_by_template_version_and_accept_time,
-    search_by_ids_returns_them_in_the_given_order,
 );
 
 fn record_ids(records: &[belfry_domain::notification::NotificationRecord]) -> Vec<NotificationId> {
@@ -98,6 +89,8 @@ async fn all_filters_must_match(h: Harness) {
     assert_eq!(search_all(&h, SearchQuery { group, class: Some("nothing".into()), ..query() }).await, []);
     assert_eq!(search_all(&h, SearchQuery { channel: Some(ChannelKind::Email), ..query() }).await, [d, c, b, a]);
     assert_eq!(search_all(&h, SearchQuery { channel: Some(ChannelKind::Sms), ..query() }).await, []);
+    assert_eq!(search_all(&h, SearchQuery { provider: Some("main".into()), ..query() }).await, [d, c, b, a]);
+    assert_eq!(search_all(&h, SearchQuery { provider: Some("standby".into()), ..query() }).await, []);
 }
 
 async fn an_address_finds_each_record_once(h: Harness) {
@@ -157,6 +150,7 @@ async fn search_uses_the_address_at_accept_even_if_it_changes(h: Harness) {
     readdressed.original_address_hash = Some(std::mem::replace(&mut readdressed.address_hash, "ab".repeat(32)));
     assert_eq!(h.settle(&claim, &readdressed).await, WriteResult::Done);
     assert_eq!(h.load_delivery(&readdressed).await, readdressed);
+    assert_eq!(h.settle(&claim, &ended(&h, &readdressed, State::Accepted)).await, WriteResult::Done);
     let query_by_address = |hash: &str| SearchQuery { address_hash: Some(hash.into()), ..query_all(acme()) };
     assert_eq!(search_all(&h, query_by_address(&original_hash)).await, [notification_id("k")]);
     // The new address is not indexed. The record is found by its original address or by its recipient.
@@ -200,7 +194,7 @@ async fn search_never_returns_another_owners_notifications(h: Harness) {
 
 async fn a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
     let batch: Vec<_> = (0..120).map(|n| intent(&h, &format!("k{n}"))).collect();
-    h.store.accept(batch).await.unwrap();
+    h.accept_batch(batch).await;
     for limit in [1, 40, 60, 100] {
         let found_ids = search_all(&h, SearchQuery { limit, ..query_all(acme()) }).await;
         assert_eq!(found_ids.len(), 120);
@@ -217,7 +211,7 @@ async fn a_rare_match_is_found_behind_many_others(h: Harness) {
     h.create(rare_intent).await;
     let batch: Vec<_> = (0..2_500).map(|n| intent(&h, &format!("k{n}"))).collect();
     for chunk in batch.chunks(128) {
-        h.store.accept(chunk.to_vec()).await.unwrap();
+        h.accept_batch(chunk.to_vec()).await;
     }
     assert_eq!(
         search_all(&h, SearchQuery { class: Some("rare".into()), ..query_all(acme()) }).await,
@@ -293,7 +287,7 @@ async fn a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range(h: 
     h.create(oldest_intent).await;
     for batch_number in 0..20 {
         let batch = (0..128).map(|n| intent(&h, &format!("k{}", batch_number * 128 + n))).collect();
-        h.store.accept(batch).await.unwrap();
+        h.accept_batch(batch).await;
     }
     let rare_query = SearchQuery { class: Some("rare".into()), ..query_all(acme()) };
     let page = h.records().search(rare_query.clone()).await.unwrap();
@@ -337,6 +331,9 @@ async fn a_phone_number_finds_the_latest_sms_of_each_owner(h: Harness) {
         let mut chat = as_sms(intent_for(&h, "chat", tenant, 1), "ann");
         chat.deliveries[0].channel = ChannelKind::Chat;
         h.create(chat).await;
+    }
+    for tenant in ["acme", "other", "third", "fourth"] {
+        h.finish_and_move(&query_all(Owner { tenant: tenant.into(), ..acme() })).await;
     }
     let latest_sms = h.records().latest_sms_to("ann").await.unwrap();
     let mut latest_sms: Vec<_> = latest_sms.into_iter().map(|(owner, sms)| (owner.tenant, sms.id)).collect();

@@ -3,9 +3,9 @@ use belfry_domain::{State, UnixMs};
 
 use crate::fixture::{LEASE, LEASE_MS, claim_request, ended, intent, intent_for, next_revision, requeued};
 use crate::harness::{Harness, START};
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     held_claims_are_listed_in_order_of_lease_expiry,
     an_expired_lease_may_be_renewed,
     reclaim_ends_an_expired_claim_and_the_next_fence_is_higher,
@@ -16,13 +16,8 @@ on_every_store!(
     a_clock_that_steps_back_ends_no_claim_early,
 );
 
-with_every_record_moved!(
-    reclaim_rejects_a_claim_that_was_renewed_or_settled_since,
-    after_a_reclaim_the_old_worker_is_stale,
-);
-
 async fn active_claims(h: &Harness) -> Vec<ActiveClaim> {
-    h.store.list_active_claims(100).await.unwrap()
+    h.records().list_active_claims(100).await.unwrap()
 }
 
 async fn held_claims_are_listed_in_order_of_lease_expiry(h: Harness) {
@@ -34,10 +29,10 @@ async fn held_claims_are_listed_in_order_of_lease_expiry(h: Harness) {
     h.claim_batch(claim_request(3, 1)).await;
     let nonces_of = |claims: Vec<ActiveClaim>| claims.iter().map(|lease| lease.token.nonce).collect::<Vec<_>>();
     assert_eq!(nonces_of(active_claims(&h).await), [1, 2, 3]);
-    assert_eq!(nonces_of(h.store.list_active_claims(2).await.unwrap()), [1, 2]);
+    assert_eq!(nonces_of(h.records().list_active_claims(2).await.unwrap()), [1, 2]);
     assert!(h.renew(&first_claim).await);
     // The last claim and the renewed one now expire at the same time.
-    assert_eq!(nonces_of(h.store.list_active_claims(1).await.unwrap()), [2]);
+    assert_eq!(nonces_of(h.records().list_active_claims(1).await.unwrap()), [2]);
     h.clock.step(LEASE_MS - 1_000);
     let leases = active_claims(&h).await;
     assert_eq!(leases.iter().map(|lease| lease.is_expired).collect::<Vec<_>>(), [true, false, false]);
@@ -56,7 +51,7 @@ async fn an_expired_lease_may_be_renewed(h: Harness) {
         (false, UnixMs(START.0 + 2 * LEASE_MS))
     );
     for token in [ClaimToken { fence: 2, ..claim.token }, ClaimToken { nonce: 2, ..claim.token }] {
-        let results = h.store.renew(vec![(claim.delivery.id, token)]).await.unwrap();
+        let results = h.records().renew(vec![(claim.delivery.id, token)]).await.unwrap();
         assert!(!results[0].is_held);
     }
     assert_eq!(active_claims(&h).await, claims_after_renewal);

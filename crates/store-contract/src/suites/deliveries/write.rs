@@ -7,9 +7,9 @@ use belfry_domain::{Delivery, DeliveryId, Lane, Priority, State};
 
 use crate::fixture::{acme, claim_request, ended, intent, intent_for, next_revision, query_all, requeued};
 use crate::harness::Harness;
-use crate::suites::{on_every_store, with_every_record_moved};
+use crate::suites::on_every_record_store;
 
-on_every_store!(
+on_every_record_store!(
     mark_attempted_records_that_the_call_is_about_to_be_made,
     mark_attempted_needs_the_claim_and_the_rev,
     settle_ends_the_claim_with_the_state,
@@ -24,13 +24,6 @@ on_every_store!(
     each_item_of_a_batch_succeeds_or_fails_independently,
     an_item_of_a_batch_sees_the_writes_of_earlier_items,
     each_claim_of_a_batch_has_its_own_fence_and_lease,
-    a_notification_has_the_state_of_its_least_finished_delivery,
-);
-
-with_every_record_moved!(
-    settle_ends_the_claim_with_the_state,
-    apply_compares_the_rev,
-    writes_to_a_missing_delivery_report_not_found,
     a_notification_has_the_state_of_its_least_finished_delivery,
 );
 
@@ -50,7 +43,7 @@ async fn mark_attempted_needs_the_claim_and_the_rev(h: Harness) {
     let id = claim.delivery.id;
     for token in [ClaimToken { fence: 2, ..claim.token }, ClaimToken { nonce: 2, ..claim.token }] {
         assert_eq!(
-            h.store.mark_attempted(vec![MarkAttemptedRequest { id, token, rev: 1 }]).await.unwrap(),
+            h.records().mark_attempted(vec![MarkAttemptedRequest { id, token, rev: 1 }]).await.unwrap(),
             [WriteResult::Stale]
         );
     }
@@ -73,7 +66,7 @@ async fn settle_ends_the_claim_with_the_state(h: Harness) {
     let next = ended(&h, &claim.delivery, State::Accepted);
     assert_eq!(h.settle(&claim, &next).await, WriteResult::Done);
     assert_eq!(h.load_delivery(&next).await, next);
-    assert_eq!(h.store.list_active_claims(10).await.unwrap(), []);
+    assert_eq!(h.records().list_active_claims(10).await.unwrap(), []);
     assert!(!h.renew(&claim).await);
     assert_eq!(h.load_record("k").await.unwrap().state(), StateName::Accepted);
 }
@@ -99,10 +92,7 @@ async fn settle_with_another_token_is_stale(h: Harness) {
     assert_eq!(h.settle(&first_claim, &ended(&h, &second_claim.delivery, State::Accepted)).await, WriteResult::Stale);
     let mismatched_token = ClaimToken { nonce: first_claim.token.nonce, ..second_claim.token };
     let next = ended(&h, &second_claim.delivery, State::Failed);
-    assert_eq!(
-        h.store.settle(vec![SettleRequest::new(next.clone(), mismatched_token)]).await.unwrap(),
-        [WriteResult::Stale]
-    );
+    assert_eq!(h.settle_batch(vec![SettleRequest::new(next.clone(), mismatched_token)]).await, [WriteResult::Stale]);
     assert_eq!(h.load_delivery(&next).await, second_claim.delivery);
     assert_eq!(h.settle(&second_claim, &next).await, WriteResult::Done);
 }
@@ -147,10 +137,10 @@ async fn apply_compares_the_rev(h: Harness) {
 async fn apply_preserves_an_active_claim(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
-    let claims_before = h.store.list_active_claims(10).await.unwrap();
+    let claims_before = h.records().list_active_claims(10).await.unwrap();
     let updated = Delivery { expired_leases: 1, ..next_revision(&claim.delivery, claim.delivery.state) };
     assert_eq!(h.apply(&updated).await, WriteResult::Done);
-    assert_eq!(h.store.list_active_claims(10).await.unwrap(), claims_before);
+    assert_eq!(h.records().list_active_claims(10).await.unwrap(), claims_before);
     assert!(h.renew(&claim).await);
     assert_eq!(h.settle(&claim, &ended(&h, &updated, State::Accepted)).await, WriteResult::Done);
 }
@@ -192,10 +182,10 @@ async fn each_item_of_a_batch_succeeds_or_fails_independently(h: Harness) {
         .collect();
     batch[1].token.nonce += 1;
     Arc::make_mut(&mut batch[2].next).rev += 1;
-    let results = h.store.settle(batch).await.unwrap();
+    let results = h.settle_batch(batch).await;
     let conflict = WriteResult::Conflict(Box::new(claims[2].delivery.clone()));
     assert_eq!(results, [WriteResult::Done, WriteResult::Stale, conflict, WriteResult::Done]);
-    assert_eq!(h.store.list_active_claims(10).await.unwrap().len(), 2);
+    assert_eq!(h.records().list_active_claims(10).await.unwrap().len(), 2);
 }
 
 async fn an_item_of_a_batch_sees_the_writes_of_earlier_items(h: Harness) {
@@ -212,7 +202,7 @@ async fn an_item_of_a_batch_sees_the_writes_of_earlier_items(h: Harness) {
         settle_as(1, State::Accepted),
     ];
     assert_eq!(
-        h.store.settle(batch).await.unwrap(),
+        h.settle_batch(batch).await,
         [WriteResult::Done, WriteResult::Done, WriteResult::Stale, WriteResult::Done]
     );
     let query = SearchQuery { state: Some(StateName::Accepted), ..query_all(acme()) };
@@ -231,7 +221,7 @@ async fn each_claim_of_a_batch_has_its_own_fence_and_lease(h: Harness) {
         assert_eq!(h.settle(claim, &requeued(&h, &claim.delivery)).await, WriteResult::Done);
     }
     let (claims, active_claims) =
-        (h.claim_batch(claim_request(2, 100)).await.claims, h.store.list_active_claims(100).await.unwrap());
+        (h.claim_batch(claim_request(2, 100)).await.claims, h.records().list_active_claims(100).await.unwrap());
     assert_eq!((claims.len(), active_claims.len()), (40, 40));
     for claim in &claims {
         let active_claims = active_claims.iter().find(|lease| lease.id == claim.delivery.id).unwrap();
@@ -247,7 +237,7 @@ async fn a_notification_has_the_state_of_its_least_finished_delivery(h: Harness)
     let claims = h.claim_batch(claim_request(1, 2)).await.claims;
     let count_in_state = |state| {
         let query = SearchQuery { state: Some(state), ..query_all(acme()) };
-        let store = h.store.clone();
+        let store = h.records();
         async move { store.search(query).await.unwrap().records.len() }
     };
     for (claim, state, expected) in

@@ -15,6 +15,7 @@ on_every_store!(
     an_erased_record_cannot_be_restored_or_rebuilt,
     erasing_changes_only_moved_tombstones,
     rebuilding_never_lowers_a_revision_or_replaces_a_record,
+    rebuilding_replaces_an_expired_tombstone,
     records_accepted_after_a_rebuild_get_higher_positions,
 );
 
@@ -83,6 +84,16 @@ async fn rebuilding_never_lowers_a_revision_or_replaces_a_record(h: Harness) {
     h.create(intent(&h, "live")).await;
     assert!(!rebuild(&h, &tombstone_for(&h, "live", DEDUP_WINDOW_MS), Some(5), 1).await);
     assert_eq!(h.store.get_tombstone(notification_id("live")).await.unwrap(), None);
+}
+
+async fn rebuilding_replaces_an_expired_tombstone(h: Harness) {
+    for (key, old_revision) in [("moved", Some(9)), ("erased", None)] {
+        assert!(rebuild(&h, &tombstone_for(&h, key, 1), old_revision, 1).await);
+        h.clock.step(1);
+        let tombstone = tombstone_for(&h, key, DEDUP_WINDOW_MS);
+        assert!(rebuild(&h, &tombstone, Some(2), 2).await);
+        assert_eq!(state_of(&h, key).await, LiveState::Moved(MovedTombstone { tombstone, revision: 2 }));
+    }
 }
 
 async fn records_accepted_after_a_rebuild_get_higher_positions(h: Harness) {

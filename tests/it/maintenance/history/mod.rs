@@ -1,5 +1,8 @@
 //! A record behaves the same after it has moved to Postgres, and sending does not depend on Postgres.
 
+mod failures;
+mod features;
+
 use std::fs;
 
 use belfry_test_support::postgres::PostgresServer;
@@ -21,7 +24,11 @@ struct Installation {
 impl Installation {
     /// Starts a server without history.
     fn start() -> Self {
-        let (redis, postgres) = (RedisServer::start_default(), PostgresServer::start());
+        Self::start_with(PostgresServer::start())
+    }
+
+    fn start_with(postgres: PostgresServer) -> Self {
+        let redis = RedisServer::start_default();
         let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
         Self { server: LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, ""), redis, postgres }
     }
@@ -31,10 +38,30 @@ impl Installation {
         self.server.restart(&format!("{sections}\n[history]\nurl = '{}'\nmove_after = '0s'\n", self.postgres.url()));
     }
 
+    fn redis_record_count(&self) -> usize {
+        self.redis.query::<Vec<Vec<u8>>>(&["KEYS", "*}:n????????????"]).len()
+    }
+
     fn wait_until_all_moved(&self) {
-        wait_until("Redis has no records", TIMEOUT, || {
-            self.redis.query::<Vec<Vec<u8>>>(&["KEYS", "*}:n????????????"]).is_empty().then_some(())
-        });
+        wait_until("Redis has no records", TIMEOUT, || (self.redis_record_count() == 0).then_some(()));
+    }
+
+    /// Returns the status and the report once the erasure is done or refused.
+    fn erase(&self, recipient: &str) -> (u16, Value) {
+        wait_until("the erasure is done or refused", TIMEOUT, || {
+            let (status, report) =
+                self.server.call("POST", "/v1/erasures", None, Some(&json!({"recipient": recipient})));
+            (status != 200 || report["done"] == true).then_some((status, report))
+        })
+    }
+
+    fn publish_template(&self, name: &str, text: &str) {
+        let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
+        let sample = json!({"items": [{"data": {"who": "Bob"}}]}).to_string();
+        let files = json!({"meta.toml": meta, "subject.txt": "Note", "text.txt": text, "sample.json": sample});
+        let (_, draft) =
+            self.server.call("PUT", &format!("/v1/templates/{name}"), None, Some(&json!({"files": files})));
+        self.server.post(&format!("/v1/templates/{name}/publish"), "publish", &json!({"version": draft["version"]}));
     }
 
     /// Sends a request and returns the finished notification.
@@ -131,7 +158,7 @@ fn existing_records_move_and_are_read_and_changed_as_before() {
 fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     let mut app = Installation::start();
     app.turn_history_on("");
-    let (request, subject) = (email_to("ann", ""), json!({"recipient": "ann"}));
+    let request = email_to("ann", "");
     let moved = app.send("moved", &request);
     let code_request =
         json!({"recipient": "bob", "purpose": "login", "to": {"email": "bob@example.com"}, "channels": ["email"]});
@@ -155,27 +182,24 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     assert_eq!(app.server.post("/v1/codes/check", "check", &check)["valid"], true);
     let later = app.send("later", &request);
     assert_eq!((later["state"].as_str(), app.status("GET", "/readyz", None)), (Some("accepted"), 200));
-    let erase = |app: &Installation| {
-        wait_until("the erasure is done or refused", TIMEOUT, || {
-            let (status, report) = app.server.call("POST", "/v1/erasures", None, Some(&subject));
-            (status != 200 || report["done"] == true).then_some((status, report))
-        })
-    };
-    assert_eq!(erase(&app).0, 503);
+    assert_eq!(app.erase("ann").0, 503);
 
     app.postgres.restart();
     wait_until("the outage has ended", TIMEOUT, || record_exists(&app.server, id_of(&moved)).then_some(()));
     app.wait_until_all_moved();
     app.server.restart("");
-    assert_eq!(erase(&app).0, 503, "a node without history would miss the moved records");
+    assert_eq!(app.erase("ann").0, 503, "a node without history would miss the moved records");
     assert_eq!(app.server.post("/v1/notifications", "moved", &request)["id"], moved["id"]);
 
     app.turn_history_on("");
-    let (status, report) = erase(&app);
+    let (status, report) = app.erase("ann");
     assert_eq!((status, &report["notifications"]), (200, &json!(2)), "{report}");
     assert_eq!(app.status("GET", &path_of(&later), None), 404);
     assert_eq!(app.postgres.sql("SELECT (SELECT count(*) FROM belfry_records), count(*) FROM belfry_contents"), "1|0");
     assert_eq!(app.server.post("/v1/notifications", "moved", &request).get("deliveries"), None);
+
+    app.server.restart("[history]\nabandoned = true\n");
+    wait_until("erasures work without history again", TIMEOUT, || (app.erase("bob").0 == 200).then_some(()));
 }
 
 #[test]
@@ -184,10 +208,7 @@ fn a_workflow_condition_sees_a_receipt_for_a_moved_step() {
     app.turn_history_on("");
     let server = &app.server;
     server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
-    let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
-    let files = json!({"files": {"meta.toml": meta, "subject.txt": "Note", "text.txt": "Hello"}});
-    let (_, draft) = server.call("PUT", "/v1/templates/note", None, Some(&files));
-    server.post("/v1/templates/note/publish", "publish", &json!({"version": draft["version"]}));
+    app.publish_template("note", "Hello");
     let send = json!({"channels": ["email"], "template": "note"});
     let batch = json!({"window": "1h", "max_items": 2, "drop_if": "steps.first.seen"});
     let steps =

@@ -1,0 +1,116 @@
+//! A Postgres that stops answering, and a live store that is restored from a backup.
+
+use std::fs;
+use std::pin::pin;
+
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::redis::RedisServer;
+use belfry_test_support::wait::wait_until;
+use serde_json::json;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use super::{Installation, TIMEOUT, email_to, id_of, path_of, record_exists};
+use crate::escalation::final_states;
+
+/// Starts a proxy to a local port. While the returned value is `true`, connections stay open and nothing is forwarded.
+fn start_pausable_proxy(runtime: &Runtime, target_port: u16) -> (u16, watch::Sender<bool>) {
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+    let (port, (sender, is_paused)) = (listener.local_addr().unwrap().port(), watch::channel(false));
+    runtime.spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(forward(client, target_port, is_paused.clone()));
+        }
+    });
+    (port, sender)
+}
+
+async fn forward(mut client: TcpStream, target_port: u16, mut is_paused: watch::Receiver<bool>) {
+    let Ok(mut server) = TcpStream::connect(("127.0.0.1", target_port)).await else { return };
+    let mut copy = pin!(tokio::io::copy_bidirectional(&mut client, &mut server));
+    loop {
+        let may_forward = !*is_paused.borrow_and_update();
+        tokio::select! {
+            biased;
+            change = is_paused.changed() => if change.is_err() { return },
+            _ = &mut copy, if may_forward => return,
+        }
+    }
+}
+
+#[test]
+fn sending_and_escalation_continue_while_postgres_hangs() {
+    let mut app = Installation::start();
+    let (port, is_hung) = start_pausable_proxy(&app.server.runtime, app.postgres.port());
+    app.server.restart(&format!(
+        "[classes.security.escalation]\nfirst = 'push'\nthen = [{{ after = '1h', unless = 'seen', channel = 'sms' }}]\n\
+         [history]\nurl = 'postgres://postgres@127.0.0.1:{port}/postgres'\nmove_after = '0s'\n"
+    ));
+    let (server, request) = (&app.server, email_to("ann", ""));
+    let moved = app.send("moved", &request);
+    app.wait_until_all_moved();
+
+    is_hung.send_replace(true);
+    let short_answer = server.post("/v1/notifications", "moved", &request);
+    assert_eq!((&short_answer["id"], short_answer.get("deliveries")), (&moved["id"], None));
+    let to = json!({"devices": [{"kind": "fcm", "token": "sim-permanent"}], "phone": "+46701234567"});
+    let alert = json!({"class": "security", "to": to, "content": {"push": {"title": "T"}, "sms": "T"}});
+    let alert_answer = server.post("/v1/notifications", "alert", &alert);
+    assert_eq!(final_states(server, id_of(&alert_answer)), ["fcm failed", "sms accepted"]);
+    assert_eq!((app.status("GET", &path_of(&moved), None), app.status("GET", "/readyz", None)), (503, 200));
+    wait_until("the outage is reported", TIMEOUT, || server.metrics().contains("belfry_history_down 1").then_some(()));
+
+    is_hung.send_replace(false);
+    wait_until("the outage has ended", TIMEOUT, || record_exists(server, id_of(&moved)).then_some(()));
+    app.wait_until_all_moved();
+    assert_eq!(final_states(server, id_of(&alert_answer)), ["fcm failed", "sms accepted"]);
+    assert_eq!(app.full_answer("alert", &alert), alert_answer);
+}
+
+/// Returns a function that puts the server's data back as it is now.
+fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
+    let keys: Vec<Vec<u8>> = redis.query(&["KEYS", "*"]);
+    let values: Vec<Option<Vec<u8>>> = keys.iter().map(|key| redis.query_bytes(&[b"DUMP", key])).collect();
+    move |redis| {
+        redis.query::<()>(&["FLUSHALL"]);
+        for (key, value) in keys.iter().zip(&values).filter_map(|(key, value)| Some((key, value.as_ref()?))) {
+            redis.query_bytes::<()>(&[b"RESTORE", key, b"0", value]);
+        }
+    }
+}
+
+/// Also covers the settings for TLS and the password: the server accepts Belfry only with both.
+#[test]
+fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_erased() {
+    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let (certificate, key) = (identity.cert.pem(), identity.signing_key.serialize_pem());
+    let hba = "host all postgres 127.0.0.1/32 trust\nhostssl all belfry 127.0.0.1/32 password\n";
+    let files = [("server.crt", certificate.as_str()), ("server.key", key.as_str()), ("pg_hba.conf", hba)];
+    let mut app = Installation::start_with(PostgresServer::start_with("ssl = on", &files));
+    app.postgres.sql("CREATE USER belfry PASSWORD 'hunter2'; ALTER DATABASE postgres OWNER TO belfry");
+    fs::write(app.server.dir.path().join("ca.pem"), &certificate).unwrap();
+    fs::write(app.server.dir.path().join("password"), "hunter2\n").unwrap();
+    let config = format!(
+        "[history]\nurl = 'postgres://belfry@127.0.0.1:{}/postgres'\nmove_after = '0s'\n\
+         ca_file = '{{dir}}/ca.pem'\npassword_file = '{{dir}}/password'\n",
+        app.postgres.port()
+    );
+    let erased = app.send("erased", &email_to("ann", ""));
+    app.server.stop();
+    let restore = back_up(&app.redis);
+
+    app.server.restart(&config);
+    let later = app.send("later", &email_to("bob", ""));
+    app.wait_until_all_moved();
+    assert_eq!(app.erase("ann").1["notifications"], 1);
+    app.server.stop();
+    restore(&app.redis);
+
+    app.server.restart_after_restore(&format!("{config}move_records = false\n"));
+    assert_eq!(app.status("GET", &path_of(&erased), None), 404);
+    assert_eq!(app.server.post("/v1/notifications", "erased", &email_to("ann", "")).get("deliveries"), None);
+    assert_eq!(app.server.get(&path_of(&later)), later);
+    assert_eq!(app.full_answer("later", &email_to("bob", ""))["id"], later["id"]);
+    assert_eq!(app.redis_record_count(), 0, "neither request may be accepted again");
+}

@@ -1,0 +1,62 @@
+//! Sinks and digests, which read records after they have ended.
+
+use std::fs;
+
+use belfry_test_support::http_stub::HttpStub;
+use belfry_test_support::wait::wait_until;
+use serde_json::{Value, json};
+
+use super::{Installation, TIMEOUT, email_to, id_of, path_of};
+
+#[test]
+fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
+    let mut app = Installation::start();
+    fs::write(app.server.dir.path().join("key"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+    let [failing_stub, working_stub] = [(); 2].map(|()| HttpStub::start(&app.server.runtime));
+    let sink_config = |stub: &HttpStub| {
+        format!(
+            "[transports.t]\nurl = '{}'\ncredentials_file = '{{dir}}/key'\n[sinks.o]\ntransport = 't'\n\
+             states = ['failed']\n",
+            stub.url
+        )
+    };
+    app.server.restart(&sink_config(&failing_stub));
+    let failed = app.send("failed", &email_to("ann", "+sim-permanent"));
+    let event = failing_stub.next_request().json();
+    assert_eq!(event["subject"], failed["id"]);
+    // Later attempts fail at once, and do not delay a restart.
+    let failing_config = sink_config(&failing_stub);
+    drop(failing_stub);
+    app.turn_history_on(&failing_config);
+    app.wait_until_all_moved();
+
+    app.turn_history_on(&sink_config(&working_stub));
+    let request = working_stub.next_request();
+    assert_eq!(request.json(), event);
+    request.respond(200, &json!({}));
+}
+
+#[test]
+fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
+    let mut app = Installation::start();
+    app.turn_history_on("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
+    let server = &app.server;
+    app.publish_template("activity", "{% for item in items %}{{ item.data.who }};{% endfor %}");
+    let item = |who: &str| -> Value {
+        json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity", "data": {"who": who}})
+    };
+    let cancelled = server.post("/v1/notifications", "a", &item("a"));
+    server.post(&format!("{}/cancel", path_of(&cancelled)), "cancel", &json!({"why": "a mistake"}));
+    app.wait_until_all_moved();
+    // A duplicate takes no place in the digest, so two more items fill it.
+    assert_eq!(app.full_answer("a", &item("a")), cancelled);
+    let answers = ["b", "c"].map(|who| server.post("/v1/notifications", who, &item(who)));
+
+    let message = wait_until("the digest is sent", TIMEOUT, || app.outbox().pop());
+    assert_eq!(message["message"]["text"], "b;c;\n");
+    app.wait_until_all_moved();
+    let digest = server.get(&format!("/v1/notifications/{}", message["notification"].as_str().unwrap()));
+    assert_eq!(digest["gathered"], json!(answers.each_ref().map(id_of)));
+    assert_eq!(server.get(&path_of(&answers[0]))["in_digests"], json!([digest["id"]]));
+    assert_eq!(app.full_answer("b", &item("b")), answers[0]);
+}
