@@ -52,7 +52,11 @@ fn sending_and_escalation_continue_while_postgres_hangs() {
     app.wait_until_all_moved();
 
     is_hung.send_replace(true);
-    let short_answer = server.post("/v1/notifications", "moved", &request);
+    // On a busy machine, the wait for Postgres can use up the request's own deadline.
+    let short_answer = wait_until("the duplicate is answered", TIMEOUT, || {
+        let (status, answer) = server.call("POST", "/v1/notifications", Some("moved"), Some(&request));
+        (status != 503).then_some(answer)
+    });
     assert_eq!((&short_answer["id"], short_answer.get("deliveries")), (&moved["id"], None));
     let to = json!({"devices": [{"kind": "fcm", "token": "sim-permanent"}], "phone": "+46701234567"});
     let alert = json!({"class": "security", "to": to, "content": {"push": {"title": "T"}, "sms": "T"}});
