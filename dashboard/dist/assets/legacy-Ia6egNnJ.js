@@ -1,0 +1,1 @@
+import{nr as e}from"../app.js";e();
