@@ -1,6 +1,6 @@
 //! An in-process Belfry server, usually connected to mock providers, that tests drive through its API.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use belfry::app::{self, RunningApp, StartOptions};
 use belfry::config::{Config, ConfigSources};
@@ -12,6 +12,8 @@ use tokio::runtime::Runtime;
 /// The API key with operator permissions.
 pub const KEY: &str = "an-operators-key-of-0123456789-abcdef";
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// A store call that fails sooner than this has not timed out.
+const MIN_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct LiveServer {
     pub runtime: Runtime,
@@ -133,7 +135,7 @@ impl LiveServer {
     }
 
     pub fn post(&self, path: &str, idempotency_key: &str, body: &Value) -> Value {
-        let (status, response) = self.call("POST", path, Some(idempotency_key), Some(body));
+        let (status, response) = self.call_with_retries("POST", path, Some(idempotency_key), Some(body));
         assert!(status < 300, "{path}: {status} {response}");
         response
     }
@@ -146,6 +148,23 @@ impl LiveServer {
 
     pub fn call(&self, method: &str, path: &str, idempotency_key: Option<&str>, body: Option<&Value>) -> (u16, Value) {
         self.call_with_api_key(KEY, method, path, (idempotency_key, body))
+    }
+
+    /// Like [`Self::call`], but repeats a request whose store call timed out, as it can on an overloaded machine. Any
+    /// other 503 is returned.
+    pub fn call_with_retries(
+        &self,
+        method: &str,
+        path: &str,
+        idempotency_key: Option<&str>,
+        body: Option<&Value>,
+    ) -> (u16, Value) {
+        wait_until(&format!("the store answers {method} {path} in time"), TIMEOUT, || {
+            let started_at = Instant::now();
+            let (status, response) = self.call(method, path, idempotency_key, body);
+            let has_timed_out = response["code"] == "store_unavailable" && started_at.elapsed() >= MIN_STORE_TIMEOUT;
+            (!has_timed_out).then_some((status, response))
+        })
     }
 
     /// Sends a request with the given API key and returns the status and body.
@@ -173,19 +192,19 @@ impl LiveServer {
     }
 
     pub fn get(&self, path: &str) -> Value {
-        let (status, body) = self.call("GET", path, None, None);
+        let (status, body) = self.call_with_retries("GET", path, None, None);
         assert_eq!(status, 200, "{path}: {body}");
         body
     }
 
     pub fn put(&self, path: &str, body: &Value) {
-        let (status, response) = self.call("PUT", path, None, Some(body));
+        let (status, response) = self.call_with_retries("PUT", path, None, Some(body));
         assert!(status < 300, "{path}: {status} {response}");
     }
 
     /// Submits a notification, asserts that it is accepted and returns its id.
     pub fn send(&self, idempotency_key: &str, body: &Value) -> String {
-        let (status, response) = self.call("POST", "/v1/notifications", Some(idempotency_key), Some(body));
+        let (status, response) = self.call_with_retries("POST", "/v1/notifications", Some(idempotency_key), Some(body));
         assert_eq!(status, 202, "{response}");
         response["id"].as_str().unwrap().to_owned()
     }

@@ -251,13 +251,16 @@ async function useLocalBuild(context) {
 module.exports = async (play, settings = "") => {
   const it = await servers(await (settings instanceof Function ? settings(listening, folder) : settings));
   it.another = another;
-  it.api = async (method, path, body, key = crypto.randomUUID()) => {
+  it.api = async (method, path, body, key = crypto.randomUUID(), retries = 10) => {
     const answer = await fetch(it.url + path, {
       method,
       body: JSON.stringify(body),
       headers: { authorization: `Bearer ${KEY}`, "content-type": "application/json", "idempotency-key": key },
     });
     const text = await answer.text();
+    // On an overloaded machine, a store call can time out.
+    if (answer.status === 503 && text.includes("store_unavailable") && retries > 0)
+      return pause(1000).then(() => it.api(method, path, body, key, retries - 1));
     assert(answer.ok, `${path}: ${text}`);
     return text && JSON.parse(text);
   };
@@ -270,6 +273,7 @@ module.exports = async (play, settings = "") => {
   const newContext = browser.newContext.bind(browser);
   browser.newContext = async (options) => {
     const context = await newContext(options);
+    context.setDefaultTimeout(120_000);
     await useLocalBuild(context);
     return context;
   };

@@ -53,7 +53,7 @@ fn run_cli_json(server: &LiveServer, args: &[&str]) -> (i32, Value) {
 }
 
 fn record_exists(server: &LiveServer, id: &str) -> bool {
-    let (status, response) = server.call("GET", &format!("/v1/notifications/{id}"), None, None);
+    let (status, response) = server.call_with_retries("GET", &format!("/v1/notifications/{id}"), None, None);
     status == 200 && response.get("deliveries").is_some()
 }
 

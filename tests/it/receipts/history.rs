@@ -38,7 +38,8 @@ fn a_moved_record_gets_its_receipts_and_the_end_of_its_receipt_window() {
     wait_until("the outage has ended", TIMEOUT, || (fixture.post(&delivered()) == 200).then_some(()));
     wait_for_moves(2);
     fixture.expect_final_state(&id, "delivered");
-    fixture.post_ok(&ReceiptRequest::event(&email, "bounced"));
+    let bounced = ReceiptRequest::event(&email, "bounced");
+    wait_until("the bounce is accepted", TIMEOUT, || (fixture.post(&bounced) == 200).then_some(()));
     fixture.expect_final_state(&id, "bounced");
     assert_eq!(list_suppressions(&fixture.server), ["a…@example.com hard_bounce"]);
 

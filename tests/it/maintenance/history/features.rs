@@ -3,6 +3,7 @@
 use std::fs;
 
 use belfry_test_support::http_stub::HttpStub;
+use belfry_test_support::ports::closed_address;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
@@ -13,24 +14,22 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
     let mut app = Installation::start();
     fs::write(app.server.dir.path().join("key"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
     let [failing_stub, working_stub] = [(); 2].map(|()| HttpStub::start(&app.server.runtime));
-    let sink_config = |stub: &HttpStub| {
+    let sink_config = |url: &str| {
         format!(
-            "[transports.t]\nurl = '{}'\ncredentials_file = '{{dir}}/key'\n[sinks.o]\ntransport = 't'\n\
-             states = ['failed']\n",
-            stub.url
+            "[transports.t]\nurl = '{url}'\ncredentials_file = '{{dir}}/key'\n[sinks.o]\ntransport = 't'\n\
+             states = ['failed']\n"
         )
     };
-    app.server.restart(&sink_config(&failing_stub));
+    app.server.restart(&sink_config(&failing_stub.url));
     let failed = app.send("failed", &email_to("ann", "+sim-permanent"));
     let event = failing_stub.next_request().json();
     assert_eq!(event["subject"], failed["id"]);
     // Later attempts fail at once, and do not delay a restart.
-    let failing_config = sink_config(&failing_stub);
     drop(failing_stub);
-    app.turn_history_on(&failing_config);
+    app.turn_history_on(&sink_config(&format!("http://{}", closed_address())));
     app.wait_until_all_moved();
 
-    app.turn_history_on(&sink_config(&working_stub));
+    app.turn_history_on(&sink_config(&working_stub.url));
     let request = working_stub.next_request();
     assert_eq!(request.json(), event);
     request.respond(200, &json!({}));

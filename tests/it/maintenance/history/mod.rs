@@ -50,7 +50,7 @@ impl Installation {
     fn erase(&self, recipient: &str) -> (u16, Value) {
         wait_until("the erasure is done or refused", TIMEOUT, || {
             let (status, report) =
-                self.server.call("POST", "/v1/erasures", None, Some(&json!({"recipient": recipient})));
+                self.server.call_with_retries("POST", "/v1/erasures", None, Some(&json!({"recipient": recipient})));
             (status != 200 || report["done"] == true).then_some((status, report))
         })
     }
@@ -59,8 +59,12 @@ impl Installation {
         let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
         let sample = json!({"items": [{"data": {"who": "Bob"}}]}).to_string();
         let files = json!({"meta.toml": meta, "subject.txt": "Note", "text.txt": text, "sample.json": sample});
-        let (_, draft) =
-            self.server.call("PUT", &format!("/v1/templates/{name}"), None, Some(&json!({"files": files})));
+        let (_, draft) = self.server.call_with_retries(
+            "PUT",
+            &format!("/v1/templates/{name}"),
+            None,
+            Some(&json!({"files": files})),
+        );
         self.server.post(&format!("/v1/templates/{name}/publish"), "publish", &json!({"version": draft["version"]}));
     }
 
@@ -78,7 +82,7 @@ impl Installation {
     }
 
     fn status(&self, method: &str, path: &str, body: Option<&Value>) -> u16 {
-        self.server.call(method, path, Some("key"), body).0
+        self.server.call_with_retries(method, path, Some("key"), body).0
     }
 
     fn outbox(&self) -> Vec<Value> {
@@ -131,7 +135,7 @@ fn existing_records_move_and_are_read_and_changed_as_before() {
     assert_eq!(read_all(&app.server), before);
     assert_eq!(app.full_answer("sent", &request), first_answer);
     assert_eq!(
-        app.server.call("POST", "/v1/notifications", Some("sent"), Some(&email_to("cat", ""))).1["code"],
+        app.server.call_with_retries("POST", "/v1/notifications", Some("sent"), Some(&email_to("cat", ""))).1["code"],
         "key_reused"
     );
 
