@@ -98,7 +98,13 @@ fn a_stream_resumes_on_another_node_where_it_stopped() {
 #[test]
 fn a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
     on_two_nodes(CONFIG, |node_a, node_b| {
-        let ids: Vec<_> = (0..150).map(|index| send_to_inbox(&node_a, &index.to_string())).collect();
+        // A node usually sends what it accepts, so both must accept for their writes to compete.
+        let ids = std::thread::scope(|scope| {
+            let senders = [(&node_a, 0..75), (&node_b, 75..150)].map(|(node, indexes)| {
+                scope.spawn(move || Vec::from_iter(indexes.map(|index| send_to_inbox(node, &index.to_string()))))
+            });
+            senders.map(|sender| sender.join().unwrap()).concat()
+        });
         ids.iter().for_each(|id| assert_eq!(final_states(&node_b, id), ["inbox accepted"]));
         assert_eq!(node_b.get(INBOX_PATH)["unread"], 150);
     });
