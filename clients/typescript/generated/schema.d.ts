@@ -992,9 +992,9 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Create a recipient token
+         * Create an inbox token
          * @description For API keys only. With the token, a browser or app can read, stream and mark this one inbox until the token
-         *     expires.
+         *     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
          */
         post: operations["inbox_token"];
         delete?: never;
@@ -1246,9 +1246,7 @@ export interface paths {
         post?: never;
         /**
          * Resume deliveries
-         * @description Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked and deferred
-         *     continue at their next check: within 5 minutes, or within the time that the pause had lasted if that is shorter.
-         *     Safe to repeat.
+         * @description The deliveries that the pause held continue within seconds, unless another pause applies to them. Safe to repeat.
          */
         delete: operations["resume"];
         options?: never;
@@ -1265,14 +1263,15 @@ export interface paths {
         };
         /**
          * Get a recipient's preferences
-         * @description Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+         * @description Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or the recipient's
+         *     token with `preferences`.
          */
         get: operations["preferences"];
         /**
          * Set a recipient's preferences
          * @description Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
          *     accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
-         *     stored. Safe to repeat.
+         *     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
          */
         put: operations["put_preferences"];
         post?: never;
@@ -1284,10 +1283,9 @@ export interface paths {
         options?: never;
         head?: never;
         /**
-         * Set a recipient's preferences
-         * @description Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
-         *     accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
-         *     stored. Safe to repeat.
+         * Change some of a recipient's preferences
+         * @description Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
+         *     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -1415,6 +1413,29 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/recipients/{id}/token": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Create a recipient token
+         * @description With the token, a browser or app reaches this one recipient's data in the API key's tenant and environment. `inbox`
+         *     lists, streams and marks their messages, `preferences` reads and changes their preferences, and `topics` lists,
+         *     mutes, unmutes and leaves their topics. Nothing is stored: every call creates a new token, and a token cannot be
+         *     revoked before it expires. Requires a key with `send`.
+         */
+        post: operations["recipient_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/recipients/{id}/topics": {
         parameters: {
             query?: never;
@@ -1424,12 +1445,34 @@ export interface paths {
         };
         /**
          * List a recipient's topics
-         * @description Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read` or `send`.
+         * @description Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read` or `send`, or
+         *     the recipient's token with `topics`.
          */
         get: operations["list_recipient_topics"];
         put?: never;
         post?: never;
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/recipients/{id}/topics/{topic}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Leave a topic
+         * @description Unsubscribes the recipient and keeps their mute, if any. Idempotent. Also accepts the recipient's token with
+         *     `topics`; only an API key can subscribe them again.
+         */
+        delete: operations["leave_topic"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1446,13 +1489,13 @@ export interface paths {
         /**
          * Mute a topic
          * @description The recipient is no longer notified through this topic, even if they are subscribed again later. They do not have to
-         *     be a subscriber. Idempotent.
+         *     be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in their list.
          */
         put: operations["mute_topic"];
         post?: never;
         /**
          * Unmute a topic
-         * @description Does not subscribe the recipient. Idempotent.
+         * @description Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
          */
         delete: operations["unmute_topic"];
         options?: never;
@@ -2330,23 +2373,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/recipients/{id}/token": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /** Create a recipient token */
-        post: operations["recipient_token"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -3069,6 +3095,8 @@ export interface components {
             channels_in_use: components["schemas"]["Channel"][];
             /** @description Whether the class cannot be turned off. */
             required: boolean;
+            /** @description The class's entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and `-`. */
+            title: string;
         };
         Email: {
             alternatives?: components["schemas"]["SentAlternative"][];
@@ -3880,6 +3908,15 @@ export interface components {
             expected?: string | null;
             version: string;
         };
+        NewRecipientToken: {
+            /** @description What the token may read and change. */
+            can: components["schemas"]["TokenScope"][];
+            /**
+             * @description The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
+             * @example 15m
+             */
+            lasts?: string;
+        };
         /** @description Selects the dead letters to redrive (all, if no filter is given) and sets how they are redriven. */
         NewRedrive: {
             /**
@@ -4495,6 +4532,14 @@ export interface components {
             /** @description A URL, or `endpoint:` followed by the name of a registered endpoint. */
             webhook?: string;
         };
+        RecipientToken: {
+            can: components["schemas"]["TokenScope"][];
+            /** Format: date-time */
+            expires_at: string;
+            recipient: string;
+            /** @description Send it as `Authorization: Bearer`, never in a URL. */
+            token: string;
+        };
         /** @description A topic that a recipient subscribes to, has muted, or both. */
         RecipientTopic: {
             muted: boolean;
@@ -4913,7 +4958,10 @@ export interface components {
              * @description When the preferences last changed. Absent if the recipient has none.
              */
             changed_at?: string;
-            /** @description The public name of the API key that made the change, or `page` if the recipient made it on the preferences page. */
+            /**
+             * @description The public name of the API key that made the change, `page` if the recipient made it on the preferences page, or
+             *     `recipient` if they made it with their token. Not shown to the holder of a token.
+             */
             changed_by?: string;
             /**
              * @description The result for every configured class, from the preferences and the class's defaults. A suppressed address
@@ -5195,6 +5243,8 @@ export interface components {
         };
         /** @enum {string} */
         TokenFault: "unregistered" | "bad_token" | "wrong_app";
+        /** @enum {string} */
+        TokenScope: "inbox" | "preferences" | "topics";
         Topic: {
             name: string;
             /**
@@ -5455,19 +5505,6 @@ export interface components {
             updated_by?: string;
             /** @description A hash of the definition. */
             version: string;
-        };
-        /** @enum {string} */
-        TokenScope: "inbox" | "preferences" | "topics";
-        NewRecipientToken: {
-            can: components["schemas"]["TokenScope"][];
-            lasts?: string;
-        };
-        RecipientToken: {
-            can: components["schemas"]["TokenScope"][];
-            /** Format: date-time */
-            expires_at: string;
-            recipient: string;
-            token: string;
         };
     };
     responses: never;
@@ -9017,6 +9054,15 @@ export interface operations {
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "purpose": "login",
+                 *       "recipient": "ann",
+                 *       "to": {
+                 *         "email": "ann@example.com"
+                 *       }
+                 *     }
+                 */
                 "application/json": components["schemas"]["NewCode"];
             };
         };
@@ -9194,6 +9240,13 @@ export interface operations {
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "code": "482913",
+                 *       "purpose": "login",
+                 *       "recipient": "ann"
+                 *     }
+                 */
                 "application/json": components["schemas"]["CodeCheck"];
             };
         };
@@ -13821,7 +13874,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The recipient token. */
+            /** @description The inbox token. */
             200: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -14582,6 +14635,18 @@ export interface operations {
         /** @description The notification to send. At most 1 MiB, or 15 MiB with attachments. */
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "class": "transactional",
+                 *       "content": {
+                 *         "subject": "Hello",
+                 *         "text": "It works."
+                 *       },
+                 *       "to": {
+                 *         "email": "ann@example.com"
+                 *       }
+                 *     }
+                 */
                 "application/json": components["schemas"]["NewNotification"];
             };
         };
@@ -14761,6 +14826,34 @@ export interface operations {
         /** @description The notifications to send. At most 8 MiB. */
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "items": [
+                 *         {
+                 *           "class": "receipt",
+                 *           "content": {
+                 *             "subject": "Order 41",
+                 *             "text": "It is on its way."
+                 *           },
+                 *           "key": "order-41/shipped",
+                 *           "to": {
+                 *             "email": "ann@example.com"
+                 *           }
+                 *         },
+                 *         {
+                 *           "class": "receipt",
+                 *           "content": {
+                 *             "subject": "Order 42",
+                 *             "text": "It is on its way."
+                 *           },
+                 *           "key": "order-42/shipped",
+                 *           "to": {
+                 *             "email": "bob@example.com"
+                 *           }
+                 *         }
+                 *       ]
+                 *     }
+                 */
                 "application/json": components["schemas"]["NewBatch"];
             };
         };
@@ -14932,6 +15025,11 @@ export interface operations {
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "address": "ann@example.com"
+                 *     }
+                 */
                 "application/json": components["schemas"]["Search"];
             };
         };
@@ -16889,19 +16987,8 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The preferences were replaced. */
+            /** @description The preferences after the change. */
             200: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["StoredPreferences"];
-                };
-            };
-            /** @description The preferences were created. */
-            201: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -17514,13 +17601,23 @@ export interface operations {
             query?: never;
             header?: never;
             path: {
-                /** @description Your ID for the recipient. */
+                /**
+                 * @description Your ID for the recipient.
+                 * @example ann
+                 */
                 id: string;
             };
             cookie?: never;
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "email": "ann@example.com",
+                 *       "locale": "en",
+                 *       "time_zone": "Europe/Berlin"
+                 *     }
+                 */
                 "application/json": components["schemas"]["Profile"];
             };
         };
@@ -18497,6 +18594,192 @@ export interface operations {
             };
         };
     };
+    recipient_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /**
+                 * @description Your ID for the recipient.
+                 * @example ann
+                 */
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                /**
+                 * @example {
+                 *       "can": [
+                 *         "inbox",
+                 *         "preferences",
+                 *         "topics"
+                 *       ]
+                 *     }
+                 */
+                "application/json": components["schemas"]["NewRecipientToken"];
+            };
+        };
+        responses: {
+            /** @description The recipient token. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RecipientToken"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_recipient_topics: {
         parameters: {
             query?: {
@@ -18524,6 +18807,154 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["RecipientTopicList"];
                 };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    leave_topic: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description Your ID for the recipient. */
+                id: string;
+                /** @description The topic's name. */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The recipient is not subscribed. */
+            204: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description `bad_parameter`: A query parameter is invalid. */
             400: {
@@ -18697,6 +19128,17 @@ export interface operations {
             };
             /** @description `forbidden`: Permission denied. */
             403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`: Not found. */
+            404: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -24465,13 +24907,25 @@ export interface operations {
                 traceparent?: string | null;
             };
             path: {
-                /** @description The topic's name. */
+                /**
+                 * @description The topic's name.
+                 * @example doc-7
+                 */
                 topic: string;
             };
             cookie?: never;
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "class": "transactional",
+                 *       "content": {
+                 *         "subject": "Budget",
+                 *         "text": "The document was approved."
+                 *       }
+                 *     }
+                 */
                 "application/json": components["schemas"]["NewTopicNotification"];
             };
         };
@@ -24796,13 +25250,24 @@ export interface operations {
             query?: never;
             header?: never;
             path: {
-                /** @description The topic's name. */
+                /**
+                 * @description The topic's name.
+                 * @example doc-7
+                 */
                 topic: string;
             };
             cookie?: never;
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "add": [
+                 *         "ann",
+                 *         "bob"
+                 *       ]
+                 *     }
+                 */
                 "application/json": components["schemas"]["SubscriberChanges"];
             };
         };
@@ -25690,12 +26155,45 @@ export interface operations {
             };
             header?: never;
             path: {
+                /** @example comment */
                 name: string;
             };
             cookie?: never;
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "class": "transactional",
+                 *       "steps": [
+                 *         {
+                 *           "name": "in_app",
+                 *           "send": {
+                 *             "channels": [
+                 *               "inbox"
+                 *             ],
+                 *             "template": "comment"
+                 *           }
+                 *         },
+                 *         {
+                 *           "batch": {
+                 *             "drop_if": "steps.in_app.seen",
+                 *             "window": "10m"
+                 *           },
+                 *           "name": "unread"
+                 *         },
+                 *         {
+                 *           "name": "mail",
+                 *           "send": {
+                 *             "channels": [
+                 *               "email"
+                 *             ],
+                 *             "template": "digest"
+                 *           }
+                 *         }
+                 *       ]
+                 *     }
+                 */
                 "application/json": components["schemas"]["WorkflowDefinition"];
             };
         };
@@ -26344,12 +26842,29 @@ export interface operations {
                 traceparent?: string | null;
             };
             path: {
+                /** @example comment */
                 name: string;
             };
             cookie?: never;
         };
         requestBody: {
             content: {
+                /**
+                 * @example {
+                 *       "actor": "bob",
+                 *       "data": {
+                 *         "author": "Bob",
+                 *         "text": "Looks good",
+                 *         "title": "Budget",
+                 *         "url": "https://app.example/docs/7"
+                 *       },
+                 *       "to": {
+                 *         "topics": [
+                 *           "doc-7"
+                 *         ]
+                 *       }
+                 *     }
+                 */
                 "application/json": components["schemas"]["NewTrigger"];
             };
         };
@@ -26666,179 +27181,6 @@ export interface operations {
                 };
             };
             /** @description `store_unavailable`: The store is unavailable. */
-            503: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    /** @description Seconds to wait before retrying the request. */
-                    "Retry-After"?: string;
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    recipient_token: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                id: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: {
-            content: {
-                "application/json": components["schemas"]["NewRecipientToken"] | null;
-            };
-        };
-        responses: {
-            /** @description The link to the preferences page. */
-            200: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecipientToken"];
-                };
-            };
-            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
-            400: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `unauthenticated`: A valid API key is required. */
-            401: {
-                headers: {
-                    /** @description Always `Bearer`. */
-                    "WWW-Authenticate"?: string;
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `forbidden`: Permission denied. */
-            403: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `method_not_allowed`: Method not allowed. */
-            405: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_acceptable`: Only JSON responses are available. */
-            406: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `request_timeout`: Timed out reading the body. */
-            408: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large`: The body is too large. */
-            413: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
-            415: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `misdirected`: The request belongs to another region. */
-            421: {
-                headers: {
-                    /** @description The URL of the same path in the correct region. */
-                    Location?: string;
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid`: The request is not valid. */
-            422: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `rate_limited`: Too many requests. */
-            429: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    /** @description Seconds to wait before retrying the request. */
-                    "Retry-After"?: string;
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `internal`: Internal error. */
-            500: {
-                headers: {
-                    RateLimit: components["headers"]["RateLimit"];
-                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
             503: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];

@@ -26,12 +26,15 @@ class EffectivePreference:
         channels_in_use (list[str] | Unset): The channels to offer on a settings page: those that the class, its
             escalation or a workflow uses and that have a
             provider.
+        title (str | Unset): The class's entry in `titles` for the request's `Accept-Language`, or else its name with
+            spaces for `_` and `-`.
     """
 
     category: str
     channels: EffectivePreferenceChannels
     required: bool
     channels_in_use: list[str] | Unset = UNSET
+    title: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -45,6 +48,8 @@ class EffectivePreference:
         if not isinstance(self.channels_in_use, Unset):
             channels_in_use = self.channels_in_use
 
+        title = self.title
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -56,6 +61,8 @@ class EffectivePreference:
         )
         if channels_in_use is not UNSET:
             field_dict["channels_in_use"] = channels_in_use
+        if title is not UNSET:
+            field_dict["title"] = title
 
         return field_dict
 
@@ -72,11 +79,14 @@ class EffectivePreference:
 
         channels_in_use = cast(list[str], d.pop("channels_in_use", UNSET))
 
+        title = d.pop("title", UNSET)
+
         effective_preference = cls(
             category=category,
             channels=channels,
             required=required,
             channels_in_use=channels_in_use,
+            title=title,
         )
 
         effective_preference.additional_properties = d

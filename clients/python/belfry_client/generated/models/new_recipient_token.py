@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from typing import Any, TypeVar, cast
 
 from attrs import define as _attrs_define
-from attrs import field as _attrs_field
 
 from ..types import UNSET, Unset
 
@@ -15,13 +14,12 @@ T = TypeVar("T", bound="NewRecipientToken")
 class NewRecipientToken:
     """
     Attributes:
-        can (list[str]):
-        lasts (str | Unset):
+        can (list[str]): What the token may read and change.
+        lasts (str | Unset): The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
     """
 
     can: list[str]
     lasts: str | Unset = UNSET
-    additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         can = self.can
@@ -29,7 +27,7 @@ class NewRecipientToken:
         lasts = self.lasts
 
         field_dict: dict[str, Any] = {}
-        field_dict.update(self.additional_properties)
+
         field_dict.update(
             {
                 "can": can,
@@ -52,21 +50,4 @@ class NewRecipientToken:
             lasts=lasts,
         )
 
-        new_recipient_token.additional_properties = d
         return new_recipient_token
-
-    @property
-    def additional_keys(self) -> list[str]:
-        return list(self.additional_properties.keys())
-
-    def __getitem__(self, key: str) -> Any:
-        return self.additional_properties[key]
-
-    def __setitem__(self, key: str, value: Any) -> None:
-        self.additional_properties[key] = value
-
-    def __delitem__(self, key: str) -> None:
-        del self.additional_properties[key]
-
-    def __contains__(self, key: str) -> bool:
-        return key in self.additional_properties

@@ -17,7 +17,7 @@ class RecipientToken:
         can (list[str]):
         expires_at (datetime.datetime):
         recipient (str):
-        token (str):
+        token (str): Send it as `Authorization: Bearer`, never in a URL.
     """
 
     can: list[str]

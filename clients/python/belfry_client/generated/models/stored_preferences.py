@@ -33,8 +33,9 @@ class StoredPreferences:
             general one.
         recipient (str):
         changed_at (datetime.datetime | Unset): When the preferences last changed. Absent if the recipient has none.
-        changed_by (str | Unset): The public name of the API key that made the change, or `page` if the recipient made
-            it on the preferences page.
+        changed_by (str | Unset): The public name of the API key that made the change, `page` if the recipient made it
+            on the preferences page, or
+            `recipient` if they made it with their token. Not shown to the holder of a token.
     """
 
     categories: StoredPreferencesCategories

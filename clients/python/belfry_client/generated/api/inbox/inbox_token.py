@@ -136,11 +136,11 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: NewInboxToken | None | Unset = UNSET,
 ) -> Response[InboxToken | Problem]:
-    """Create a recipient token
+    """Create an inbox token
 
      For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
     the token
-    expires.
+    expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
     Args:
         recipient (str):
@@ -172,11 +172,11 @@ def sync(
     client: AuthenticatedClient,
     body: NewInboxToken | None | Unset = UNSET,
 ) -> InboxToken | Problem | None:
-    """Create a recipient token
+    """Create an inbox token
 
      For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
     the token
-    expires.
+    expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
     Args:
         recipient (str):
@@ -203,11 +203,11 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: NewInboxToken | None | Unset = UNSET,
 ) -> Response[InboxToken | Problem]:
-    """Create a recipient token
+    """Create an inbox token
 
      For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
     the token
-    expires.
+    expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
     Args:
         recipient (str):
@@ -237,11 +237,11 @@ async def asyncio(
     client: AuthenticatedClient,
     body: NewInboxToken | None | Unset = UNSET,
 ) -> InboxToken | Problem | None:
-    """Create a recipient token
+    """Create an inbox token
 
      For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
     the token
-    expires.
+    expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
     Args:
         recipient (str):

@@ -101,10 +101,7 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Resume deliveries
 
-     Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked
-    and deferred
-    continue at their next check: within 5 minutes, or within the time that the pause had lasted if that
-    is shorter.
+     The deliveries that the pause held continue within seconds, unless another pause applies to them.
     Safe to repeat.
 
     Args:
@@ -136,10 +133,7 @@ def sync(
 ) -> Any | Problem | None:
     """Resume deliveries
 
-     Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked
-    and deferred
-    continue at their next check: within 5 minutes, or within the time that the pause had lasted if that
-    is shorter.
+     The deliveries that the pause held continue within seconds, unless another pause applies to them.
     Safe to repeat.
 
     Args:
@@ -166,10 +160,7 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Resume deliveries
 
-     Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked
-    and deferred
-    continue at their next check: within 5 minutes, or within the time that the pause had lasted if that
-    is shorter.
+     The deliveries that the pause held continue within seconds, unless another pause applies to them.
     Safe to repeat.
 
     Args:
@@ -199,10 +190,7 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Resume deliveries
 
-     Deliveries in a queue that was paused as a whole continue immediately. Deliveries that were checked
-    and deferred
-    continue at their next check: within 5 minutes, or within the time that the pause had lasted if that
-    is shorter.
+     The deliveries that the pause held continue within seconds, unless another pause applies to them.
     Safe to repeat.
 
     Args:

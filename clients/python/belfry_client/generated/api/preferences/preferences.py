@@ -112,7 +112,9 @@ def sync_detailed(
 ) -> Response[Problem | StoredPreferences]:
     """Get a recipient's preferences
 
-     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or
+    the recipient's
+    token with `preferences`.
 
     Args:
         id (str):
@@ -143,7 +145,9 @@ def sync(
 ) -> Problem | StoredPreferences | None:
     """Get a recipient's preferences
 
-     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or
+    the recipient's
+    token with `preferences`.
 
     Args:
         id (str):
@@ -169,7 +173,9 @@ async def asyncio_detailed(
 ) -> Response[Problem | StoredPreferences]:
     """Get a recipient's preferences
 
-     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or
+    the recipient's
+    token with `preferences`.
 
     Args:
         id (str):
@@ -198,7 +204,9 @@ async def asyncio(
 ) -> Problem | StoredPreferences | None:
     """Get a recipient's preferences
 
-     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`.
+     Returns the defaults for a recipient without preferences. Requires a key with `read` or `send`, or
+    the recipient's
+    token with `preferences`.
 
     Args:
         id (str):

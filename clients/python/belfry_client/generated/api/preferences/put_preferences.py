@@ -141,7 +141,7 @@ def sync_detailed(
     they are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
-    stored. Safe to repeat.
+    stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -179,7 +179,7 @@ def sync(
     they are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
-    stored. Safe to repeat.
+    stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -212,7 +212,7 @@ async def asyncio_detailed(
     they are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
-    stored. Safe to repeat.
+    stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -248,7 +248,7 @@ async def asyncio(
     they are
     accepted from now on, or when they are next due if they were accepted earlier. The recipient does
     not have to be
-    stored. Safe to repeat.
+    stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):

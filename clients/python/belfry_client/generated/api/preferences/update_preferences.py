@@ -42,11 +42,6 @@ def _parse_response(
 
         return response_200
 
-    if response.status_code == 201:
-        response_201 = StoredPreferences.from_dict(response.json())
-
-        return response_201
-
     if response.status_code == 400:
         response_400 = Problem.from_dict(response.json())
 
@@ -135,13 +130,11 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: Preferences,
 ) -> Response[Problem | StoredPreferences]:
-    """Set a recipient's preferences
+    """Change some of a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
-    accepted from now on, or when they are next due if they were accepted earlier. The recipient does
-    not have to be
-    stored. Safe to repeat.
+     Stores the settings in the request and keeps all others, so concurrent changes to different settings
+    do not
+    overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -173,13 +166,11 @@ def sync(
     client: AuthenticatedClient,
     body: Preferences,
 ) -> Problem | StoredPreferences | None:
-    """Set a recipient's preferences
+    """Change some of a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
-    accepted from now on, or when they are next due if they were accepted earlier. The recipient does
-    not have to be
-    stored. Safe to repeat.
+     Stores the settings in the request and keeps all others, so concurrent changes to different settings
+    do not
+    overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -206,13 +197,11 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: Preferences,
 ) -> Response[Problem | StoredPreferences]:
-    """Set a recipient's preferences
+    """Change some of a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
-    accepted from now on, or when they are next due if they were accepted earlier. The recipient does
-    not have to be
-    stored. Safe to repeat.
+     Stores the settings in the request and keeps all others, so concurrent changes to different settings
+    do not
+    overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):
@@ -242,13 +231,11 @@ async def asyncio(
     client: AuthenticatedClient,
     body: Preferences,
 ) -> Problem | StoredPreferences | None:
-    """Set a recipient's preferences
+    """Change some of a recipient's preferences
 
-     Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if
-    they are
-    accepted from now on, or when they are next due if they were accepted earlier. The recipient does
-    not have to be
-    stored. Safe to repeat.
+     Stores the settings in the request and keeps all others, so concurrent changes to different settings
+    do not
+    overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     Args:
         id (str):

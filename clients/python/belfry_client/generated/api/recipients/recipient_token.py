@@ -9,13 +9,13 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_recipient_token import NewRecipientToken
 from ...models.problem import Problem
 from ...models.recipient_token import RecipientToken
-from ...types import UNSET, Response, Unset
+from ...types import Response
 
 
 def _get_kwargs(
     id: str,
     *,
-    body: NewRecipientToken | None | Unset = UNSET,
+    body: NewRecipientToken,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
 
@@ -26,10 +26,7 @@ def _get_kwargs(
         ),
     }
 
-    if isinstance(body, NewRecipientToken):
-        _kwargs["json"] = body.to_dict()
-    else:
-        _kwargs["json"] = body
+    _kwargs["json"] = body.to_dict()
 
     headers["Content-Type"] = "application/json"
 
@@ -131,13 +128,21 @@ def sync_detailed(
     id: str,
     *,
     client: AuthenticatedClient,
-    body: NewRecipientToken | None | Unset = UNSET,
+    body: NewRecipientToken,
 ) -> Response[Problem | RecipientToken]:
     """Create a recipient token
 
+     With the token, a browser or app reaches this one recipient's data in the API key's tenant and
+    environment. `inbox`
+    lists, streams and marks their messages, `preferences` reads and changes their preferences, and
+    `topics` lists,
+    mutes, unmutes and leaves their topics. Nothing is stored: every call creates a new token, and a
+    token cannot be
+    revoked before it expires. Requires a key with `send`.
+
     Args:
         id (str):
-        body (NewRecipientToken | None | Unset):
+        body (NewRecipientToken):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -163,13 +168,21 @@ def sync(
     id: str,
     *,
     client: AuthenticatedClient,
-    body: NewRecipientToken | None | Unset = UNSET,
+    body: NewRecipientToken,
 ) -> Problem | RecipientToken | None:
     """Create a recipient token
 
+     With the token, a browser or app reaches this one recipient's data in the API key's tenant and
+    environment. `inbox`
+    lists, streams and marks their messages, `preferences` reads and changes their preferences, and
+    `topics` lists,
+    mutes, unmutes and leaves their topics. Nothing is stored: every call creates a new token, and a
+    token cannot be
+    revoked before it expires. Requires a key with `send`.
+
     Args:
         id (str):
-        body (NewRecipientToken | None | Unset):
+        body (NewRecipientToken):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -190,13 +203,21 @@ async def asyncio_detailed(
     id: str,
     *,
     client: AuthenticatedClient,
-    body: NewRecipientToken | None | Unset = UNSET,
+    body: NewRecipientToken,
 ) -> Response[Problem | RecipientToken]:
     """Create a recipient token
 
+     With the token, a browser or app reaches this one recipient's data in the API key's tenant and
+    environment. `inbox`
+    lists, streams and marks their messages, `preferences` reads and changes their preferences, and
+    `topics` lists,
+    mutes, unmutes and leaves their topics. Nothing is stored: every call creates a new token, and a
+    token cannot be
+    revoked before it expires. Requires a key with `send`.
+
     Args:
         id (str):
-        body (NewRecipientToken | None | Unset):
+        body (NewRecipientToken):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -220,13 +241,21 @@ async def asyncio(
     id: str,
     *,
     client: AuthenticatedClient,
-    body: NewRecipientToken | None | Unset = UNSET,
+    body: NewRecipientToken,
 ) -> Problem | RecipientToken | None:
     """Create a recipient token
 
+     With the token, a browser or app reaches this one recipient's data in the API key's tenant and
+    environment. `inbox`
+    lists, streams and marks their messages, `preferences` reads and changes their preferences, and
+    `topics` lists,
+    mutes, unmutes and leaves their topics. Nothing is stored: every call creates a new token, and a
+    token cannot be
+    revoked before it expires. Requires a key with `send`.
+
     Args:
         id (str):
-        body (NewRecipientToken | None | Unset):
+        body (NewRecipientToken):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.

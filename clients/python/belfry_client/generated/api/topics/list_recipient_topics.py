@@ -127,7 +127,8 @@ def sync_detailed(
     """List a recipient's topics
 
      Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read`
-    or `send`.
+    or `send`, or
+    the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -165,7 +166,8 @@ def sync(
     """List a recipient's topics
 
      Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read`
-    or `send`.
+    or `send`, or
+    the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -198,7 +200,8 @@ async def asyncio_detailed(
     """List a recipient's topics
 
      Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read`
-    or `send`.
+    or `send`, or
+    the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -234,7 +237,8 @@ async def asyncio(
     """List a recipient's topics
 
      Lists the topics that the recipient subscribes to or has muted, by name. Requires a key with `read`
-    or `send`.
+    or `send`, or
+    the recipient's token with `topics`.
 
     Args:
         id (str):

@@ -46,6 +46,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_403
 
+    if response.status_code == 404:
+        response_404 = Problem.from_dict(response.json())
+
+        return response_404
+
     if response.status_code == 405:
         response_405 = Problem.from_dict(response.json())
 
@@ -111,7 +116,8 @@ def sync_detailed(
 
      The recipient is no longer notified through this topic, even if they are subscribed again later.
     They do not have to
-    be a subscriber. Idempotent.
+    be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in
+    their list.
 
     Args:
         id (str):
@@ -147,7 +153,8 @@ def sync(
 
      The recipient is no longer notified through this topic, even if they are subscribed again later.
     They do not have to
-    be a subscriber. Idempotent.
+    be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in
+    their list.
 
     Args:
         id (str):
@@ -178,7 +185,8 @@ async def asyncio_detailed(
 
      The recipient is no longer notified through this topic, even if they are subscribed again later.
     They do not have to
-    be a subscriber. Idempotent.
+    be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in
+    their list.
 
     Args:
         id (str):
@@ -212,7 +220,8 @@ async def asyncio(
 
      The recipient is no longer notified through this topic, even if they are subscribed again later.
     They do not have to
-    be a subscriber. Idempotent.
+    be a subscriber. Idempotent. Also accepts the recipient's token with `topics`, for the topics in
+    their list.
 
     Args:
         id (str):

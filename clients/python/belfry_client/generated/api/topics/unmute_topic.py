@@ -109,7 +109,7 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Unmute a topic
 
-     Does not subscribe the recipient. Idempotent.
+     Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -143,7 +143,7 @@ def sync(
 ) -> Any | Problem | None:
     """Unmute a topic
 
-     Does not subscribe the recipient. Idempotent.
+     Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -172,7 +172,7 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Unmute a topic
 
-     Does not subscribe the recipient. Idempotent.
+     Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
 
     Args:
         id (str):
@@ -204,7 +204,7 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Unmute a topic
 
-     Does not subscribe the recipient. Idempotent.
+     Does not subscribe the recipient. Idempotent. Also accepts the recipient's token with `topics`.
 
     Args:
         id (str):
