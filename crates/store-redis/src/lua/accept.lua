@@ -14,7 +14,7 @@ local buckets = tombstone_buckets()
 local answers, live, created = {}, {}, {}
 local found = call('MGET', unpack(KEYS, 2))
 local at = 8
-local MAX_DUPLICATE_LINES = 16
+local MAX_DUPLICATE_LINES, PHONE_KIND = 16, byte('n')
 
 -- Marks a completed epoch for compaction if most of its records are already gone.
 local function seal(epoch)
@@ -31,7 +31,7 @@ local function create(key, given, nid, new_value, entries)
   created[key] = raw
   for from = 1, #entries, ${INDEX_TERM_LEN} do
     local term = sub(entries, from, from + (${INDEX_TERM_LEN} - 1))
-    if sub(term, ${index_entry.KIND.range}) == 'n' then
+    if byte(term) == PHONE_KIND then
       index_phone(raw, nid, term)
     else
       index_entry(pos, ordinal, term, nid)
@@ -66,32 +66,39 @@ local function may_claim(lane)
   return lane_is_free[lane]
 end
 
+-- Length of the position, which a new delivery's value lacks.
+local POSITION_LEN = ${delivery.POSITION.len}
+local first_fence = pack(${delivery.FENCE.format}, fence_floor + 1)
+
 -- Returns a new delivery's value as the claim script would leave it.
-local function claim(id, raw, offer)
-  local flags, ended, rev = unpack_struct(${delivery.FLAGS-FENCE.format}, raw, ${delivery.FLAGS})
-  local fence, lease_until = fence_floor + 1, now + read_u48(raw, ${delivery.LEASE_MS})
+local function claim(id, pos, value, offer)
+  local flags, ended, rev = unpack_struct(${delivery.FLAGS-REV.format}, value, ${delivery.FLAGS} - POSITION_LEN)
+  local lease_until = now + unpack_struct(${delivery.LEASE_MS.format}, value, ${delivery.LEASE_MS} - POSITION_LEN)
   lease(id, lease_until)
-  claims[#claims + 1] = id .. pack(${delivery.FENCE.format}, fence)
-  return sub(raw, 1, ${delivery.STATE.offset})
-    .. pack(${delivery.STATE-WORKER.format}, ${state.sending}, flags, ended, rev + 1, fence, sub(offer, 1, NONCE_LEN),
+  claims[#claims + 1] = id .. first_fence
+  -- `pack` takes only the nonce from the front of the offer.
+  return pos .. sub(value, 1, ${delivery.STATE.offset} - POSITION_LEN)
+    .. pack(${delivery.STATE-WORKER.format}, ${state.sending}, flags, ended, rev + 1, fence_floor + 1, offer,
       lease_until, sub(offer, NONCE_LEN + 1))
-    .. sub(raw, ${delivery.LEASE_MS})
+    .. sub(value, ${delivery.LEASE_MS} - POSITION_LEN)
 end
 
 local function create_delivery(pos, from, offer)
   local id, value, side_and_lane = ARGV[from], ARGV[from + 1], ARGV[from + 2]
-  local key, raw, lane = root .. 'd' .. id, pos .. value, sub(side_and_lane, 2)
+  local key, lane = root .. 'd' .. id, sub(side_and_lane, 2)
   if sinks then
+    local raw = pos .. value
     journal(id .. sub(raw, ${delivery.STATE.range}) .. sub(raw, ${delivery.REV.range})
       .. pack(${journal_entry.CHANGED_AT.format}, 0))
   end
   if byte(side_and_lane) == OFFERED then
     if may_claim(lane) then
-      write(key, claim(id, raw, offer))
+      write(key, claim(id, pos, value, offer))
       return count('s' .. lane, 1)
     end
     side_and_lane = 'n' .. lane
   end
+  local raw = pos .. value
   write(key, raw)
   if lane == '' then return count_state(byte(raw, ${delivery.STATE}), '', 1) end
   local due = tonumber(ARGV[from + 4])

@@ -2,6 +2,9 @@
 -- processed, and `finish` writes them once.
 local queued, unqueued, leased, released, counted, listed, wake_suffix = {}, {}, {}, {}, {}, {}, false
 
+-- New entries of the search index, by key.
+local indexed = {}
+
 -- With history: the notifications that may be finished, each with the time of its last change.
 local changed = {}
 
@@ -169,6 +172,7 @@ local function finish()
     call_chunked('ZADD', root .. 'q:' .. key, scored(queue.members))
     advance_ring(queue)
   end
+  for key, entries in pairs(indexed) do call('APPEND', key, entries) end
   if next(released) then call_chunked('ZREM', root .. 'leases', names(released)) end
   if next(leased) then add_scored(root .. 'leases', scored(leased)) end
   if mover_seen_at then add_scored(root .. 'changed', scored(changed)) end

@@ -33,8 +33,8 @@ local function index_entry(pos, ordinal, entry, nid)
     if call('ZADD', root .. 'restored', 0, entry .. pos .. nid) == 1 then call('APPEND', root .. 'i' .. nid, entry) end
     return
   end
-  call('APPEND', index_key(ordinal, sub(entry, ${index_entry.KIND.range}), read_u48(entry, ${index_entry.HASH})),
-    entry .. pos .. nid)
+  local key = index_key(ordinal, sub(entry, ${index_entry.KIND.range}), read_u48(entry, ${index_entry.HASH}))
+  indexed[key] = (indexed[key] or '') .. entry .. pos .. nid
 end
 
 -- Indexes the rare states that people search for. `raw`: a notification's value.
