@@ -95,6 +95,7 @@ impl Admin {
             let (heartbeat, outcomes) = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
             with_timeout(self.publish_heartbeat(heartbeat, &mut last_reload)).await.ok();
+            // Not retried: a write whose reply was lost would be counted twice. The charts then miss one interval.
             self.add_outcomes(outcomes).await.ok();
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
