@@ -72,6 +72,7 @@ impl Breaker {
     /// Runs a call to the history store, unless the circuit is open for it.
     pub async fn call<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
         if self.is_down() || (need == Need::Optional && self.health() == Health::Suspect) {
+            // The metrics recognise a history outage by the words "the history store".
             return Err(StoreError::Unavailable("the history store is not responding".into()));
         }
         let result = self.with_timeout(need, call).await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::QueueDepths;
 use belfry_domain::UnixMs;
 use belfry_domain::step::StepTelemetry;
@@ -161,7 +162,7 @@ impl Metrics {
             TelemetryEvent::Unsubscribed { class, resubscribed: is_resubscribe } => {
                 self.count_unsubscribe(class, *is_resubscribe)
             }
-            TelemetryEvent::StoreUnavailable { operation: verb, error: _ } => self.count_store_failure(verb),
+            TelemetryEvent::StoreUnavailable { operation: verb, error } => self.count_store_failure(verb, error),
             TelemetryEvent::EndpointDisabled { reason, .. } => {
                 families.disabled_endpoints.get_or_create(&[("why", reason.name().into())]).inc();
             }
@@ -212,8 +213,11 @@ impl Metrics {
         }
     }
 
-    fn count_store_failure(&self, operation: &'static str) {
-        self.families.store_up.set(0);
+    fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
+        // Sending continues without the history store, which has its own gauge and alert.
+        if !matches!(error, StoreError::Unavailable(reason) if reason.starts_with("the history store")) {
+            self.families.store_up.set(0);
+        }
         self.families.store_failures.get_or_create(&[("verb", operation.into())]).inc();
     }
 

@@ -317,6 +317,16 @@ fn events_are_counted_under_their_metric_names() {
 }
 
 #[test]
+fn a_history_outage_does_not_mark_the_store_as_unavailable() {
+    let recorder = test_recorder();
+    let error = StoreError::Unavailable("the history store is not responding".into());
+    recorder.record(&TelemetryEvent::StoreUnavailable { operation: "search", error });
+    let metrics_text = recorder.render_metrics();
+    assert_eq!(metric_value(&metrics_text, "belfry_store_available").as_deref(), Some("1"));
+    assert_eq!(metric_value(&metrics_text, "belfry_store_failures_total{verb=\"search\"}").as_deref(), Some("1"));
+}
+
+#[test]
 fn store_health_events_are_counted() {
     let recorder = test_recorder();
     let notification = NotificationId(test_key(1));
