@@ -3,9 +3,9 @@
 from .async_client import AsyncBelfry, AsyncMailbox
 from .client import Accepted, Belfry, Mailbox, Triggered
 from .errors import BelfryError, NoAnswer, NotFollowed, Refused
-from .results import CodeSent
+from .results import CodeChecked, CodeSent
 from .transport import Retry
 from .webhooks import InvalidWebhook, Webhook, WebhookVerifier
 
 __all__ = ["Accepted", "Belfry", "BelfryError", "Mailbox", "NoAnswer", "NotFollowed", "Refused", "Retry", "Triggered"]
-__all__ += ["AsyncBelfry", "AsyncMailbox", "CodeSent", "InvalidWebhook", "Webhook", "WebhookVerifier"]
+__all__ += ["AsyncBelfry", "AsyncMailbox", "CodeChecked", "CodeSent", "InvalidWebhook", "Webhook", "WebhookVerifier"]

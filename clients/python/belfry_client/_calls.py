@@ -78,12 +78,17 @@ def no_content(_: httpx.Response) -> None:
     return None
 
 
-def path(template: str, **segments: str) -> str:
+def path(template: str, **segments: object) -> str:
     """Fills in path parameters. URL normalization would turn some values into a request for another resource."""
-    for name, value in segments.items():
-        if value in ("", ".", ".."):
-            raise ValueError(f'{name} must be a non-empty string other than "." and ".."')
-    return template.format_map({name: quote(value, safe="") for name, value in segments.items()})
+    return template.format_map({name: _path_segment(name, value) for name, value in segments.items()})
+
+
+def _path_segment(name: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"{name} must be a string, not {type(value).__name__}")
+    if value in ("", ".", ".."):
+        raise ValueError(f'{name} must be a non-empty string other than "." and ".."')
+    return quote(value, safe="")
 
 
 def checked_key(key: str) -> str:

@@ -8,7 +8,7 @@ from uuid import uuid4
 from . import params
 from ._calls import Call, Listing, checked_key, json_as, json_body, no_content, path, receipt_as
 from .generated import models
-from .results import Accepted, CodeSent, Triggered
+from .results import Accepted, CodeChecked, CodeSent, Triggered
 
 Intent = models.NewNotification | Mapping[str, Any]
 
@@ -213,7 +213,7 @@ def send_code(key: str, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
     return Call("POST", "/v1/codes", receipt_as(CodeSent.parse), json_body(fields), checked_key(key))
 
 
-def check_code(*, recipient: str, purpose: str, code: str, key: str | None = None) -> Call[models.CodeChecked]:
+def check_code(*, recipient: str, purpose: str, code: str, key: str | None = None) -> Call[CodeChecked]:
     """Checks a code that the user entered. A wrong code does not raise, so test `valid`.
 
     Each call gets a random idempotency key. Pass `key` only to retry the same form submission yourself, and never
@@ -221,4 +221,4 @@ def check_code(*, recipient: str, purpose: str, code: str, key: str | None = Non
     """
     body = {"recipient": recipient, "purpose": purpose, "code": code}
     key = str(uuid4()) if key is None else checked_key(key)
-    return Call("POST", "/v1/codes/check", json_as(models.CodeChecked.from_dict), body, key)
+    return Call("POST", "/v1/codes/check", json_as(CodeChecked.from_dict), body, key)

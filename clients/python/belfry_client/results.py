@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Self
 
+from .generated import models
+
 
 @dataclass(frozen=True)
 class Accepted:
@@ -49,3 +51,10 @@ class CodeSent:
     def parse(cls, body: dict[str, Any], replayed: bool, home: str) -> Self:
         expires_at = datetime.fromisoformat(body["expires_at"]) if "expires_at" in body else None
         return cls(Accepted.parse(body["notification"], replayed, home), expires_at)
+
+
+class CodeChecked(models.CodeChecked):
+    """The result of checking a code. It is false unless the code is valid, so that `if check_code(…)` is safe."""
+
+    def __bool__(self) -> bool:
+        return self.valid

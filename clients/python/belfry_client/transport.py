@@ -53,7 +53,7 @@ class Homes:
             home = _base(address)
             if home is None:
                 raise ValueError("the server URL must be http(s)://host[:port][/path], without a user, a query or a fragment")
-            if not re.fullmatch(r"[!-~]+", key.strip()):
+            if not key or not re.fullmatch(r"[!-~]+", key.strip()):
                 raise ValueError("the API key must be non-empty and contain only visible ASCII characters")
             self._keys[home] = key.strip()
         self.first = next(iter(self._keys))

@@ -88,6 +88,7 @@ class HelperTests:
         self.assertEqual([result(belfry.check_code(code=wrong, **holder)).tries_left for _ in range(2)], [4, 3])
         checks = [result(belfry.check_code(code=code, key=key, **holder)) for key in ("submit", "submit", None)]
         self.assertEqual([check.valid for check in checks], [True, True, False])
+        self.assertEqual([bool(check) for check in checks], [True, True, False])
 
     def test_a_recipient_and_their_devices_are_stored_read_and_deleted(self):
         belfry, result, id = self.belfry, self.result, f"org:{self.email}"
@@ -100,6 +101,11 @@ class HelperTests:
         self.assertEqual(result(belfry.read_recipient(id)).devices, [])
         result(belfry.delete_recipient(id))
         self.assertRaisesRegex(Refused, "not_found", lambda: result(belfry.read_recipient(id)))
+
+    def test_a_numeric_id_and_a_missing_api_key_are_named_in_the_error(self):
+        with self.assertRaisesRegex(TypeError, "recipient must be a string, not int"):
+            self.result(self.belfry.recipient_token(42, ["inbox"]))
+        self.assertRaisesRegex(ValueError, "API key must be non-empty", self.connect, URL, None)
 
     def test_preferences_are_replaced_read_and_reset(self):
         belfry, result = self.belfry, self.result
