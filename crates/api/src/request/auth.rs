@@ -10,6 +10,7 @@ use axum::http::header;
 use axum::http::request::Parts;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_service::recipients::tokens::is_recipient_token;
 use belfry_service::request::caller::Caller;
 
 use super::budget::BodySender;
@@ -84,6 +85,9 @@ impl Api {
         let hash = secret::hash(token);
         if let Some(bootstrap_key) = self.deps.bootstrap_key.as_ref().filter(|key| key.hash == hash) {
             return Ok(bootstrap_key.clone());
+        }
+        if is_recipient_token(token) {
+            return Err(unauthenticated_problem("This request needs an API key, not a recipient's token."));
         }
         if !secret::is_well_formed(token) {
             return Err(unauthenticated_problem("The API key is malformed or contains a typo."));

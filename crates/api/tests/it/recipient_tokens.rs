@@ -126,6 +126,8 @@ async fn every_other_operation_refuses_a_token() {
     for operation in ["POST /v1/recipients/{id}/token", "POST /v1/topics/{topic}/subscribers"] {
         assert!(refused.contains(&operation.to_owned()), "{operation}");
     }
+    let problem = call(&app, &token, "POST /v1/recipients/ann/token", json!({"can": ["inbox"]})).await.json();
+    assert_eq!(problem["detail"], "This request needs an API key, not a recipient's token.");
 }
 
 #[tokio::test]
