@@ -9,6 +9,7 @@ export default {
     cssTarget: "chrome123",
     modulePreload: { polyfill: false },
     chunkSizeWarningLimit: 700,
+    license: { fileName: "licenses.txt" },
     rollupOptions: {
       output: {
         entryFileNames: "app.js",
