@@ -5,6 +5,7 @@ import { importSource } from "./import-source.js";
 const { loadFeedPage } = await importSource("activity/feed.ts");
 const { filtersInLink, toRequest } = await importSource("activity/filters.ts");
 const { findDuplicates } = await importSource("activity/detail/duplicates.ts");
+const { recipientLabels } = await importSource("activity/labels.ts");
 const { headlineOf } = await importSource("activity/detail/outcome.ts");
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
@@ -76,4 +77,11 @@ test("a retry counts as a second copy only after an outcome that stayed unknown"
   assert.deepEqual(verdicts(attempt("unknown"), { what: "sent_again", by: "ada" }, attempt("accepted")), [
     "Sent again",
   ]);
+});
+
+test("an inbox message does not repeat its recipient as a masked address", () => {
+  const deliveries = [{ channel: "inbox", address: "a…" }];
+  assert.deepEqual(recipientLabels({ recipient: "ann", deliveries }), ["ann", undefined]);
+  deliveries.push({ channel: "email", address: "a…@example.com" });
+  assert.deepEqual(recipientLabels({ recipient: "ann", deliveries }), ["ann", "a…@example.com"]);
 });

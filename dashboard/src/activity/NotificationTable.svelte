@@ -48,7 +48,7 @@
       { label: "Recipient", width: "27%" },
       { label: "Message", phone: "full" },
       { label: "Channel", width: "104px", phone: "inline" },
-      { label: "Status", width: "24%", phone: "inline" },
+      { label: "Status", width: "26%", phone: "inline" },
       { label: "Time", width: "100px", align: "end", phone: "inline" },
     ]}
   >
@@ -73,7 +73,7 @@
       </td>
       <td>
         <StatusBadge state={notification.display_state ?? notification.state} />
-        {#if cause}<small class="truncate cause" title={cause}>{cause}</small>{/if}
+        {#if cause}<small class="cause" title={cause}>{cause}</small>{/if}
       </td>
       <td class="muted"><Time at={notification.created_at} /></td>
     {/snippet}
@@ -88,6 +88,14 @@
 <style>
   a {
     display: block;
+  }
+  .cause {
+    display: -webkit-box;
+    overflow: hidden;
+    overflow-wrap: anywhere;
+    -webkit-box-orient: vertical;
+    -webkit-line-clamp: 2;
+    line-clamp: 2;
   }
   @media (min-width: 641px) {
     .notifications :global(table) {

@@ -7,8 +7,9 @@ export const nameOf = (names: Names | undefined, id: string): string => names?.g
 /** The most recognisable name that the user's role may see, and the next best. */
 export function recipientLabels(notification: Notification, summary?: ContentSummary): [string, string?] {
   const { recipient, deliveries } = notification;
-  // A masked device token is only its last characters.
-  const masked = deliveries[0]?.address.replace(/^…/, "Device …");
+  // An inbox's address is the recipient's id again, and a masked device token is only its last characters.
+  const delivery = deliveries.find(({ channel }) => channel !== "inbox" || !recipient);
+  const masked = delivery?.address.replace(/^…/, "Device …");
   const labels = summary?.to ? [summary.name, summary.to, recipient] : [recipient, masked];
   const [first = "No address", second] = new Set(labels.filter((label): label is string => !!label));
   return [first, second];

@@ -157,3 +157,16 @@ export async function findNames(candidates: (string | null | undefined)[]): Prom
   const { names } = await request<{ names: Record<string, string> }>("POST", "/admin/api/names", { body: { ids } });
   return new Map(Object.entries(names));
 }
+
+const pendingNames = new Map<string, Promise<string>>();
+
+/** One name, or the id if it has none. Calls for the same id share a request while it is pending. */
+export function findName(id: string): Promise<string> {
+  const name =
+    pendingNames.get(id) ??
+    findNames([id])
+      .then((names) => names.get(id) ?? id)
+      .finally(() => pendingNames.delete(id));
+  pendingNames.set(id, name);
+  return name;
+}

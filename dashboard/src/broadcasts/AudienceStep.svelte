@@ -78,7 +78,7 @@
         {/snippet}
       </Load>
     {:else}<Callout>Recipients who are added after this step are not included. Opt-outs still apply.</Callout>{/if}
-    {#if draft.error}<ErrorState message={draft.error.message} />{/if}
+    {#if draft.error && !draft.lacksHeader}<ErrorState message={draft.error.message} />{/if}
     {#if upload}<UploadWarnings {upload} />{/if}
   </Card>
   {#if upload}<RowProblems

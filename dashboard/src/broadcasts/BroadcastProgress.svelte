@@ -15,7 +15,7 @@
   import { Resource } from "../ui/resource.svelte";
   import Stat from "../ui/Stat.svelte";
   import Time from "../ui/Time.svelte";
-  import { HALT_REASONS, statusOf, totalRows } from "./labels";
+  import { HALT_REASONS, isHeld, statusOf, totalRows } from "./labels";
   import RowProblems from "./RowProblems.svelte";
   import Settings from "./Settings.svelte";
 
@@ -25,13 +25,15 @@
   const filters = $derived({ group: id });
   const total = $derived(totalRows(broadcast));
   const reason = $derived(why && HALT_REASONS[why]);
-  const isHeld = $derived(live.snapshot.pauses.some(({ what, name }) => what === "group" && name === id));
   const authors = new Resource(() => findNames([by]));
 </script>
 
 {#if reason}<Callout tone={why === "canary" ? "info" : "warning"}>{reason}</Callout>{/if}
-{#if isHeld}
-  <Callout tone="warning">A <a href={link("pauses")}>pause</a> holds this broadcast's queued messages.</Callout>
+{#if isHeld(broadcast)}
+  <Callout tone="warning" title="A pause holds this broadcast's queued messages">
+    {#if phase === "running"}Rows are still processed, and their messages wait in the queue.{/if}
+    To send them, resume under <a href={link("pauses")}>Pauses</a>.
+  </Callout>
 {/if}
 <Card label="Progress">
   {#if phase === "aborted"}
@@ -42,7 +44,7 @@
         <strong>{formatNumber(progress.walked)}</strong> <span class="muted">of {plural(total, "row")} processed</span>
       </p>
       <span class="muted">
-        {#if phase === "running" && estimated_end}
+        {#if phase === "running" && estimated_end && !isHeld(broadcast)}
           About {formatDuration(Math.max(1000, toMillis(estimated_end) - live.snapshot.now))} left ·
         {/if}
         {formatPercent(progress.walked, total)}

@@ -1,5 +1,6 @@
 <!-- Uploads a file, and shows how it was understood. -->
 <script lang="ts">
+  import Callout from "../ui/Callout.svelte";
   import Disclosure from "../ui/Disclosure.svelte";
   import Field from "../ui/Field.svelte";
   import FileDrop from "../ui/FileDrop.svelte";
@@ -15,8 +16,12 @@
   const DATE_ORDERS = [DETECT, { value: "dmy", label: "Day first" }, { value: "mdy", label: "Month first" }];
   const ADDRESS_FIELDS = FIELDS.filter(({ value }) => ["email", "phone", "recipient"].includes(value));
 
-  /** If no column is recognised, the server lists none, so the user has to name one. */
-  const lacksHeader = $derived(!draft.upload && !!draft.error?.errors?.some(({ pointer }) => pointer === "/header"));
+  /** The server's advice on an unrecognised header is written for the API. Its other messages are shown as they are. */
+  const headerProblem = $derived(
+    draft.error?.message.includes("no row names any of the columns")
+      ? "No column has a heading such as “email” or “phone”. Enter the heading of the column that has the addresses."
+      : draft.error?.message,
+  );
   const named = $derived(draft.columns[0] ?? { name: "", use: "email", variable: "", isEdited: true });
   const nameColumn = (change: object) => (draft.columns = [{ ...named, ...change }]);
 </script>
@@ -28,7 +33,8 @@
   busy={draft.isUploading}
   {onchoose}
 />
-{#if lacksHeader}
+{#if draft.lacksHeader}
+  <Callout tone="warning">{headerProblem}</Callout>
   <div class="fields">
     <Field
       label="Heading of the address column"

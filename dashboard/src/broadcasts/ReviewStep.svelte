@@ -15,6 +15,7 @@
   import Stat from "../ui/Stat.svelte";
   import { startBroadcast } from "./actions";
   import { DryRunner } from "./dry-run.svelte";
+  import { missingVariables } from "./mapping";
   import RowProblems from "./RowProblems.svelte";
   import Sample from "./Sample.svelte";
   import Settings from "./Settings.svelte";
@@ -48,10 +49,17 @@
   const { result } = $derived(dryRun);
   const { rows = 0, canary } = $derived(broadcast);
   const sendsNothing = $derived(!!result && !result.next_cursor && !result.sendable);
+  const missing = $derived(missingVariables(result?.problems ?? []));
   const isBlocked = $derived(sendsNothing || (!!upload?.damage && !acceptsDamage));
 </script>
 
 {#if upload}<UploadWarnings {upload} />{/if}
+{#each missing as variable (variable)}
+  <Callout tone="warning" title="The template needs the variable “{variable}”">
+    Rows without it are not sent. Go back and give a column that variable name, or add it to the message's data for all
+    rows.
+  </Callout>
+{/each}
 <div class="split">
   <Sample {broadcast} />
   <div class="stack">

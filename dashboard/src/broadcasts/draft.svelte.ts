@@ -39,6 +39,11 @@ export class Draft {
     return !!this.upload && this.#uploadedWith === this.#settings;
   }
 
+  /** If no column is recognised, the server lists none, so the user has to name one. */
+  get lacksHeader(): boolean {
+    return !this.upload && !!this.error?.errors?.some(({ pointer }) => pointer === "/header");
+  }
+
   chooseFile(file: File): void {
     [this.file, this.columns, this.options, this.upload] = [file, [], emptyOptions(), undefined];
   }

@@ -1,5 +1,6 @@
 // A broadcast's state and settings in words.
 import type { Broadcast } from "../api/broadcasts";
+import { live } from "../shell/live.svelte";
 import { toMillis } from "../ui/format";
 import type { Tone } from "../ui/types";
 
@@ -10,12 +11,18 @@ export const isUnderWay = ({ state }: Broadcast): boolean => state === "running"
 /** The server forgets the audience's size when a broadcast ends. */
 export const totalRows = ({ rows, progress }: Broadcast): number => rows ?? progress.walked + progress.left;
 
-export function statusOf({ state, why, starts_at }: Broadcast): { label: string; tone: Tone } {
+/** Whether a pause of its group holds the broadcast's messages. Its rows are still processed. */
+export const isHeld = ({ id }: Broadcast): boolean =>
+  live.snapshot.pauses.some(({ what, name }) => what === "group" && name === id);
+
+export function statusOf(broadcast: Broadcast): { label: string; tone: Tone } {
+  const { state, why, starts_at } = broadcast;
   switch (state) {
     case "draft":
     case "ready":
       return { label: "Draft", tone: "neutral" };
     case "running":
+      if (isHeld(broadcast)) return { label: "On hold", tone: "warning" };
       return { label: starts_at && toMillis(starts_at) > Date.now() ? "Scheduled" : "Sending", tone: "info" };
     case "paused":
       return { label: why === "canary" ? "Canary sent" : "Paused", tone: "warning" };

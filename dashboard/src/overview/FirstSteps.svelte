@@ -25,7 +25,7 @@
       name: "notification",
       title: "Send your first notification",
       text: "Until you connect a provider, it goes to the test outbox and reaches nobody.",
-      command: 'belfry send --to you@example.com --subject Hello --text "It works."',
+      command: 'belfry send --class transactional --to you@example.com --subject Hello --text "It works."',
     },
     {
       name: "provider",

@@ -50,7 +50,7 @@
     {#snippet row({ id, stored, name, email, phone, locale, time_zone })}
       <td>
         <div class="person">
-          <Avatar name={name ?? id} />
+          <Avatar name={name ?? email ?? id} />
           <div>
             <button onclick={() => openRecipient(id)}>{name ?? id}</button>
             {#if name || !stored}<small>{stored ? id : "Known only from notifications"}</small>{/if}

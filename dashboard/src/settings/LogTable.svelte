@@ -1,6 +1,7 @@
 <!-- The audit log, or the log of rejected requests. -->
 <script lang="ts">
   import { pagesOf } from "../api/client";
+  import ActorName from "../ui/ActorName.svelte";
   import Badge from "../ui/Badge.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
   import Time from "../ui/Time.svelte";
@@ -28,7 +29,7 @@
   columns={[
     { label: "Time", width: "1%", phone: "inline" },
     { label: "Actor", phone: "inline" },
-    { label: "Action", phone: "full" },
+    { label: "Action", width: log === "audit" ? "42%" : "20%", phone: "full" },
     "Reason",
     { label: "Status", width: "1%" },
   ]}
@@ -36,7 +37,9 @@
 >
   {#snippet row({ at, who, what, why, status })}
     <td class="muted"><Time {at} exact /></td>
-    <td>{ACTOR_LABELS.get(who) ?? who}</td>
+    <td>
+      {#if who.startsWith("key_")}<ActorName id={who} /><small>{who}</small>{:else}{ACTOR_LABELS.get(who) ?? who}{/if}
+    </td>
     <td><code>{what}</code></td>
     <td>{why || "–"}</td>
     <td>

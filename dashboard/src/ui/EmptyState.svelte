@@ -46,6 +46,7 @@
   }
   p {
     max-width: 460px;
+    text-wrap: balance;
     font-size: var(--text-sm);
   }
   .title {

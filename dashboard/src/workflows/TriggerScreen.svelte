@@ -4,6 +4,7 @@
   import { listTriggerRuns, readTrigger, type Trigger } from "../api/workflows";
   import { router } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
+  import ActorName from "../ui/ActorName.svelte";
   import Card from "../ui/Card.svelte";
   import type { Confirmation } from "../ui/confirm.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -20,7 +21,6 @@
   let revealedData = $state("");
 
   const factsOf = (trigger: Trigger) => ({
-    By: trigger.requested_by,
     Topics: trigger.topics.join(", "),
     Actor: trigger.actor,
     Brand: trigger.brand,
@@ -69,6 +69,8 @@
             <dd><Time at={trigger.created_at} exact /></dd>
             {#if trigger.cancelled_at}<dt>Cancelled</dt>
               <dd><Time at={trigger.cancelled_at} exact /></dd>{/if}
+            {#if trigger.requested_by}<dt>By</dt>
+              <dd><ActorName id={trigger.requested_by} /></dd>{/if}
             {#each Object.entries(factsOf(trigger)) as [label, value] (label)}
               {#if value}<dt>{label}</dt>
                 <dd>{value}</dd>{/if}

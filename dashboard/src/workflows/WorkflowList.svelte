@@ -3,6 +3,7 @@
   import type { Page } from "../api/client";
   import { listWorkflows, type Workflow } from "../api/workflows";
   import { router } from "../shell/router.svelte";
+  import ActorName from "../ui/ActorName.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
@@ -29,7 +30,9 @@
           </ol>
         </td>
         <td>
-          {#if updated_at}<Time at={updated_at} /><small>{updated_by}</small>{:else}<small>From the folder</small>{/if}
+          {#if updated_at}<Time at={updated_at} /><small><ActorName id={updated_by ?? ""} /></small>{:else}<small>
+              From the folder
+            </small>{/if}
         </td>
       {/snippet}
       {#snippet empty()}

@@ -1,5 +1,7 @@
 // Broadcasts, pauses and the overview. A broadcast under test waits at its canary or for a later day, never for a timer.
 const assert = require("node:assert/strict");
+const { execFile } = require("node:child_process");
+const { promisify } = require("node:util");
 const { checkScreen, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
 const XSS_STRINGS = require("./xss-strings.cjs");
 
@@ -31,6 +33,7 @@ async function uploadAndSendCanary(stage) {
   const rows = Array.from({ length: 45 }, (_, index) => `c${index}@example.com,${7000 + index},Ann,secret`);
   const file = csv("customers.csv", ['Kontakt,Ordernummer,Name,"Notes, internal"', ...rows, "nobody,1,Bo,"]);
   await page.getByLabel("Audience file").setInputFiles(file);
+  await sees("No column has a heading such as “email”");
   await field(page, "Heading of the address column").fill("Kontakt");
   await click("Apply and check");
   await sees("45 rows read, 1 row skipped");
@@ -178,6 +181,11 @@ async function overview(stage) {
   await sees("Send your first notification: to do");
   await sees("Connect a provider: done");
   await checkScreen(stage, "overview-first-steps");
+  // The checklist's command works as it is shown.
+  const command = await page.getByText(/^belfry send /).innerText();
+  const words = command.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ""));
+  const env = { BELFRY_SERVER: url, BELFRY_API_KEY: stage.KEY };
+  assert.match((await promisify(execFile)(process.argv[1], words.slice(1), { env })).stdout, /ntf_/);
   await click("Dismiss the checklist");
   await page.getByText("Get started").waitFor({ state: "detached" });
 }

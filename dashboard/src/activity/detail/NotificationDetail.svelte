@@ -16,6 +16,7 @@
   import { summariesOf } from "../summaries.svelte";
   import DeliveryCard from "./DeliveryCard.svelte";
   import DuplicateCheck from "./DuplicateCheck.svelte";
+  import { mayHaveDuplicates } from "./duplicates";
   import { adviceOf, headlineOf } from "./outcome";
   import RequestCard from "./RequestCard.svelte";
 
@@ -89,7 +90,7 @@
       {/each}
     </div>
     <div class="stack">
-      <DuplicateCheck {notification} names={names.value} />
+      {#if mayHaveDuplicates(notification)}<DuplicateCheck {notification} names={names.value} />{/if}
       <RequestCard {notification} names={names.value} />
     </div>
   </div>

@@ -55,6 +55,13 @@ export function findDuplicates(notification: Notification, others: SameContent["
   ];
 }
 
+/** False if nothing was sent or requested twice, so that there is nothing to check. */
+export const mayHaveDuplicates = ({ repeats, deliveries }: Notification): boolean =>
+  !!repeats ||
+  deliveries.some(
+    ({ may_have_arrived, timeline = [] }) => may_have_arrived || timeline.some(({ what }) => what === "sent_again"),
+  );
+
 /** What to say if there are no findings. */
 export const describeNoDuplicates = (notification: Notification): Finding => ({
   verdict: reachedBy(notification).length ? "Sent at most once" : "Not sent",
