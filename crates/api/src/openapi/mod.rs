@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use belfry_service::schedules::FORBIDDEN_NOTIFICATION_MEMBERS;
 use utoipa::openapi::path::Operation;
-use utoipa::openapi::schema::{AdditionalProperties, ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{AdditionalProperties, AnyOf, ObjectBuilder, Schema, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
 use utoipa::{OpenApi as _, PartialSchema, ToSchema};
@@ -137,6 +137,12 @@ pub fn finalize(document: &mut OpenApi) {
     let Some(components) = &mut document.components else { return };
     for (name, description) in RATE_LIMIT_HEADERS {
         components.headers.insert(name.to_owned(), RefOr::T(text_header(description)));
+    }
+    // A receipt has every member of a tombstone, so it matches both alternatives.
+    if let Some(RefOr::T(schema)) = components.schemas.get_mut("Taken")
+        && let Schema::OneOf(one_of) = schema.clone()
+    {
+        *schema = Schema::AnyOf(AnyOf { items: one_of.items, description: one_of.description, ..AnyOf::default() });
     }
     for name in STRICT_SCHEMAS {
         let Some(RefOr::T(schema)) = components.schemas.get_mut(*name) else { continue };
