@@ -245,7 +245,9 @@ fn documented_smtp_defaults_match_the_code() {
     example_tree["channels"].as_table_mut().unwrap().remove("apns");
     example_tree.retain(|name, _| !["traces", "alerts", "archive", "integrations", "senders"].contains(&name));
     // No example class references the example cap; the other sections need files.
-    example_tree.retain(|name, _| !["caps", "history", "encryption", "transports", "sources", "routes", "sinks"].contains(&name));
+    example_tree.retain(|name, _| {
+        !["caps", "history", "encryption", "transports", "sources", "routes", "sinks"].contains(&name)
+    });
     let full = dir.write_file("full.toml", &toml::to_string(&example_tree).unwrap());
     let password_variable = ("BELFRY__PROVIDERS__MAIN__PASSWORD".to_owned(), "secret".to_owned());
     let env = BTreeMap::from([password_variable]);
