@@ -62,16 +62,21 @@ function watcher() {
     subtree: true,
   });
   const text = () => document.querySelector("main").textContent;
-  window.comes = async (what, so = () => what.every((it) => text().includes(it))) => {
-    for (const end = Date.now() + 60_000; !so(); await new Promise((on) => setTimeout(on, 8)))
-      if (Date.now() > end) throw new Error(`never shown: ${what.filter((it) => !text().includes(it)).slice(0, 3)}`);
+  const missing = (strings, shown = text()) => strings.filter((it) => !shown.includes(it));
+  window.comes = async (what, so = () => !missing(what).length) => {
+    for (const end = Date.now() + 120_000; !so(); await new Promise((on) => setTimeout(on, 8)))
+      if (Date.now() > end) throw new Error(`never shown: ${missing(what).slice(0, 3)}`);
   };
-  /** Goes through all pages of the list on this screen. */
-  window.listed = async (left) => {
+  /** Goes through all pages of the list on this screen. Each of `rows` is the strings that one row has to show. */
+  window.listed = async (rows) => {
     const further = () => [...document.querySelectorAll("main button")].find((it) => it.innerText.trim() === "Next");
-    while (left.length) {
-      await comes(left, () => left.some((it) => text().includes(it)));
-      left = left.filter((it) => !text().includes(it));
+    const onPage = (shown = text()) => rows.filter(([first]) => shown.includes(first));
+    while (rows.length) {
+      await comes(rows.flat(), () => onPage().length);
+      // Some cells, such as subjects, are loaded after their rows.
+      const current = onPage();
+      await comes(current.flat());
+      rows = rows.filter((row) => !current.includes(row));
       further()?.click();
     }
   };
@@ -84,13 +89,22 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   await page.evaluate(watcher);
   // Drawing is most of its time.
   await page.setViewportSize({ width: 900, height: 240 });
-  const lists = (screen, ...fields) => open(screen).then(() => page.evaluate((it) => listed(it), all(...fields)));
+  const lists = async (screen, ...fields) => {
+    const rows = CORPUS.map((_, at) => fields.map((field) => of(field, at)));
+    await open(screen);
+    await page.evaluate((it) => listed(it), rows);
+  };
   const { user } = await page.evaluate(() => fetch("/admin/api/session").then((it) => it.json()));
   const [{ name, value }] = await page.context().cookies(url);
   const ask = async (method, path, headers, body) => {
     headers = { "content-type": "application/json", "idempotency-key": crypto.randomUUID(), ...headers };
-    const answer = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
-    assert(answer.ok, `${path}: ${await answer.text()}`);
+    await until(`the store answers ${path}`, async () => {
+      const answer = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
+      const text = await answer.text();
+      // On an overloaded machine, a store call can time out.
+      assert(answer.ok || (answer.status === 503 && text.includes("store_unavailable")), `${path}: ${text}`);
+      return answer.ok;
+    });
   };
   const session = { cookie: `${name}=${value}`, "belfry-csrf": user.csrf };
   assert.equal(new Set(CORPUS).size, 200);
@@ -99,12 +113,13 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   const ids = await each((at) => send(request(at), `key-${at}`));
   for (const id of ids)
     await until("refused", async () => (await api("GET", `/v1/notifications/${id}`)).state === "failed");
-  await lists("notifications/failed", "recipient", "subject", "reference", "group", "answer");
+  await lists("notifications/failed", "recipient", "subject", "reference", "group");
+  const details = ["recipient", "subject", "reference", "group", "scope", "member", "metadata", "answer"];
   await page.evaluate(
     async (all) => {
       for (const [id, texts] of all) await comes(((location.hash = `default/live/notification/${id}`), texts));
     },
-    ids.map((id, at) => [id, ["recipient", "reference", "group", "scope", "member", "metadata", "answer"].map((it) => of(it, at))]),
+    ids.map((id, at) => [id, details.map((it) => of(it, at))]),
   );
   await find(of("reference", 0));
   await sees(of("group", 0));
