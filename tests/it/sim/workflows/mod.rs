@@ -138,10 +138,20 @@ fn random_faults_violate_no_workflow_guarantee() {
 }
 
 #[test]
+fn concurrent_joins_of_a_batch_violate_no_guarantee() {
+    for seed in 0..12 {
+        simulate(WorkflowPlan::concurrent_joins(seed, None), |oracle| {
+            assert_no_violations(oracle, &format!("seed {seed}"))
+        });
+    }
+}
+
+#[test]
 fn every_injected_workflow_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
-        let detecting_seed = (0..400).find(|seed| simulate(WorkflowPlan::random(*seed, Some(bug)), is_found));
+        let plan = if bug == Bug::BatchNotCompared { WorkflowPlan::concurrent_joins } else { WorkflowPlan::random };
+        let detecting_seed = (0..400).find(|seed| simulate(plan(*seed, Some(bug)), is_found));
         assert!(detecting_seed.is_some(), "400 seeds did not find {bug:?} by {rule:?}");
         println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
     }

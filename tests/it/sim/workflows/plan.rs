@@ -211,6 +211,15 @@ impl WorkflowPlan {
         plan
     }
 
+    /// Creates a plan in which several nodes often join the same batch at once, which is rare in a random one.
+    pub fn concurrent_joins(seed: u64, bug: Option<Bug>) -> Self {
+        let interval = Duration::from_millis(1 << (seed % 6));
+        let comments = (0..12).map(|number| PlannedTrigger::new(&format!("comment-{number}"), interval * (number + 1)));
+        let mut plan = Self::new(seed, 3, comments.collect());
+        (plan.run.inject_faults, plan.run.bug) = (true, bug);
+        plan
+    }
+
     /// Returns version 1 or 2 of a workflow. Its templates are named `STEP_vVERSION`, and the second version has a
     /// step more, which shifts the index of every other.
     pub fn workflow(&self, kind: Kind, version: u8) -> Workflow {
