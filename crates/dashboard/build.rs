@@ -1,4 +1,4 @@
-//! Embeds every file of `dashboard/dist`, with a gzipped copy where that is smaller. `src/dashboard/assets.rs` includes
+//! Embeds every file of `dashboard/dist`, with a gzipped copy where that is smaller. `src/assets.rs` includes
 //! the table that this writes.
 
 use std::error::Error;

@@ -133,7 +133,7 @@ impl Frontend {
             ));
         }
         self.router.replace(if roles.has(Role::Api) {
-            belfry_api::router_with_dashboard(deps, admin.clone())
+            belfry_dashboard::router(deps, admin.clone())
         } else {
             belfry_api::ops_router(deps)
         });

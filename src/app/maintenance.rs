@@ -8,12 +8,12 @@ use belfry_core::ports::clock::TaskSpawner as _;
 use belfry_core::ports::events::{Connector, EventSink};
 use belfry_core::ports::workflows::RunEraser;
 use belfry_core::system::SystemClock;
+use belfry_maintenance::archive::{ArchiveFormat, Archiver};
+use belfry_maintenance::reconcile::logs::ProviderLogs;
+use belfry_maintenance::reconcile::runs::Reconciler;
+use belfry_maintenance::reconcile::store::ReconcileStore;
 use belfry_service::accept::{Intake, PolicySource};
-use belfry_service::archive::{ArchiveFormat, Archiver};
 use belfry_service::privacy::PrivacyService;
-use belfry_service::reconcile::logs::ProviderLogs;
-use belfry_service::reconcile::runs::Reconciler;
-use belfry_service::reconcile::store::ReconcileStore;
 
 use super::components::AppComponents;
 use crate::config::Config;

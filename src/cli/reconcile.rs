@@ -7,9 +7,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::{UnixMs, plural};
-use belfry_service::reconcile::compare::{Comparison, IntentPage, IntentPageRequest, IntentSource, ReconcileScope};
-use belfry_service::reconcile::logs::ProviderLogs;
-use belfry_service::reconcile::{ReconcileReport, TimeRange, to_timestamp};
+use belfry_maintenance::reconcile::compare::{Comparison, IntentPage, IntentPageRequest, IntentSource, ReconcileScope};
+use belfry_maintenance::reconcile::logs::ProviderLogs;
+use belfry_maintenance::reconcile::{ReconcileReport, TimeRange, to_timestamp};
 use clap::Args;
 use jiff::Timestamp;
 

@@ -16,7 +16,7 @@ use crate::problem::Problem;
 use crate::state::{Api, SharedApi};
 
 /// Prefixes of the routes whose handlers can use [`KeyAudit`].
-pub(super) const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
+pub const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
 
 pub struct KeyAudit {
     /// `None` if the request is audited already, or the node has no audit log.

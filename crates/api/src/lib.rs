@@ -5,13 +5,13 @@ pub mod api_keys;
 mod api_reference;
 pub mod brands;
 pub mod broadcasts;
-mod dashboard;
 mod dead_letters;
 mod deliveries;
 mod events;
 pub mod health;
 pub mod inbox;
 pub mod integrations;
+pub mod key_audit;
 pub mod notifications;
 pub mod openapi;
 pub mod otp;
@@ -40,7 +40,6 @@ use axum::http::header;
 use axum::response::IntoResponse as _;
 use axum::routing::get;
 use axum::{Router, middleware};
-use belfry_admin::Admin;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::problem::{Code, Problem};
@@ -56,10 +55,10 @@ pub fn router(deps: Deps) -> Router {
     finish_router(api_routes(), Arc::new(Api::new(deps)))
 }
 
-/// Builds the router for the full API and the dashboard.
-pub fn router_with_dashboard(deps: Deps, admin: Arc<Admin>) -> Router {
+/// Builds the router for the full API, with the routes and middleware that `extend` adds to it.
+pub fn extended_router(deps: Deps, extend: impl FnOnce(Router<SharedApi>, &SharedApi) -> Router<SharedApi>) -> Router {
     let api = Arc::new(Api::new(deps));
-    finish_router(dashboard::add_routes(api_routes(), &api, admin), api)
+    finish_router(extend(api_routes(), &api), api)
 }
 
 /// The serialised OpenAPI document. Built on first request, because building it takes more memory than everything else

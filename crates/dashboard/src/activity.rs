@@ -7,21 +7,21 @@ use axum::extract::{Extension, Request, State};
 use belfry_admin::content::MAX_SUMMARIES;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
+use belfry_api::notifications::Id;
+use belfry_api::notifications::filters::other_address_hashes;
+use belfry_api::notifications::lists::{LIST_PARAMETERS, SEARCH_FIELDS, load_page, parse_search};
+use belfry_api::notifications::view::{NotificationList, NotificationView};
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::state::SharedApi;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::NotificationId;
 use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use serde::Serialize;
 use serde_json::json;
 
-use super::names::find_names;
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::notifications::filters::other_address_hashes;
-use crate::notifications::lists::{LIST_PARAMETERS, SEARCH_FIELDS, load_page, parse_search};
-use crate::notifications::view::{NotificationList, NotificationView};
-use crate::problem::{Code, Problem};
-use crate::request::auth::{Authorized, CanRead};
-use crate::state::SharedApi;
+use crate::names::find_names;
+use crate::{AdminExtension, JsonResult};
 
 /// The fields that the API's search lacks: a filter, the newest notification when a live tail last asked, and the rows
 /// to read again.
@@ -37,7 +37,7 @@ struct ActivityRequest {
 }
 
 #[derive(Serialize)]
-pub(super) struct ActivityPage {
+pub(crate) struct ActivityPage {
     #[serde(flatten)]
     page: NotificationList,
     /// The id of the newest notification, whether or not it matches.
@@ -67,7 +67,7 @@ const fn can_start_to_match(query: &SearchQuery) -> bool {
     query.state.is_some() || query.provider.is_some() || query.provider_ref.is_some()
 }
 
-pub(super) async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,
@@ -112,7 +112,7 @@ pub(super) async fn list(
     Ok(Json(ActivityPage { page, head, unchanged: is_unchanged, refreshed, names }))
 }
 
-pub(super) async fn reveal_content(
+pub(crate) async fn reveal_content(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,
@@ -126,7 +126,7 @@ pub(super) async fn reveal_content(
     Ok(Json(json!({"data": summaries})))
 }
 
-pub(super) async fn list_same_content(
+pub(crate) async fn list_same_content(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,

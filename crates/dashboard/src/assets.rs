@@ -5,8 +5,7 @@ use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-
-use crate::state::SharedApi;
+use belfry_api::state::SharedApi;
 
 /// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
 /// policy. Those frames cannot contact other hosts.
@@ -29,7 +28,7 @@ struct Asset {
 static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
 /// The hashed files share one route, so that their number adds nothing to the router's size or start-up time.
-pub(super) fn routes() -> Router<SharedApi> {
+pub(crate) fn routes() -> Router<SharedApi> {
     let serve_hashed =
         async |Path(name): Path<String>, headers: HeaderMap| serve_asset(&format!("{HASHED_FOLDER}{name}"), &headers);
     let mut routes = Router::new().route("/admin/assets/{name}", get(serve_hashed));
@@ -41,7 +40,7 @@ pub(super) fn routes() -> Router<SharedApi> {
 }
 
 /// Responds with the file at `path`, relative to `dashboard/dist`.
-pub(crate) fn serve_asset(path: &str, request_headers: &HeaderMap) -> Response {
+fn serve_asset(path: &str, request_headers: &HeaderMap) -> Response {
     match ASSETS.iter().find(|asset| asset.path == path) {
         Some(asset) => asset.response(request_headers),
         None => StatusCode::NOT_FOUND.into_response(),

@@ -4,18 +4,18 @@ use axum::Json;
 use axum::extract::{Extension, Request, State};
 use belfry_admin::drill::HOPS;
 use belfry_admin::users::Session;
+use belfry_api::problem::{Code, Problem};
+use belfry_api::state::SharedApi;
 use belfry_service::request::fields::{ObjectReader, Problems};
 use serde_json::json;
 
-use super::{AdminExtension, JsonResult};
-use crate::problem::{Code, Problem};
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
-pub(super) async fn latest(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
+pub(crate) async fn latest(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
     Ok(Json(json!({"hops": HOPS, "run": api.call_store("drill", admin.latest_drill()).await?})))
 }
 
-pub(super) async fn start(
+pub(crate) async fn start(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,

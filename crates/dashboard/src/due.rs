@@ -5,19 +5,19 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
+use belfry_api::notifications::Id;
+use belfry_api::notifications::view::{DetailLevel, NotificationView};
+use belfry_api::problem::Problem;
+use belfry_api::request::query::QueryParams;
+use belfry_api::restore::wait_context;
+use belfry_api::state::SharedApi;
 use belfry_core::ports::due::DueQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, Notification, UnixMs};
 use serde_json::json;
 
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::notifications::view::{DetailLevel, NotificationView};
-use crate::problem::Problem;
-use crate::request::query::QueryParams;
-use crate::restore::wait_context;
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
 /// A delivery that has been due for longer than this is stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(120);
@@ -25,7 +25,7 @@ const PAGE_SIZE: u16 = 50;
 /// A time later than any due time, which every store can represent exactly.
 const FAR_FUTURE: UnixMs = UnixMs(1 << 48);
 
-pub(super) async fn list_due(
+pub(crate) async fn list_due(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Id(view_name): Id<String>,

@@ -10,20 +10,20 @@ use axum::response::sse::{Event, Sse};
 use belfry_admin::Admin;
 use belfry_admin::logs::LogKind;
 use belfry_admin::users::Session;
+use belfry_api::notifications::Id;
+use belfry_api::problem::Problem;
+use belfry_api::state::SharedApi;
 use belfry_service::request::fields::single_line;
 use futures::StreamExt;
 use serde_json::{Value, json};
 
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::problem::Problem;
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
 const EVENT_INTERVAL: Duration = Duration::from_secs(2);
 /// Events per stream. The browser then reconnects, which checks its session again.
 const EVENTS_PER_STREAM: u32 = 15;
 
-pub(super) async fn stream_overview(State(api): State<SharedApi>, admin: AdminExtension) -> impl IntoResponse {
+pub(crate) async fn stream_overview(State(api): State<SharedApi>, admin: AdminExtension) -> impl IntoResponse {
     let drain = api.deps.drain.clone();
     let events = futures::stream::iter(0..EVENTS_PER_STREAM).then(move |event_index| {
         let (api, admin) = (api.clone(), admin.clone());
@@ -54,14 +54,14 @@ async fn overview_snapshot(api: &SharedApi, admin: &Admin) -> Value {
     overview["stand_ins"] = policy
         .providers
         .keys()
-        .map(|provider| (provider, super::providers::fallback_providers(&policy, provider)))
+        .map(|provider| (provider, crate::providers::fallback_providers(&policy, provider)))
         .collect();
     overview["pauses"] = pauses.collect();
     overview["window_s"] = json!(policy.classes.values().map(|class| class.dedup_window.as_secs()).min());
     overview
 }
 
-pub(super) async fn history(State(api): State<SharedApi>, admin: AdminExtension, Id(minutes): Id<i64>) -> JsonResult {
+pub(crate) async fn history(State(api): State<SharedApi>, admin: AdminExtension, Id(minutes): Id<i64>) -> JsonResult {
     let mut body = json!(api.call_store("history", admin.history(minutes)).await?);
     body["marks"] = json!(api.call_store("history", admin.read_log(LogKind::Annotations, None)).await?.0);
     Ok(Json(body))
@@ -73,11 +73,11 @@ async fn log_page(api: &SharedApi, admin: &Admin, kind: LogKind, RawQuery(query)
     Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
 }
 
-pub(super) async fn audit(State(api): State<SharedApi>, admin: AdminExtension, query: RawQuery) -> JsonResult {
+pub(crate) async fn audit(State(api): State<SharedApi>, admin: AdminExtension, query: RawQuery) -> JsonResult {
     log_page(&api, &admin, LogKind::Audit, query).await
 }
 
-pub(super) async fn rejected_requests(
+pub(crate) async fn rejected_requests(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     query: RawQuery,
@@ -85,11 +85,11 @@ pub(super) async fn rejected_requests(
     log_page(&api, &admin, LogKind::Refused, query).await
 }
 
-pub(super) async fn reload(State(api): State<SharedApi>, admin: AdminExtension) -> Result<(), Problem> {
+pub(crate) async fn reload(State(api): State<SharedApi>, admin: AdminExtension) -> Result<(), Problem> {
     api.call_store("reload", admin.request_reload()).await
 }
 
-pub(super) async fn add_note(
+pub(crate) async fn add_note(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,

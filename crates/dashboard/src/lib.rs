@@ -1,11 +1,10 @@
 //! The dashboard: its static files and the endpoints it needs beyond `/v1`. Nothing under `/admin/api` is a stable API.
 
 mod activity;
-pub(crate) mod assets;
+mod assets;
 mod drill;
 mod due;
 mod installation;
-pub(crate) mod key_audit;
 mod masking;
 mod messages;
 mod names;
@@ -27,14 +26,19 @@ use std::sync::Arc;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router, middleware};
 use belfry_admin::Admin;
-
-use crate::problem::Problem;
-use crate::state::SharedApi;
+use belfry_api::Deps;
+use belfry_api::problem::Problem;
+use belfry_api::state::SharedApi;
 
 type AdminExtension = Extension<Arc<Admin>>;
 type JsonResult = Result<Json<serde_json::Value>, Problem>;
 
-pub(super) fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> Router<SharedApi> {
+/// Builds the router for the full API and the dashboard.
+pub fn router(deps: Deps, admin: Arc<Admin>) -> Router {
+    belfry_api::extended_router(deps, |routes, api| add_routes(routes, api, admin))
+}
+
+fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> Router<SharedApi> {
     routes
         .merge(assets::routes())
         .route("/admin/login", get(sso::sign_in_methods).post(users::log_in))
@@ -50,7 +54,7 @@ pub(super) fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<
         .route("/admin/api/audit", get(installation::audit))
         .route("/admin/api/live", get(installation::stream_overview))
         .route("/admin/api/history/{id}", get(installation::history))
-        .route("/admin/api/guarantees", get(async || Json(include_str!("../../../../docs/guarantees.md"))))
+        .route("/admin/api/guarantees", get(async || Json(include_str!("../../../docs/guarantees.md"))))
         .merge(reconcile::routes())
         .route("/admin/api/refused", get(installation::rejected_requests))
         .route("/admin/api/reload", post(installation::reload))

@@ -4,20 +4,19 @@
 use axum::body::{Body, to_bytes};
 use axum::http::header;
 use axum::response::Response;
+use belfry_api::problem::{Code, Problem};
 use serde_json::Value;
-
-use crate::problem::{Code, Problem};
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
 /// Returns whether a route's responses are what an editor wrote, rather than records about recipients. They are not
 /// masked, because the editor would save the masked values back.
-pub(super) fn is_authored_content(route: &str) -> bool {
+pub(crate) fn is_authored_content(route: &str) -> bool {
     ["/v1/brands", "/v1/templates"].iter().any(|prefix| route.starts_with(prefix))
 }
 
 /// Masks any JSON response, so that a route added to the allowlist is covered automatically.
-pub(super) async fn mask_response(response: Response) -> Result<Response, Problem> {
+pub(crate) async fn mask_response(response: Response) -> Result<Response, Problem> {
     if response.headers().get(header::CONTENT_TYPE).is_none_or(|content_type| content_type != "application/json") {
         return Ok(response);
     }

@@ -4,6 +4,12 @@ use axum::Json;
 use axum::extract::{Extension, Request, State};
 use belfry_admin::content::is_login_code;
 use belfry_admin::users::Session;
+use belfry_api::broadcasts::broadcast_error_problem;
+use belfry_api::notifications::Id;
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::auth::{Authorized, CanRead, CanSend};
+use belfry_api::request::headers::idempotency_key;
+use belfry_api::state::SharedApi;
 use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_domain::timeline::EntryPoint;
@@ -18,18 +24,12 @@ use belfry_templates::lint::{LintFinding, lint_catalog};
 use belfry_templates::preview;
 use serde_json::{Value, json};
 
-use super::{AdminExtension, JsonResult};
-use crate::broadcasts::broadcast_error_problem;
-use crate::notifications::Id;
-use crate::problem::{Code, Problem};
-use crate::request::auth::{Authorized, CanRead, CanSend};
-use crate::request::headers::idempotency_key;
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
 /// Number of a broadcast's rows that are rendered for its sample.
 const SAMPLE_ROWS: usize = 3;
 
-pub(super) fn message_json(mut message: RenderedContent) -> Value {
+pub(crate) fn message_json(mut message: RenderedContent) -> Value {
     let segments = if let RenderedContent::Sms { text, .. } = &message { Some(count_sms_segments(text)) } else { None };
     if let RenderedContent::Email(email) = &mut message {
         email.attachments.iter_mut().for_each(|attachment| attachment.base64.clear());
@@ -39,7 +39,7 @@ pub(super) fn message_json(mut message: RenderedContent) -> Value {
     body
 }
 
-pub(super) async fn reveal_message(
+pub(crate) async fn reveal_message(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -66,7 +66,7 @@ pub(super) async fn reveal_message(
 }
 
 /// Renders the first rows of a broadcast as they would be sent.
-pub(super) async fn render_broadcast_sample(
+pub(crate) async fn render_broadcast_sample(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -102,7 +102,7 @@ fn finding_json(finding: &LintFinding) -> Value {
     json!({"level": finding.level.to_string(), "file": finding.file, "line": finding.line, "message": finding.message})
 }
 
-pub(super) async fn list_templates(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
+pub(crate) async fn list_templates(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
     let content = admin.deps.node_services.template_catalog();
     let unsubscribe_by_class =
         (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect();
@@ -122,7 +122,7 @@ pub(super) async fn list_templates(State(api): State<SharedApi>, admin: AdminExt
 }
 
 /// Renders a template's sample for each locale and channel.
-pub(super) async fn render_samples(admin: AdminExtension, Id(name): Id<String>) -> JsonResult {
+pub(crate) async fn render_samples(admin: AdminExtension, Id(name): Id<String>) -> JsonResult {
     let content = admin.deps.node_services.template_catalog();
     run_blocking(move || {
         let render_locale = |locale: String| {
@@ -140,7 +140,7 @@ pub(super) async fn render_samples(admin: AdminExtension, Id(name): Id<String>) 
 }
 
 /// Sends a template's sample to the signed-in user. The only allowed address is the user's name.
-pub(super) async fn send_test_email(
+pub(crate) async fn send_test_email(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,
@@ -171,7 +171,7 @@ pub(super) async fn send_test_email(
         templates: &LoadedTemplates::default(),
     };
     let candidate =
-        intake.prepare(context, &arrival, &crate::request::body::parse_json(request_json.as_bytes())?, None);
+        intake.prepare(context, &arrival, &belfry_api::request::body::parse_json(request_json.as_bytes())?, None);
     match api.call_store("accept", intake.accept(&auth.caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(accepted) | AcceptOutcome::Replayed(accepted)) => {
             Ok(Json(json!({"id": accepted.id})))

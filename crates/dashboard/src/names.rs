@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::BroadcastId;
 use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
 use futures::future::join_all;
 use serde_json::json;
 
-use super::JsonResult;
-use crate::request::auth::{Authorized, CanRead};
-use crate::state::{Api, SharedApi};
+use crate::JsonResult;
 
 const MAX_IDS: usize = 100;
 
-pub(super) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
+pub(crate) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
     let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
         let nodes = object.list("ids", MAX_IDS, problems).into_iter();
         let ids = nodes.filter_map(|(pointer, node)| read_text(node, &pointer, single_line(255), problems));
@@ -28,7 +28,7 @@ pub(super) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRe
 
 /// Returns the names of those ids that have one. A name that cannot be read is left out, since the id can be shown
 /// instead.
-pub(super) async fn find_names(api: &Api, owner: &Owner, ids: BTreeSet<String>) -> BTreeMap<String, String> {
+pub(crate) async fn find_names(api: &Api, owner: &Owner, ids: BTreeSet<String>) -> BTreeMap<String, String> {
     let lookups = ids.into_iter().map(|id| async move { find_name(api, owner, &id).await.map(|name| (id, name)) });
     join_all(lookups).await.into_iter().flatten().collect()
 }

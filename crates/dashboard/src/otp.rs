@@ -2,6 +2,12 @@
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_api::notifications::into_response_body;
+use belfry_api::otp::code_request_problem;
+use belfry_api::problem::Problem;
+use belfry_api::request::auth::{Authorized, CanSend};
+use belfry_api::request::headers::idempotency_key;
+use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
@@ -11,15 +17,9 @@ use belfry_service::otp::CodeScope;
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
 use serde_json::json;
 
-use super::JsonResult;
-use crate::notifications::into_response_body;
-use crate::otp::code_request_problem;
-use crate::problem::Problem;
-use crate::request::auth::{Authorized, CanSend};
-use crate::request::headers::idempotency_key;
-use crate::state::SharedApi;
+use crate::JsonResult;
 
-pub(super) async fn lift_cap(
+pub(crate) async fn lift_cap(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     request: Request,
@@ -38,7 +38,7 @@ fn has_provider(policy: &Policy, channel: &str) -> bool {
 
 /// Resends a code on another channel. Uses only the recipient's stored addresses, never one from this request;
 /// otherwise anyone who deceives support could take over the account.
-pub(super) async fn resend_on_channel(
+pub(crate) async fn resend_on_channel(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     request: Request,
@@ -61,7 +61,7 @@ pub(super) async fn resend_on_channel(
         json!({"recipient": scope.recipient, "purpose": scope.purpose, "channels": [channel]}).to_string();
     let (arrival, node) = (
         Arrival { key, via: EntryPoint::Http, traceparent: None },
-        crate::request::body::parse_json(request_json.as_bytes())?,
+        belfry_api::request::body::parse_json(request_json.as_bytes())?,
     );
     let outcome = api.call_store("code", otp.send(caller, &arrival, &node)).await?;
     Ok(Json(json!(into_response_body(outcome.map_err(|refusal| code_request_problem(&api, refusal))?)?.0)))

@@ -5,6 +5,11 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
 use belfry_admin::content::is_login_code;
+use belfry_api::notifications::Id;
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::request::query::QueryParams;
+use belfry_api::state::SharedApi;
 use belfry_core::message::Address;
 use belfry_core::ports::outbox::OutboxMessage;
 use belfry_core::ports::search::SearchQuery;
@@ -13,18 +18,13 @@ use belfry_service::request::address::mask;
 use belfry_templates::inputs::RenderInputs;
 use serde_json::json;
 
-use super::JsonResult;
-use super::messages::message_json;
-use crate::notifications::Id;
-use crate::problem::{Code, Problem};
-use crate::request::auth::{Authorized, CanRead};
-use crate::request::query::QueryParams;
-use crate::state::SharedApi;
+use crate::JsonResult;
+use crate::messages::message_json;
 
 /// Number of most recent messages that are listed and can be opened.
 const MAX_LISTED: u16 = 100;
 
-pub(super) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>, uri: Uri) -> JsonResult {
+pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>, uri: Uri) -> JsonResult {
     let mut params = QueryParams::from_uri(&uri, &["after"]);
     let after = params.parsed("after", "must be a `seq`", |text| u64::try_from(text.parse::<i64>().ok()?).ok());
     params.finish()?;
@@ -57,7 +57,7 @@ pub(super) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
     Ok(Json(messages.into_iter().map(to_row).collect()))
 }
 
-pub(super) async fn open(State(api): State<SharedApi>, auth: Authorized<CanRead>, Id(seq): Id<i64>) -> JsonResult {
+pub(crate) async fn open(State(api): State<SharedApi>, auth: Authorized<CanRead>, Id(seq): Id<i64>) -> JsonResult {
     let (owner, deliveries) = (auth.caller.owner(), &api.deps.deliveries);
     let after = u64::try_from(seq.saturating_sub(1)).ok();
     let messages = api.call_store("outbox.list", api.deps.outbox.list(&owner, None, after, MAX_LISTED)).await?;

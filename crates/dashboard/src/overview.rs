@@ -3,21 +3,21 @@
 use axum::Json;
 use axum::extract::State;
 use belfry_admin::outcomes::TimeRange;
+use belfry_api::notifications::Id;
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::state::SharedApi;
 use belfry_core::policy::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::ChannelKind;
 use futures::future::try_join5;
 use serde_json::{Value, json};
 
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::request::auth::{Authorized, CanRead};
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
 /// Number of a tenant's oldest keys among which one that a user created is looked for.
 const CHECKED_KEYS: u16 = 20;
 
-pub(super) async fn read_outcomes(
+pub(crate) async fn read_outcomes(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Id(range): Id<TimeRange>,
@@ -25,7 +25,7 @@ pub(super) async fn read_outcomes(
     Ok(Json(json!(api.call_store("history", admin.outcome_report(range)).await?)))
 }
 
-pub(super) async fn read_first_steps(
+pub(crate) async fn read_first_steps(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -54,7 +54,7 @@ pub(super) async fn read_first_steps(
     })))
 }
 
-pub(super) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
+pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let policy = (api.deps.policy)();
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
     Json(

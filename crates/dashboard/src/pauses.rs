@@ -4,6 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_api::pauses::HoldingView;
+use belfry_api::problem::Problem;
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
+use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::broadcast::Broadcast;
 use belfry_domain::pause::Pause;
@@ -11,13 +16,8 @@ use belfry_service::broadcasts::unsent::UnfinishedBroadcast;
 use futures::future::join;
 use serde_json::{Value, json};
 
-use super::JsonResult;
-use super::names::find_names;
-use crate::pauses::HoldingView;
-use crate::problem::Problem;
-use crate::request::auth::{Authorized, CanRead};
-use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
-use crate::state::{Api, SharedApi};
+use crate::JsonResult;
+use crate::names::find_names;
 
 /// The started broadcasts of all tenants that have rows left.
 struct Unfinished {
@@ -54,7 +54,7 @@ fn count_unsent_rows(broadcasts: &[&Broadcast]) -> u64 {
     broadcasts.iter().map(|broadcast| broadcast.remaining_rows()).sum()
 }
 
-pub(super) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> JsonResult {
+pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> JsonResult {
     let pauses = api.call_store("pauses", api.deps.pauses.list(None)).await?;
     if pauses.is_empty() {
         return Ok(Json(json!({"data": [], "names": {}})));
@@ -73,7 +73,7 @@ pub(super) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
     Ok(Json(json!({"data": rows, "names": names})))
 }
 
-pub(super) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
+pub(crate) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let record = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
     let (waiting, unfinished) = join(api.deps.pauses.preview_pause(record), Unfinished::load(&api)).await;

@@ -156,7 +156,7 @@ const AUDITED_ROUTES: RoutesByPermission = &[
 ];
 
 /// Returns the permission that a route (such as `GET /v1/keys`) requires, and whether it is audited.
-pub(super) fn required_permission(route: &str) -> Option<(DashboardPermission, bool)> {
+pub(crate) fn required_permission(route: &str) -> Option<(DashboardPermission, bool)> {
     let find_permission = |table: RoutesByPermission| {
         table.iter().find(|(_, routes)| routes.contains(&route)).map(|(permission, _)| *permission)
     };

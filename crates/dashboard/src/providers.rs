@@ -4,17 +4,17 @@ use axum::Json;
 use axum::extract::{Extension, Request, State};
 use belfry_admin::logs::LogKind;
 use belfry_admin::users::Session;
+use belfry_api::notifications::Id;
+use belfry_api::problem::Problem;
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::{ProviderOverride, ProviderOverrides};
 use belfry_domain::plural;
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
 use serde_json::json;
 
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::problem::Problem;
-use crate::request::auth::{Authorized, CanRead};
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
 #[derive(Clone, Copy)]
 enum ProviderAction {
@@ -55,7 +55,7 @@ impl ProviderAction {
 }
 
 /// Returns the fallback providers that would take over this provider's messages.
-pub(super) fn fallback_providers<'p>(policy: &'p Policy, provider: &str) -> Vec<&'p str> {
+pub(crate) fn fallback_providers<'p>(policy: &'p Policy, provider: &str) -> Vec<&'p str> {
     let mut names = Vec::new();
     for peer in policy.peers_in_any_route(provider).filter(|peer| !peer.diverted) {
         if !names.contains(&peer.provider.as_str()) {
@@ -65,7 +65,7 @@ pub(super) fn fallback_providers<'p>(policy: &'p Policy, provider: &str) -> Vec<
     names
 }
 
-pub(super) async fn read_backlog(
+pub(crate) async fn read_backlog(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Id(provider): Id<String>,
@@ -73,7 +73,7 @@ pub(super) async fn read_backlog(
     Ok(Json(json!(api.call_store("backlog", admin.backlog(&provider)).await?)))
 }
 
-pub(super) async fn list_open_digests(
+pub(crate) async fn list_open_digests(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -81,7 +81,7 @@ pub(super) async fn list_open_digests(
     Ok(Json(json!(api.call_store("digests", admin.open_digests(&auth.caller.owner())).await?)))
 }
 
-pub(super) async fn apply_override(
+pub(crate) async fn apply_override(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,

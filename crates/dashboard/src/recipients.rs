@@ -6,6 +6,15 @@ use axum::Json;
 use axum::extract::{Extension, Request, State};
 use belfry_admin::recipients::RecipientSearch;
 use belfry_admin::users::{DashboardPermission, Session};
+use belfry_api::preferences;
+use belfry_api::problem::Problem;
+use belfry_api::recipients::{RecipientPath, RecipientView};
+use belfry_api::request::auth::{Authorized, CanRead, CanReadOrSend};
+use belfry_api::state::{Api, SharedApi};
+use belfry_api::suppressions::SuppressionView;
+use belfry_api::topics::view::RecipientTopicView;
+use belfry_api::workflows::run_view::WorkflowRunList;
+use belfry_api::workflows::runs;
 use belfry_core::message::Address;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Profile;
@@ -17,16 +26,7 @@ use belfry_service::request::address;
 use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use serde_json::{Value, json};
 
-use super::{AdminExtension, JsonResult};
-use crate::preferences;
-use crate::problem::Problem;
-use crate::recipients::{RecipientPath, RecipientView};
-use crate::request::auth::{Authorized, CanRead, CanReadOrSend};
-use crate::state::{Api, SharedApi};
-use crate::suppressions::SuppressionView;
-use crate::topics::view::RecipientTopicView;
-use crate::workflows::run_view::WorkflowRunList;
-use crate::workflows::runs;
+use crate::{AdminExtension, JsonResult};
 
 /// Number of a recipient's latest notifications whose addresses are checked for suppressions.
 const CHECKED_NOTIFICATIONS: u16 = 20;
@@ -42,7 +42,7 @@ fn named_recipient(api: &Api, owner: &Owner, name: String) -> NamedRecipient {
     NamedRecipient { hash: address::recipient_hash(api.deps.intake.secret(), owner, &name), name }
 }
 
-pub(super) async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,
@@ -92,7 +92,7 @@ fn to_row(id: &str, profile: Option<Profile>, is_revealed: bool) -> Value {
 }
 
 /// Returns a recipient's profile, devices, preferences, topics and suppressions, with masked addresses.
-pub(super) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>, request: Request) -> JsonResult {
+pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>, request: Request) -> JsonResult {
     let (id, owner) = (parse_recipient_id(&api, request).await?, auth.caller.owner());
     let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&owner, &id)).await?;
     let topics = api.deps.topics.list_recipient_topics(&owner, &id, None, MAX_TOPIC_PAGE_SIZE);
@@ -143,7 +143,7 @@ async fn find_suppressions(
     Ok(active_entries.map(|entry| SuppressionView::new(owner, entry)).collect())
 }
 
-pub(super) async fn list_runs(
+pub(crate) async fn list_runs(
     api: State<SharedApi>,
     auth: Authorized<CanRead>,
     request: Request,
@@ -154,7 +154,7 @@ pub(super) async fn list_runs(
 }
 
 /// Returns a recipient's unmasked email address and phone number. Device tokens are secrets and are never shown.
-pub(super) async fn reveal_addresses(
+pub(crate) async fn reveal_addresses(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     request: Request,

@@ -4,20 +4,20 @@
 use axum::extract::{RawQuery, Request, State};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use belfry_service::reconcile::compare::IntentSource as _;
-use belfry_service::reconcile::store::ReconcileStore;
-use belfry_service::reconcile::{ReconcileReport, TimeRange, to_timestamp};
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::auth::{Authorized, CanAdmin};
+use belfry_api::request::body::MAX_BODY_BYTES;
+use belfry_api::state::SharedApi;
+use belfry_maintenance::reconcile::compare::IntentSource as _;
+use belfry_maintenance::reconcile::store::ReconcileStore;
+use belfry_maintenance::reconcile::{ReconcileReport, TimeRange, to_timestamp};
 use belfry_service::request::fields::{ObjectReader, Problems};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::{AdminExtension, JsonResult};
-use crate::problem::{Code, Problem};
-use crate::request::auth::{Authorized, CanAdmin};
-use crate::request::body::MAX_BODY_BYTES;
-use crate::state::SharedApi;
+use crate::{AdminExtension, JsonResult};
 
-pub(super) fn routes() -> Router<SharedApi> {
+pub(crate) fn routes() -> Router<SharedApi> {
     Router::new()
         .route("/admin/api/reconcile", get(list_reports).post(request_run))
         .route("/admin/reconcile/scope", get(read_scope))

@@ -3,6 +3,12 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_admin::Admin;
+use belfry_api::notifications::Id;
+use belfry_api::notifications::view::WaitContext;
+use belfry_api::problem::Problem;
+use belfry_api::request::auth::{Authorized, CanRead};
+use belfry_api::restore::wait_context;
+use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::caps::CapLimit;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::text::duration::ConfigDuration;
@@ -18,13 +24,7 @@ use futures::future::try_join_all;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::{AdminExtension, JsonResult};
-use crate::notifications::Id;
-use crate::notifications::view::WaitContext;
-use crate::problem::Problem;
-use crate::request::auth::{Authorized, CanRead};
-use crate::restore::wait_context;
-use crate::state::{Api, SharedApi};
+use crate::{AdminExtension, JsonResult};
 
 /// Maximum number of deliveries whose caps are checked in one request.
 const MAX_DELIVERIES: usize = 20;
@@ -84,7 +84,7 @@ fn applicable_caps(
 
 /// Returns details of a notification that the public API omits: its duplicate requests, and each delivery's lease and
 /// blocking rules.
-pub(super) async fn notification_details(
+pub(crate) async fn notification_details(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -226,7 +226,7 @@ impl CapUsage {
     }
 }
 
-pub(super) async fn list_cap_usage(
+pub(crate) async fn list_cap_usage(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,
@@ -244,7 +244,7 @@ pub(super) async fn list_cap_usage(
     Ok(Json(json!({"data": Vec::from_iter(with_counts)})))
 }
 
-pub(super) async fn lift_cap(
+pub(crate) async fn lift_cap(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanRead>,

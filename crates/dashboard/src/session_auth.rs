@@ -11,21 +11,20 @@ use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
 use belfry_admin::logs::{DeniedActor, LogKind};
 use belfry_admin::users::{DashboardPermission, Session};
+use belfry_api::api_keys::secret;
+use belfry_api::broadcasts::MAX_CREATE_BYTES;
+use belfry_api::key_audit::AUDITED_PREFIXES;
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
+use belfry_api::request::budget::BodySender;
+use belfry_api::state::SharedApi;
+use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::text;
 use belfry_domain::UnixMs;
 use serde_json::Value;
 
-use super::key_audit::AUDITED_PREFIXES;
-use crate::api_keys::secret;
-use crate::broadcasts::MAX_CREATE_BYTES;
-use crate::problem::{Code, Problem};
-use crate::request::body::MAX_SMALL_BODY_BYTES;
-use crate::request::budget::BodySender;
-use crate::state::SharedApi;
-use crate::templates::MAX_TEMPLATE_BODY_BYTES;
-
-pub(super) const SESSION_COOKIE: &str = "belfry_session=";
+pub(crate) const SESSION_COOKIE: &str = "belfry_session=";
 const SEND_ROUTES: [&str; 5] = [
     "/v1/notifications",
     "/v1/notifications/batch",
@@ -68,19 +67,19 @@ fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
 }
 
-pub(super) fn session_token(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
     cookie_value(headers, SESSION_COOKIE)
 }
 
 /// Returns the value of a cookie. `name` must end in `=`.
-pub(super) fn cookie_value<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+pub(crate) fn cookie_value<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     // Split as bytes, because another application on this host may have set a non-ASCII cookie.
     let mut cookies =
         headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     cookies.find_map(|pair| str::from_utf8(pair).ok()?.trim().strip_prefix(name))
 }
 
-pub(super) async fn session_middleware(
+pub(crate) async fn session_middleware(
     State((api, admin)): State<(SharedApi, Arc<Admin>)>,
     route: Option<MatchedPath>,
     mut request: Request,
@@ -151,7 +150,7 @@ fn authorize(
     route: &str,
     parts: &Parts,
 ) -> Result<(ApiKey, Option<String>), &'static str> {
-    let requirement = super::permissions::required_permission(&format!("{} {route}", parts.method))
+    let requirement = crate::permissions::required_permission(&format!("{} {route}", parts.method))
         .filter(|(permission, _)| session.permissions.contains(permission));
     let (_, is_audited) = requirement.ok_or("Your role does not allow this action.")?;
     if (is_audited || parts.method != Method::GET)
@@ -196,10 +195,10 @@ async fn handle_session_request(
     let Some(reason) = reason else {
         let response = next.run(Request::from_parts(parts, body)).await;
         let sees_personal_data = session.permissions.contains(&DashboardPermission::Support);
-        return if sees_personal_data || super::masking::is_authored_content(route) {
+        return if sees_personal_data || crate::masking::is_authored_content(route) {
             Ok(response)
         } else {
-            super::masking::mask_response(response).await
+            crate::masking::mask_response(response).await
         };
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));

@@ -12,13 +12,13 @@ use belfry_admin::Admin;
 use belfry_admin::logs::{DeniedActor, LogKind};
 use belfry_admin::sso::{Identity, SIGN_IN_TIMEOUT, Sso};
 use belfry_admin::users::SESSION_TTL;
+use belfry_api::problem::Problem;
+use belfry_api::state::SharedApi;
 use serde_json::{Value, json};
 
-use super::AdminExtension;
-use super::session_auth::cookie_value;
-use super::users::{build_cookie, session_cookie};
-use crate::problem::Problem;
-use crate::state::SharedApi;
+use crate::AdminExtension;
+use crate::session_auth::cookie_value;
+use crate::users::{build_cookie, session_cookie};
 
 const STATE_COOKIE: &str = "belfry_visit=";
 /// Timeout for the requests to the identity provider in one sign-in step.
@@ -28,7 +28,7 @@ const PROVIDER_TIMEOUT: Duration = Duration::from_secs(15);
 type SignInError = (&'static str, String);
 
 /// Returns the sign-in methods that are available besides passwords.
-pub(super) async fn sign_in_methods(admin: AdminExtension) -> Json<Value> {
+pub(crate) async fn sign_in_methods(admin: AdminExtension) -> Json<Value> {
     Json(json!({"oidc": admin.deps.sso.as_ref().map(|sso| &sso.button_label)}))
 }
 
@@ -54,7 +54,7 @@ async fn deny_sign_in(admin: &Admin, subject: DeniedActor<'_>, (error_code, caus
     redirect(&format!("/admin#refused/{error_code}"), Vec::new())
 }
 
-pub(super) async fn start(State(api): State<SharedApi>, admin: AdminExtension) -> Result<Response, Problem> {
+pub(crate) async fn start(State(api): State<SharedApi>, admin: AdminExtension) -> Result<Response, Problem> {
     let sso = admin.deps.sso.as_ref().ok_or_else(Problem::not_found)?;
     let (pending_sign_in, sealed_state) =
         admin.begin_sign_in(format!("{}/admin/oidc/back", (api.deps.policy)().links.base_url));
@@ -98,7 +98,7 @@ async fn open_session(api: &SharedApi, admin: &Admin, sso: &Sso, identity: &Iden
     session_result.map_err(|cause| ("taken", cause.into()))
 }
 
-pub(super) async fn callback(
+pub(crate) async fn callback(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     headers: HeaderMap,

@@ -12,18 +12,18 @@ use belfry_admin::clients::ClientAddress;
 use belfry_admin::login::{BROWSER_TOKEN_TTL, LoginRequester, LoginResult, PasswordProof};
 use belfry_admin::logs::{DeniedActor, LogKind, LogLine};
 use belfry_admin::users::{Role, SESSION_TTL, Session, UserChange, is_valid_user_name};
+use belfry_api::api_keys::secret;
+use belfry_api::problem::{Code, Problem};
+use belfry_api::request::auth::{Authorized, CanAdmin};
+use belfry_api::server::PeerAddress;
+use belfry_api::state::SharedApi;
 use belfry_core::ports::StoreError;
 use belfry_domain::plural;
 use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use serde_json::{Value, json};
 
-use super::session_auth::{SESSION_COOKIE, cookie_value, session_token};
-use super::{AdminExtension, JsonResult};
-use crate::api_keys::secret;
-use crate::problem::{Code, Problem};
-use crate::request::auth::{Authorized, CanAdmin};
-use crate::server::PeerAddress;
-use crate::state::SharedApi;
+use crate::session_auth::{SESSION_COOKIE, cookie_value, session_token};
+use crate::{AdminExtension, JsonResult};
 
 fn parse_user_name(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
     let user_name = object.required_text("name", single_line(64), problems)?.trim().to_lowercase();
@@ -83,12 +83,12 @@ async fn verify_password(
     }
 }
 
-pub(super) fn build_cookie(api: &SharedApi, prefix: &str, max_age: Duration) -> String {
+pub(crate) fn build_cookie(api: &SharedApi, prefix: &str, max_age: Duration) -> String {
     let secure = if (api.deps.policy)().links.base_url.starts_with("https:") { "; Secure" } else { "" };
     format!("{prefix}; Max-Age={}; HttpOnly{secure}", max_age.as_secs())
 }
 
-pub(super) fn session_cookie(api: &SharedApi, token: &str, max_age: Duration) -> String {
+pub(crate) fn session_cookie(api: &SharedApi, token: &str, max_age: Duration) -> String {
     build_cookie(api, &format!("{SESSION_COOKIE}{token}; Path=/; SameSite=Strict"), max_age)
 }
 
@@ -134,7 +134,7 @@ fn client_address(admin: &Admin, request: &Request) -> ClientAddress {
 
 /// Signs a user in. Given the setup link's token or an operator key, first makes that user an admin. Requiring JSON
 /// prevents cross-origin form posts.
-pub(super) async fn log_in(
+pub(crate) async fn log_in(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     key: Result<Authorized<CanAdmin>, Problem>,
@@ -184,7 +184,7 @@ pub(super) async fn log_in(
     ]))
 }
 
-pub(super) async fn log_out(
+pub(crate) async fn log_out(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     headers: HeaderMap,
@@ -193,14 +193,14 @@ pub(super) async fn log_out(
     Ok(no_content_with_cookies([session_cookie(&api, "", Duration::ZERO)]))
 }
 
-pub(super) async fn session(State(api): State<SharedApi>, Extension(session): Extension<Session>) -> Json<Value> {
+pub(crate) async fn session(State(api): State<SharedApi>, Extension(session): Extension<Session>) -> Json<Value> {
     let (key_owners, policy) =
         (api.call_store("keys", api.deps.api_keys.list_owners()).await.unwrap_or_default(), (api.deps.policy)());
     let owners = policy.owners(key_owners).into_iter().map(|(tenant, environment)| format!("{tenant}/{environment}"));
     Json(json!({"user": session, "owners": BTreeSet::from_iter(owners)}))
 }
 
-pub(super) async fn change_password(
+pub(crate) async fn change_password(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     Extension(session): Extension<Session>,
@@ -222,11 +222,11 @@ pub(super) async fn change_password(
     )]))
 }
 
-pub(super) async fn list(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
+pub(crate) async fn list(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
     Ok(Json(json!(api.call_store("users", admin.list_users()).await?)))
 }
 
-pub(super) async fn change_user(
+pub(crate) async fn change_user(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     request: Request,

@@ -11,10 +11,9 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeCounts, PurgeRequest}
 use belfry_core::ports::events::{Connector, EventSink, OutboundEvent, STRUCTURED_CONTENT_TYPE, TransportError};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
 use belfry_domain::notification::NotificationRecord;
-
-use crate::accept::PolicySource;
-use crate::background::{catch_panic, sleep};
-use crate::request::instant::rfc3339;
+use belfry_service::accept::PolicySource;
+use belfry_service::background::{catch_panic, sleep};
+use belfry_service::request::instant::rfc3339;
 
 const BATCH_SIZE: u16 = 512;
 const ARCHIVED_EVENT_TYPE: &str = "belfry.notification.archived";

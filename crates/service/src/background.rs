@@ -12,7 +12,7 @@ use futures::FutureExt;
 
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-pub(crate) async fn sleep(clock: &dyn Clock, duration: Duration) {
+pub async fn sleep(clock: &dyn Clock, duration: Duration) {
     clock.sleep_until(clock.monotonic() + duration).await;
 }
 
@@ -33,7 +33,10 @@ pub async fn with_store_timeout<T>(
 }
 
 /// Turns a panic in a broker's client library into an error, so that it ends the connection but not the loop.
-pub(crate) async fn catch_panic<T>(
+///
+/// # Errors
+/// The error of `work`, or a [`TransportError`] if it panicked.
+pub async fn catch_panic<T>(
     telemetry: &dyn TelemetrySink,
     work: impl Future<Output = Result<T, TransportError>>,
 ) -> Result<T, TransportError> {

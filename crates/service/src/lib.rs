@@ -2,7 +2,6 @@
 //! knows HTTP or a concrete store.
 
 pub mod accept;
-pub mod archive;
 pub mod background;
 pub mod brands;
 pub mod broadcasts;
@@ -18,7 +17,6 @@ pub mod preferences;
 pub mod privacy;
 pub mod receipts;
 pub mod recipients;
-pub mod reconcile;
 pub mod request;
 pub mod restore;
 pub mod schedules;

@@ -1,7 +1,7 @@
 //! Fuzzes the relay and provider logs that reconciliation reads.
 
 use belfry_domain::UnixMs;
-use belfry_service::reconcile::logs::ProviderLogs;
+use belfry_maintenance::reconcile::logs::ProviderLogs;
 
 use super::{NOW, fuzz};
 

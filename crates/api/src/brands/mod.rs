@@ -15,7 +15,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use self::view::{BrandPage, BrandView, NewBrand};
-use crate::dashboard::key_audit::KeyAudit;
+use crate::key_audit::KeyAudit;
 use crate::openapi::{BodyProblems, ListProblems, NamedProblems, StoredProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};

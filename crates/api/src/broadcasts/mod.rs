@@ -30,7 +30,7 @@ use view::{BroadcastList, BroadcastView, NewBroadcast, NewPreview, PreviewView};
 pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 
 /// Maximum size of a create request. Its content is combined with each row, for many rows at once.
-pub(crate) const MAX_CREATE_BYTES: usize = 128 * 1024;
+pub const MAX_CREATE_BYTES: usize = 128 * 1024;
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
     OpenApiRouter::new()
@@ -250,7 +250,7 @@ async fn apply_action(
     Ok(Json(BroadcastView::new(broadcast, api.deps.clock.now())))
 }
 
-pub(crate) fn broadcast_error_problem(error: BroadcastError) -> Problem {
+pub fn broadcast_error_problem(error: BroadcastError) -> Problem {
     let (code, detail) = match error {
         BroadcastError::NoAudience => (Code::NotInThisState, "The broadcast has no audience. Upload one first."),
         BroadcastError::Uploading => (

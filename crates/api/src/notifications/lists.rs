@@ -155,12 +155,7 @@ pub async fn search(
     }
 }
 
-pub(crate) fn parse_search(
-    api: &Api,
-    caller: &Caller,
-    object: &ObjectReader<'_, '_>,
-    problems: &mut Problems,
-) -> SearchQuery {
+pub fn parse_search(api: &Api, caller: &Caller, object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SearchQuery {
     let query = filters::parse_body(api, caller, object, problems);
     let after = filters::parse_cursor(object, &query, problems);
     let limit = object.integer("limit", problems);
@@ -172,7 +167,7 @@ pub(crate) fn parse_search(
     SearchQuery { after, limit: valid_limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query }
 }
 
-pub(crate) async fn load_page(
+pub async fn load_page(
     api: &Api,
     query: SearchQuery,
     other_address_hashes: &[String],

@@ -203,7 +203,7 @@ pub fn mark_replayed(response: &mut Response) {
 }
 
 /// Converts the result of accepting a notification to a response body, and returns whether the request was a duplicate.
-pub(super) fn into_response_body(outcome: AcceptOutcome) -> Result<(Taken, bool), Problem> {
+pub fn into_response_body(outcome: AcceptOutcome) -> Result<(Taken, bool), Problem> {
     match outcome {
         AcceptOutcome::Created(receipt) => Ok((Taken::Receipt(receipt), false)),
         AcceptOutcome::Replayed(receipt) => Ok((Taken::Receipt(receipt), true)),

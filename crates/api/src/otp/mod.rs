@@ -149,7 +149,7 @@ pub async fn send(
     Ok(with_replay_header((StatusCode::ACCEPTED, Json(CodeSent { expires_at, notification })), replayed))
 }
 
-pub(super) fn code_request_problem(api: &SharedApi, error: CodeRequestError) -> Problem {
+pub fn code_request_problem(api: &SharedApi, error: CodeRequestError) -> Problem {
     let (code, cause, until) = match error {
         CodeRequestError::RateLimited(until) => (Code::TooManyCodes, "Too many codes were requested", until),
         CodeRequestError::Locked(until) => (Code::CodesLocked, "Too many incorrect codes were entered", until),

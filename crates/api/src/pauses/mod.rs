@@ -105,7 +105,7 @@ pub struct PauseList {
 }
 
 impl HoldingView {
-    pub(crate) fn new(api: &Api, PauseWithCount { record, held_count, is_lower_bound }: PauseWithCount) -> Self {
+    pub fn new(api: &Api, PauseWithCount { record, held_count, is_lower_bound }: PauseWithCount) -> Self {
         Self { pause: PauseView::new(api, record), held: held_count, held_at_least: is_lower_bound }
     }
 }

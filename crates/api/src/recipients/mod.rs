@@ -132,7 +132,7 @@ pub enum DeviceStanding {
 }
 
 impl RecipientView {
-    pub(super) fn new(id: String, recipient: &Recipient) -> Self {
+    pub fn new(id: String, recipient: &Recipient) -> Self {
         let profile = &recipient.profile;
         Self {
             id,
@@ -168,7 +168,7 @@ impl DeviceView {
 }
 
 /// Extracts and validates the recipient id in the path.
-pub struct RecipientPath(pub(super) String);
+pub struct RecipientPath(pub String);
 
 /// Extracts and validates the recipient and device ids in the path.
 pub struct DevicePath(DeviceRef);

@@ -195,7 +195,7 @@ impl HoldCache {
 }
 
 /// Returns the current hold, circuits, pauses and rate limits, which explain why deliveries are waiting.
-pub(crate) async fn wait_context(api: &Api) -> WaitContext {
+pub async fn wait_context(api: &Api) -> WaitContext {
     let now = api.deps.clock.now();
     let (circuits, pauses) = ((api.deps.circuits)(), api.deps.pauses.active_pauses());
     let policy = (api.deps.policy)();

@@ -85,7 +85,7 @@ impl SwappableRouter {
 
 /// The address of a connection's other end. Only sign-in requests carry it as an extension.
 #[derive(Clone, Copy)]
-pub(crate) struct PeerAddress(pub IpAddr);
+pub struct PeerAddress(pub IpAddr);
 
 /// The outcome of a server shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -123,7 +123,7 @@ pub struct SuppressionsOf {
 }
 
 impl SuppressionView {
-    pub(super) fn new(owner: &Owner, suppression: SuppressionEntry) -> Self {
+    pub fn new(owner: &Owner, suppression: SuppressionEntry) -> Self {
         Self {
             id: suppression.id(owner).to_string(),
             channel: suppression.channel,

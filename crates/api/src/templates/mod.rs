@@ -18,7 +18,7 @@ use self::view::{
     PublishedTemplate, SavedTemplate, TemplateHistory, TemplateList, TemplateSummary, TemplateView, TemplateWarning,
     lint_view,
 };
-use crate::dashboard::key_audit::KeyAudit;
+use crate::key_audit::KeyAudit;
 use crate::openapi::{ListProblems, NamedProblems, StoredProblems, TemplateProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};

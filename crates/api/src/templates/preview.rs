@@ -26,7 +26,7 @@ use utoipa_axum::routes;
 
 use super::request::{Source, TemplateName, authoring_problem, parse_body};
 use super::view::{NewTemplatePreview, NewTemplateTest, PreviewedMessage, TemplatePreview, TemplateTest, lint_view};
-use crate::dashboard::key_audit::KeyAudit;
+use crate::key_audit::KeyAudit;
 use crate::notifications::schema::KeyHeader;
 use crate::openapi::{TemplateProblems, TemplateTestProblems};
 use crate::problem::{Code, Problem};

@@ -17,7 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::definition_view::{WorkflowDefinition, WorkflowList, WorkflowOrigin, WorkflowView};
-use crate::dashboard::key_audit::KeyAudit;
+use crate::key_audit::KeyAudit;
 use crate::openapi::{DeleteWorkflowProblems, ListProblems, StoredProblems, WorkflowProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};

@@ -4,7 +4,7 @@ pub mod definition_view;
 pub(crate) mod definitions;
 pub mod request;
 pub mod run_view;
-pub(crate) mod runs;
+pub mod runs;
 pub mod trigger_view;
 mod triggers;
 

@@ -94,7 +94,7 @@ async fn list_for_trigger(
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), NamedProblems),
     security(("key" = []))
 )]
-pub(crate) async fn list_for_recipient(
+pub async fn list_for_recipient(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     RecipientPath(recipient): RecipientPath,

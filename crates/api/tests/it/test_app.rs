@@ -251,7 +251,7 @@ impl TestApp {
         let addr = listener.local_addr().unwrap();
         let server = Server { limits: server_limits, drain: drain.clone(), telemetry: telemetry.clone() };
         let router = match admin.clone() {
-            Some(admin) => belfry_api::router_with_dashboard(deps, admin),
+            Some(admin) => belfry_dashboard::router(deps, admin),
             None => belfry_api::router(deps),
         };
         let server = tokio::spawn(async move { server.serve(listener, router).await });

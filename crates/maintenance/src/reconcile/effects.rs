@@ -5,10 +5,10 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use belfry_core::message::{ALERT_ID_PREFIX, Address};
 use belfry_domain::{ChannelKind, DeliveryId, Key, UnixMs};
+use belfry_service::request::address;
 
 use super::LogSummary;
 use super::intents::{ExpectedEffect, SendSummary};
-use crate::request::address;
 
 /// One message that a provider accepted.
 #[derive(Clone, Debug)]

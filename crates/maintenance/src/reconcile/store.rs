@@ -14,11 +14,11 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Key, UnixMs};
+use belfry_service::accept::PolicySource;
 
 use super::ReconcileReport;
 use super::compare::{IntentPage, IntentPageRequest, IntentSource, ReconcileScope};
 use super::intents::Intent;
-use crate::accept::PolicySource;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
