@@ -10,9 +10,8 @@ use argon2::password_hash::{PasswordHasher, SaltString};
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_domain::{UnixMs, hex};
+use belfry_domain::{UnixMs, hex, sha256};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::login::{HashQueue, PasswordProof};
 use crate::sso::Identity;
@@ -123,7 +122,7 @@ pub struct UserChange {
 }
 
 fn hash_token(purpose: &str, token: &str) -> String {
-    hex(&Sha256::digest(format!("{purpose} {token}")))
+    hex(&sha256(format!("{purpose} {token}")))
 }
 
 /// Whether `name` is a valid user name. The caller must have lowercased it.

@@ -9,8 +9,8 @@ use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::{Html, IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use belfry_domain::sha256;
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 use crate::problem::Code;
 
@@ -93,6 +93,6 @@ fn html_response(html: String) -> Response {
 fn inline_script_hashes(html: &str) -> String {
     let scripts = html.split("<script>").skip(1).filter_map(|rest| rest.split("</script>").next());
     let hashes: Vec<_> =
-        scripts.map(|script| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(script.as_bytes())))).collect();
+        scripts.map(|script| format!("'sha256-{}'", STANDARD.encode(sha256(script.as_bytes())))).collect();
     if hashes.is_empty() { "'none'".into() } else { hashes.join(" ") }
 }

@@ -5,6 +5,7 @@ use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use belfry_api::request::headers::accepts_gzip;
 use belfry_api::state::SharedApi;
 
 /// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
@@ -73,12 +74,4 @@ impl Asset {
 fn list_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let lines = headers.get_all(name).into_iter().filter_map(|line| HeaderValue::to_str(line).ok());
     lines.flat_map(|line| line.split(',')).map(str::trim)
-}
-
-fn accepts_gzip(headers: &HeaderMap) -> bool {
-    list_items(headers, header::ACCEPT_ENCODING).any(|item| {
-        let (coding, weight) = item.split_once(';').unwrap_or((item, "q=1"));
-        let weight = weight.trim().strip_prefix("q=").and_then(|weight| weight.parse::<f32>().ok());
-        coding.trim().eq_ignore_ascii_case("gzip") && weight.is_some_and(|weight| weight > 0.0)
-    })
 }

@@ -11,8 +11,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{DeliveryId, Outcome, Reason, ReasonCode};
-use sha2::{Digest, Sha256};
+use belfry_domain::{DeliveryId, Outcome, Reason, ReasonCode, sha256};
 
 use crate::Guard;
 use crate::lifecycle::{FaultPoint, NodeLifecycle};
@@ -89,7 +88,7 @@ impl MockMailbox {
         let unknown_outcome_count =
             stored_delivery.map_or(0, |delivery| delivery.timeline.count_unknown_outcomes(outgoing.send));
         let message_json = serde_json::to_vec(&outgoing.message).unwrap_or_default();
-        let content_hash = belfry_domain::hex(&Sha256::digest(message_json));
+        let content_hash = belfry_domain::hex(&sha256(message_json));
         let copy = ReceivedCopy {
             delivery: outgoing.delivery,
             send: outgoing.send,

@@ -6,12 +6,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use belfry_domain::UnixMs;
+use belfry_domain::{UnixMs, sha256};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, RSA_PKCS1_SHA256, RsaKeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
-use sha2::{Digest, Sha256};
 
 /// Headers that are signed if present. Those marked `true` are oversigned: listed once more than they occur, so that
 /// adding another breaks the signature (RFC 6376 8.15).
@@ -102,7 +101,7 @@ impl DkimSigner {
             self.selector,
             signed_at.0.max(0) / 1000,
             signed_names.join(":\r\n  "),
-            STANDARD.encode(Sha256::digest(canonicalize_body_relaxed(body))),
+            STANDARD.encode(sha256(canonicalize_body_relaxed(body))),
         );
         let mut signing_input = Vec::new();
         for (index, name) in signed_names.iter().enumerate() {
@@ -129,7 +128,7 @@ impl DkimSigner {
                 key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), signing_input, &mut signature)?;
                 Ok(signature)
             }
-            DkimKey::Ed25519(key) => Ok(key.sign(&Sha256::digest(signing_input)).as_ref().to_vec()),
+            DkimKey::Ed25519(key) => Ok(key.sign(&sha256(signing_input)).as_ref().to_vec()),
         }
     }
 }
@@ -281,6 +280,6 @@ mod tests {
         let mut signing_input = b"from:a@example.com\r\nsubject:x\r\n".to_vec();
         append_relaxed_header(format!("{unsigned_header}b=").as_bytes(), &mut signing_input);
         let public_key = UnparsedPublicKey::new(&ED25519, key.public_key().as_ref());
-        public_key.verify(&Sha256::digest(&signing_input), &signature).unwrap();
+        public_key.verify(&sha256(&signing_input), &signature).unwrap();
     }
 }

@@ -94,7 +94,7 @@ pub(crate) fn decode_id(bytes: &[u8]) -> Result<NotificationId> {
 mod tests {
     use belfry_core::ports::StoreError;
     use belfry_domain::timeline::EntryPoint;
-    use sha2::{Digest, Sha256};
+    use belfry_domain::{hex, sha256};
 
     use super::*;
 
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn stored_formats_never_change() {
-        assert_eq!(belfry_domain::hex(&Sha256::digest(DICTIONARY)[..8]), "7026d046f26cf20f");
+        assert_eq!(hex(&sha256(DICTIONARY)[..8]), "7026d046f26cf20f");
         assert_eq!(decode(b"\x00text").unwrap(), "text");
         // A copy of the dictionary's last eight bytes, and five literal ones.
         assert_eq!(decode(b"\x01\x00\x00\x00\x0d\x04\x08\x00\x50 more").unwrap(), "eats\":0} more");

@@ -5,19 +5,13 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{ChannelKind, DeliveryId};
-use sha2::{Digest, Sha256};
+use belfry_domain::{ChannelKind, DeliveryId, sha256_of_parts};
 
 /// The states that are indexed: those that operators search for and few records have.
 const INDEXED_STATES: [StateName; 4] = [StateName::Parked, StateName::Unknown, StateName::Failed, StateName::Bounced];
 
 fn hash(parts: &[&[u8]]) -> i64 {
-    let mut hasher = Sha256::new();
-    for part in parts {
-        hasher.update((part.len() as u64).to_be_bytes());
-        hasher.update(part);
-    }
-    first_eight_bytes(&hasher.finalize())
+    first_eight_bytes(&sha256_of_parts(&[], parts.iter().copied()))
 }
 
 fn first_eight_bytes(bytes: &[u8]) -> i64 {

@@ -7,9 +7,8 @@ use std::time::Duration;
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DueUrgency;
-use belfry_domain::UnixMs;
 use belfry_domain::clock_skew::{MAX_SKEW_MS, skew_from_majority};
-use sha2::{Digest, Sha256};
+use belfry_domain::{UnixMs, sha256};
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::Result;
@@ -217,12 +216,7 @@ async fn monitor_claimed_shards(weak_store: Weak<RedisStore>) {
 /// Picks a shard's preferred node by rendezvous hashing: all nodes agree, and only the shards of a joining or leaving
 /// node move.
 fn preferred_node(shard: u16, nodes: &[String]) -> Option<&str> {
-    let weight = |node: &&str| {
-        let mut hasher = Sha256::new();
-        hasher.update(shard.to_be_bytes());
-        hasher.update(node.as_bytes());
-        hasher.finalize()
-    };
+    let weight = |node: &&str| sha256([shard.to_be_bytes().as_slice(), node.as_bytes()].concat());
     nodes.iter().map(String::as_str).max_by_key(weight)
 }
 

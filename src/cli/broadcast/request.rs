@@ -1,9 +1,8 @@
 //! Arguments and request body for creating a broadcast.
 
-use belfry_domain::hex;
+use belfry_domain::{hex, sha256};
 use clap::Args;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 
 use super::super::client::ServerArgs;
 use super::super::exit::{CommandError, Exit};
@@ -78,7 +77,7 @@ impl CreateBroadcastArgs {
         match &self.key {
             Some(key) => key.clone(),
             None => {
-                let name_hash = hex(&Sha256::digest(&self.name));
+                let name_hash = hex(&sha256(&self.name));
                 let is_plain_ascii = self.name.bytes().all(|byte| byte.is_ascii_graphic()) && self.name.len() <= 200;
                 format!("broadcast/{}", if is_plain_ascii { &self.name } else { &name_hash })
             }

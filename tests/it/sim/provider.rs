@@ -11,9 +11,8 @@ use belfry_core::ports::provider::{CallContext, LookupFilter, Provider, Receipt}
 use belfry_domain::outcome::{DuplicateProtection, ProviderLookup, ThrottleScope};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::timeline::ReceiptKind;
-use belfry_domain::{Outcome, Reason, ReasonCode};
+use belfry_domain::{Outcome, Reason, ReasonCode, sha256};
 use futures::FutureExt;
-use sha2::{Digest, Sha256};
 use tokio::sync::mpsc;
 
 use super::bugs::Bug;
@@ -81,7 +80,7 @@ impl ScriptedProvider {
             Some(Bug::NewKeyOnRetry) => format!("{}-{}", outgoing.send_key, self.world.observations().call_count),
             _ => outgoing.send_key.to_string(),
         };
-        let hash = belfry_domain::hex(&Sha256::digest(serde_json::to_vec(&outgoing.message).unwrap()));
+        let hash = belfry_domain::hex(&sha256(serde_json::to_vec(&outgoing.message).unwrap()));
         let received_at = self.world.now();
         let mut observed = self.world.observations();
         observed.received_messages.push(ReceivedMessage {

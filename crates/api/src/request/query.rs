@@ -5,8 +5,8 @@ use axum::extract::Query;
 use axum::http::Uri;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use belfry_domain::sha256;
 use belfry_service::request::fields::FieldProblem;
-use sha2::{Digest, Sha256};
 
 use crate::problem::{Code, Problem};
 
@@ -96,7 +96,7 @@ pub fn decode_cursor(cursor: &str) -> Option<u64> {
 }
 
 fn checksum(position: [u8; 8]) -> [u8; 2] {
-    let hash = Sha256::digest([b"cursor".as_slice(), &position].concat());
+    let hash = sha256([b"cursor".as_slice(), &position].concat());
     [hash[0], hash[1]]
 }
 

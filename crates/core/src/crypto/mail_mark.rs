@@ -7,8 +7,9 @@ use std::str::FromStr;
 
 use belfry_domain::key::ParseIdError;
 use belfry_domain::{DeliveryId, hex};
-use hmac::{Hmac, Mac};
-use sha2::Sha256;
+use ring::hmac;
+
+use super::constant_time_eq;
 
 /// Length of the truncated HMAC in bytes. It must be short because a local part has at most 64 characters. That is safe
 /// because every forgery attempt costs an email or a request.
@@ -48,27 +49,39 @@ impl FromStr for DeliveryMark {
 
 /// The installation's key for signing marks. It never changes, so a mark is the same on every attempt and node.
 #[derive(Clone)]
-pub struct MarkKey(Hmac<Sha256>);
+pub struct MarkKey(hmac::Key);
 
 impl MarkKey {
     #[must_use]
     pub fn new(secret: &[u8; 32]) -> Self {
-        Self(Hmac::new_from_slice(&[b"mark", secret.as_slice()].concat()).expect("HMAC takes a key of any length"))
+        Self(hmac::Key::new(hmac::HMAC_SHA256, &[b"mark", secret.as_slice()].concat()))
     }
 
     #[must_use]
     pub fn sign(&self, delivery: DeliveryId, send: u32) -> DeliveryMark {
+        let tag = hmac::sign(&self.0, &[delivery.to_string().as_bytes(), send.to_be_bytes().as_slice()].concat());
         let mut signature = [0; SIGNATURE_LEN];
-        signature.copy_from_slice(&self.hmac_for(delivery, send).finalize().into_bytes()[..SIGNATURE_LEN]);
+        signature.copy_from_slice(&tag.as_ref()[..SIGNATURE_LEN]);
         DeliveryMark { delivery, send, signature }
     }
 
     #[must_use]
     pub fn verify(&self, mark: &DeliveryMark) -> bool {
-        self.hmac_for(mark.delivery, mark.send).verify_truncated_left(&mark.signature).is_ok()
+        constant_time_eq(self.sign(mark.delivery, mark.send).signature, mark.signature)
     }
+}
 
-    fn hmac_for(&self, delivery: DeliveryId, send: u32) -> Hmac<Sha256> {
-        self.0.clone().chain_update(delivery.to_string()).chain_update(send.to_be_bytes())
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn signatures_never_change() {
+        // Python: hmac.new(b"mark" + secret, delivery_id + send.to_bytes(4, "big"), "sha256").hexdigest()[:16].
+        let mark: DeliveryMark = "0123456789abcdef01234567-2-71083d3ef6ab8529".parse().unwrap();
+        let key = MarkKey::new(&[7; 32]);
+        assert_eq!(key.sign(mark.delivery, 2), mark);
+        assert!(key.verify(&mark));
+        assert!(!key.verify(&DeliveryMark { send: 3, ..mark }));
     }
 }

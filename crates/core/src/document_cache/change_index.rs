@@ -9,10 +9,9 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_domain::{Key, KeyKind, derive_key};
+use belfry_domain::{Key, KeyKind, derive_key, sha256};
 use futures::FutureExt as _;
 use futures::future::{select, select_ok, try_join};
-use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 
 use super::{MAX_STALENESS, Result, SLOW_READ};
@@ -188,7 +187,7 @@ fn encode(revisions: &Revisions) -> Vec<u8> {
         entries.extend_from_slice(owner_key.as_bytes());
         entries.extend_from_slice(&revision.to_be_bytes());
     }
-    [&Sha256::digest(&entries)[..STAMP_LEN], entries.as_slice()].concat()
+    [&sha256(&entries)[..STAMP_LEN], entries.as_slice()].concat()
 }
 
 fn decode(stored: &[u8]) -> impl Iterator<Item = (Key, Revision)> {

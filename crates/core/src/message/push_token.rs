@@ -1,8 +1,7 @@
 //! Identifies push tokens and web push subscriptions.
 
-use belfry_domain::ChannelKind;
+use belfry_domain::{ChannelKind, sha256};
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 
 use super::Address;
 
@@ -14,7 +13,7 @@ pub fn token_sha256(channel: ChannelKind, token: &Address) -> String {
         ChannelKind::WebPush => subscription_endpoint(&token.0).unwrap_or_else(|| token.0.clone()),
         _ => token.0.clone(),
     };
-    belfry_domain::hex(&Sha256::digest(hashed_text))
+    belfry_domain::hex(&sha256(hashed_text))
 }
 
 /// Returns a web push subscription's endpoint URL, or `None` if the text is not a subscription.

@@ -2,8 +2,7 @@
 //! behave the same.
 
 use belfry_domain::device::{DeviceStatus, applies_to_registration};
-use belfry_domain::{UnixMs, hex};
-use sha2::{Digest, Sha256};
+use belfry_domain::{UnixMs, hex, sha256_of_parts};
 
 use crate::ports::recipients::{DeadToken, DeadTokensPage, Device, DeviceToken, MAX_PREVIOUS_TOKENS, NewDevice};
 
@@ -133,14 +132,8 @@ pub fn dead_tokens_start_key(since: UnixMs, after: Option<&str>) -> String {
 /// Hashes `parts` to 16 bytes. Each part is length-prefixed, so that adjacent parts cannot run together.
 #[must_use]
 pub fn hash_parts(parts: &[&str]) -> [u8; 16] {
-    let mut hasher = Sha256::new();
-    for part in parts {
-        hasher.update((part.len() as u64).to_be_bytes());
-        hasher.update(part);
-    }
-    let mut truncated = [0; 16];
-    truncated.copy_from_slice(&hasher.finalize()[..16]);
-    truncated
+    let digest = sha256_of_parts(&[], parts.iter().map(|part| part.as_bytes()));
+    std::array::from_fn(|index| digest[index])
 }
 
 /// Builds a page of dead tokens from entries that are sorted and paired with their sort keys.

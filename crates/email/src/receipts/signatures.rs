@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use belfry_core::crypto::constant_time_eq;
 use belfry_core::crypto::webhook_signing::{HMAC_PREFIX, SigningKey};
 use belfry_core::ports::callback::Callback;
 use belfry_core::ports::mail_receipts::{MailReceiptError, SingleUseSignature};
 use belfry_core::text::strip_bom;
-use belfry_domain::{UnixMs, hex};
+use belfry_domain::{UnixMs, hex, sha256};
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use secrecy::ExposeSecret as _;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use sha2::{Digest as _, Sha256};
 use x509_cert::der::Decode as _;
 use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
@@ -35,11 +35,6 @@ fn required_header<'a>(callback: &'a Callback<'_>, name: &str) -> Result<&'a str
 
 fn ensure_verified(is_valid: bool) -> Result<(), MailReceiptError> {
     is_valid.then_some(()).ok_or(MailReceiptError::Unverified)
-}
-
-/// Compares in constant time, so timing does not reveal where the values differ.
-fn constant_time_eq(left: impl AsRef<[u8]>, right: impl AsRef<[u8]>) -> bool {
-    Sha256::digest(left).iter().zip(Sha256::digest(right)).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
 }
 
 /// Parses a Unix timestamp in seconds and rejects it unless it is within `max_age` of now.
@@ -145,7 +140,7 @@ impl MailgunVerifier {
             expected.any(|expected| provided_signatures.iter().any(|signature| constant_time_eq(&expected, signature))),
         )?;
         let event: Value = payload.event.and_then(|event| event.get().parse().ok()).unwrap_or_default();
-        let content_hash = hex(&Sha256::digest(event.to_string())[..16]);
+        let content_hash = hex(&sha256(event.to_string())[..16]);
         Ok(SingleUseSignature { token, content_hash, expires_at: signed_at.plus(MAX_MAILGUN_SIGNATURE_AGE) })
     }
 }

@@ -10,12 +10,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::{Clock, MonotonicTime};
-use belfry_domain::UnixMs;
+use belfry_domain::{UnixMs, sha256};
 use belfry_provider_kit::jwt::{self, JwtSigningError, SigningKey};
 use belfry_provider_kit::pem::parse_p256_key;
 use http::HeaderValue;
 use ring::signature::EcdsaKeyPair;
-use sha2::{Digest as _, Sha256};
 
 /// Age at which a token is renewed. Apple requires renewal after 20 to 60 minutes.
 pub const RENEWAL_AGE: Duration = Duration::from_secs(40 * 60);
@@ -49,7 +48,7 @@ impl JwtSigner {
     /// A message that describes the problem and what is expected. It never contains key material.
     pub fn from_pem(pem: &str) -> Result<Self, String> {
         let (key_pair, der) = parse_p256_key(pem)?;
-        Ok(Self { key_pair, fingerprint: Sha256::digest(der.secret_pkcs8_der()).into() })
+        Ok(Self { key_pair, fingerprint: sha256(der.secret_pkcs8_der()) })
     }
 
     /// Returns a hash that identifies the key without revealing it.

@@ -1,6 +1,7 @@
 //! "Seen" receipts: the recipient's device reports that it displayed a message. It authenticates with a token from the
 //! payload, so no API key ever reaches a device.
 
+use belfry_core::crypto::constant_time_eq;
 use belfry_core::ports::StoreError;
 use belfry_domain::delivery::StateName;
 use belfry_domain::step::StepError;
@@ -45,7 +46,7 @@ impl DeliveryService {
     /// [`StoreError`]: retrying completes the operation.
     pub async fn record_seen(&self, id: DeliveryId, token: &str) -> Result<SeenResult, StoreError> {
         // Check before reading the store, so that guessing reveals nothing, not even through timing.
-        if !constant_time_eq(token.as_bytes(), self.seen_token(id).as_bytes()) {
+        if !constant_time_eq(token, self.seen_token(id)) {
             return Ok(SeenResult::NotFound);
         }
         let Some(delivery) = self.load_delivery(id).await? else { return Ok(SeenResult::NotFound) };
@@ -58,9 +59,4 @@ impl DeliveryService {
             TransitionOutcome::NotFound => SeenResult::NotFound,
         })
     }
-}
-
-/// Compares in constant time, so that timing does not reveal where the inputs differ.
-fn constant_time_eq(left: &[u8], right: &[u8]) -> bool {
-    left.len() == right.len() && left.iter().zip(right).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
 }

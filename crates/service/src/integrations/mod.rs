@@ -16,9 +16,8 @@ use std::time::Duration;
 use belfry_core::policy::integrations::Destination;
 use belfry_core::ports::StoreError;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{ChannelKind, hex};
+use belfry_domain::{ChannelKind, hex, sha256};
 use serde_json::{Map, Value, json};
-use sha2::{Digest as _, Sha256};
 
 use self::dedup_window::DedupWindows;
 use crate::accept::canonical::fingerprint;
@@ -215,7 +214,7 @@ impl IntegrationService {
 fn content_hashes_json(content: &Map<String, Value>) -> String {
     let hash_part = |name: &str| {
         let part = content.get(name)?.to_string();
-        Some((name.to_owned(), Value::from(hex(&Sha256::digest(part)))))
+        Some((name.to_owned(), Value::from(hex(&sha256(part)))))
     };
     Value::Object(["subject", "text", "html", "attachments"].into_iter().filter_map(hash_part).collect()).to_string()
 }

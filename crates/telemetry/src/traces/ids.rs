@@ -1,13 +1,12 @@
 //! Trace and span ids are derived by hashing, like all other ids, so a node can link to a span that another node
 //! created days ago without anything being stored.
 
-use belfry_domain::{DeliveryId, NotificationId};
+use belfry_domain::{DeliveryId, NotificationId, sha256};
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
-use sha2::{Digest, Sha256};
 
 /// Derives the root span of a new trace from `parts`.
 pub fn derive_root(parts: &[&[u8]]) -> SpanContext {
-    let hash = parts.iter().fold(Sha256::new(), |hash, part| hash.chain_update(part)).finalize();
+    let hash = sha256(parts.concat());
     let trace_id = TraceId::from_bytes(std::array::from_fn(|index| hash[index]));
     sampled_context(trace_id, SpanId::from_bytes(std::array::from_fn(|index| hash[16 + index])))
 }

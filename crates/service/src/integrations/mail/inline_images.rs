@@ -5,9 +5,8 @@ use std::ops::Range;
 
 use belfry_core::message::mail::is_content_id;
 use belfry_core::policy::integrations::SmtpRules;
-use belfry_domain::hex;
+use belfry_domain::{hex, sha256};
 use percent_encoding::percent_decode_str;
-use sha2::{Digest as _, Sha256};
 
 const SCHEME: &str = "cid:";
 
@@ -44,7 +43,7 @@ impl<'h> InlineImages<'h> {
         if is_content_id(id) && (is_legacy_id || !self.legacy_format) {
             return Some(id.to_owned());
         }
-        let replacement = format!("{}@belfry", hex(&Sha256::digest(id)[..12]));
+        let replacement = format!("{}@belfry", hex(&sha256(id)[..12]));
         self.replacements.extend(ranges?.into_iter().map(|range| (range, replacement.clone())));
         Some(replacement)
     }
