@@ -72,6 +72,12 @@ impl Intake {
 }
 
 impl StoredRecipients {
+    /// Uses one recipient that need not be stored, such as a sample for validation.
+    #[must_use]
+    pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
+        Self([(id.to_owned(), recipient)].into())
+    }
+
     /// Returns a stored recipient's time zone.
     pub(crate) fn recipient_time_zone(&self, recipient: &str) -> Option<&str> {
         self.0.get(recipient)?.profile.time_zone.as_deref()

@@ -8,10 +8,9 @@ use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
-use belfry_domain::{ChannelKind, Key, UnixMs};
+use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::canonical::fingerprint;
-use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::request::caller::Caller;
@@ -26,13 +25,6 @@ use super::request::TriggerRequest;
 use crate::WorkflowService;
 use crate::lists::List;
 use crate::records::{Change, Index, Result, Tracked};
-use crate::runs::sends::{StepRequest, item_json};
-
-/// The recipient for whom a trigger's templates are rendered as a check. Nothing is sent to them.
-const SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567"}"#;
-/// The same for a step that names a push channel.
-const SAMPLE_DEVICES: &str = r#"{"devices":[{"kind":"apns","token":"740f4707bebcf74f9b7c25d48e335894"},
-    {"kind":"fcm","token":"sample"},{"kind":"expo","token":"ExponentPushToken[sample]"}],"recipient":"sample"}"#;
 
 /// How a trigger arrived.
 #[derive(Clone, Debug)]
@@ -218,20 +210,7 @@ impl WorkflowService {
         let context = RequestContext { caller, recipients: &recipients, brands: &brands, templates };
         let mut problems = Vec::new();
         for possible in sends {
-            let items = possible.send.follows_batch.then(|| (format!("[{}]", item_json(content, now)), 1));
-            let validate_for = |to: &str| {
-                let request = StepRequest { content, send: possible.send, to: to.to_owned(), items: items.clone() };
-                request.validate_with(|node| self.deps.intake.validate(context, node), Vec::as_slice)
-            };
-            let mut step_problems = validate_for(SAMPLE_RECIPIENT);
-            if step_problems.iter().all(is_missing_address)
-                && possible.send.channel_kinds().iter().any(|channel| ChannelKind::PUSH.contains(channel))
-            {
-                // Other problems may concern kinds of device that no recipient has.
-                step_problems = validate_for(SAMPLE_DEVICES);
-                step_problems.retain(|problem| problem.pointer.starts_with("/data"));
-            }
-            for problem in step_problems.into_iter().filter(|problem| !is_missing_address(problem)) {
+            for problem in self.check_send(context, content, possible.send) {
                 problems.push(match content.program {
                     Program::Workflow { .. } => problem_in_step(problem, possible.name, possible.send.follows_batch),
                     Program::Notification(_) => problem,

@@ -8,6 +8,7 @@ mod expiry;
 mod fan_out;
 pub(crate) mod record;
 mod request;
+mod send_check;
 mod status;
 
 pub use accept::{TriggerArrival, TriggerOutcome, TriggerReceipt};

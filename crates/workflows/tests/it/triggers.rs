@@ -110,6 +110,23 @@ async fn the_data_is_checked_against_push_steps_and_steps_after_a_batch() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_data_is_checked_on_every_channel() {
+    let target = TriggerTarget::Workflow(WORKFLOW);
+    let body = |data| json!({"to": {"recipients": ["ann"]}, "data": data});
+    let (incomplete, complete) =
+        (body(json!({"title": "Plan", "text": "Hi"})), body(json!({"author": "Bob", "title": "Plan", "text": "Hi"})));
+    for channel in ["email", "sms", "inbox", "apns", "fcm", "web_push", "expo", "chat"] {
+        let h = Harness::new(&[send("alert", channel, "comment")]).await;
+        let TriggerOutcome::Refused(problems) = h.submit("k", target, &incomplete).await else {
+            panic!("{channel} accepted data without an author");
+        };
+        assert!(problems[0].pointer == "/data/author" && problems[0].detail.contains("step `alert`"), "{problems:?}");
+        let outcome = h.submit("k", target, &complete).await;
+        assert!(matches!(outcome, TriggerOutcome::Created(_)), "{channel}: {outcome:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_topic_notification_reaches_those_who_have_an_address() {
     let h = in_app().await;
     h.subscribe("doc", ["ann", "unknown"]).await;

@@ -1,0 +1,87 @@
+//! Checks a trigger's data against a `send` step, by rendering the step for a sample recipient on every channel that it
+//! can use. Nothing is sent.
+
+use std::collections::BTreeSet;
+
+use belfry_core::message::Address;
+use belfry_core::policy::Policy;
+use belfry_core::ports::recipients::{Device, DeviceToken, Recipient};
+use belfry_domain::device::DeviceStatus;
+use belfry_domain::workflow::SendStep;
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_service::accept::channels::is_missing_address;
+use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_service::request::fields::FieldProblem;
+
+use super::record::TriggerContent;
+use crate::WorkflowService;
+use crate::runs::sends::{StepRequest, item_json};
+
+/// A recipient with addresses on the [`BASIC_CHANNELS`].
+const BASIC_SAMPLE: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567"}"#;
+const BASIC_CHANNELS: [ChannelKind; 3] = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Inbox];
+/// A recipient with addresses on all channels, given the devices of [`stored_sample`].
+const FULL_SAMPLE: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567",
+    "webhook":"https://example.com/","chat":"sample"}"#;
+
+impl WorkflowService {
+    /// Returns the problems that runs would have with the step's notification.
+    pub(super) fn check_send(
+        &self,
+        context: RequestContext<'_>,
+        content: &TriggerContent,
+        send: &SendStep,
+    ) -> Vec<FieldProblem> {
+        let intake = &self.deps.intake;
+        let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
+        let request = StepRequest { content, send, to: BASIC_SAMPLE.to_owned(), items: items.clone() };
+        let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
+        problems.retain(|problem| !is_missing_address(problem));
+        let policy = (intake.deps().policy)();
+        let channels = remaining_channels(send, &policy);
+        // Inline content has no data.
+        if !problems.is_empty() || channels.is_empty() || send.template.is_empty() {
+            return problems;
+        }
+        let channels = channels.into_iter().map(|channel| channel.name().to_owned()).collect();
+        let (send, recipients) = (SendStep { channels, ..send.clone() }, stored_sample());
+        let context = RequestContext { recipients: &recipients, ..context };
+        let request = StepRequest { content, send: &send, to: FULL_SAMPLE.to_owned(), items };
+        let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
+        // Other problems may concern channels on which no recipient has an address.
+        problems.retain(|problem| problem.timed_out || problem.pointer.starts_with("/data"));
+        problems
+    }
+}
+
+/// Returns the channels that the step can use, apart from those that it uses for the [`BASIC_SAMPLE`].
+fn remaining_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind> {
+    let is_basic = |channel: &ChannelKind| BASIC_CHANNELS.contains(channel);
+    if !send.channels.is_empty() {
+        return send.channel_kinds().into_iter().filter(|channel| !is_basic(channel)).collect();
+    }
+    let Some(class) = policy.classes.get(&send.class) else { return BTreeSet::new() };
+    if let Some(escalation) = &policy.admission_rules(&class.name).escalation {
+        return escalation.channels().filter(|channel| !is_basic(channel)).collect();
+    }
+    // A notification uses the first of its class's channels on which the recipient has an address.
+    let used = class.channels.iter().copied().find(is_basic);
+    class.channels.iter().copied().filter(|channel| Some(*channel) != used).collect()
+}
+
+/// Returns the sample recipient with one device of each kind. They count as stored, because a device in the request is
+/// refused, and nothing is rendered, if no provider serves its app.
+fn stored_sample() -> StoredRecipients {
+    let to_device = |kind: ChannelKind| Device {
+        id: kind.name().to_owned(),
+        kind,
+        app: None,
+        environment: None,
+        token: DeviceToken { token: Address("sample".to_owned()), hash: String::new(), mask: String::new() },
+        registered_at: UnixMs(0),
+        status: DeviceStatus::Live,
+        previous_tokens: Vec::new(),
+    };
+    let devices = ChannelKind::PUSH.into_iter().map(to_device).collect();
+    StoredRecipients::with_recipient("sample", Recipient { devices, ..Recipient::default() })
+}
