@@ -114,6 +114,10 @@ impl DeliveryAction {
     /// # Errors
     /// The id is invalid, the delivery cannot be fetched, or the server is unavailable.
     async fn prepare(context: &CommandContext, args: &DeliveryActionArgs) -> anyhow::Result<Self> {
+        if args.id.starts_with("run_") {
+            let message = "this is a workflow's run; use `belfry workflows redrive` or `belfry workflows discard`";
+            return Err(CommandError::new(Exit::Usage, message).into());
+        }
         if args.id.parse::<belfry_domain::DeliveryId>().is_err() {
             return Err(CommandError::new(Exit::Usage, "expected a delivery id: dlv_ followed by 24 hex digits").into());
         }

@@ -95,6 +95,8 @@ pub async fn fetch_notification(client: &Client, id: &str) -> Result<ApiResponse
         format!("/v1/notifications/{id}")
     } else if id.parse::<belfry_domain::DeliveryId>().is_ok() {
         format!("/v1/deliveries/{id}")
+    } else if id.starts_with("trg_") || id.starts_with("run_") {
+        return Err(CommandError::new(Exit::Usage, "this is a workflow's trigger or run; use `belfry explain`"));
     } else {
         let message = "expected an id: ntf_ (notification) or dlv_ (delivery) followed by 24 hex digits; use `belfry find` \
              to look one up";

@@ -85,6 +85,10 @@ pub async fn run(context: &CommandContext, args: &CancelArgs) -> anyhow::Result<
 }
 
 async fn cancel_one(context: &CommandContext, args: &CancelArgs, client: &Client, id: &str) -> anyhow::Result<Exit> {
+    if id.starts_with("trg_") || id.starts_with("run_") {
+        let message = "this is a workflow's trigger or run; use `belfry workflows cancel` with its cancel key";
+        return Err(CommandError::new(Exit::Usage, message).into());
+    }
     if id.parse::<belfry_domain::NotificationId>().is_err() {
         return Err(CommandError::new(Exit::Usage, "expected a notification id: ntf_ followed by 24 hex digits").into());
     }

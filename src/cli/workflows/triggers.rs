@@ -193,7 +193,7 @@ pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs
 
 fn describe_cancellation(counts: &CancelCounts) -> String {
     if counts.triggers == 0 {
-        return "No trigger of this workflow has this cancel key; nothing was cancelled.\n".into();
+        return "Nothing was cancelled: the workflow is unknown, or none of its triggers has this cancel key.\n".into();
     }
     let mut text = format!(
         "{} matched: {} cancelled, {} removed from open batches.\n",

@@ -140,7 +140,11 @@ fn failed_runs_are_redriven_and_discarded() {
             (failed["redrives"] == redrive_count).then(|| failed["id"].as_str().unwrap().to_owned())
         })
     };
-    wait_for_failure(0);
+    let id = wait_for_failure(0);
+    for (command, hint) in [("status", "explain"), ("cancel", "workflows cancel"), ("redrive", "workflows redrive")] {
+        let output = run(dir, &[command, id.as_str()], &[]);
+        assert!(output.code == 2 && output.stderr.contains(&format!("`belfry {hint}`")), "{output:?}");
+    }
     assert!(belfry(dir, "dead-letters list").contains("workflows runs --failed"));
     assert_eq!(belfry(dir, "workflows redrive --workflow broken"), "1 run redriven.\n");
     assert_eq!(belfry(dir, &format!("workflows discard {}", wait_for_failure(1))), "1 run discarded.\n");

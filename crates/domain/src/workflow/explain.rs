@@ -38,7 +38,7 @@ pub fn explain_run(
             let record = run.records.get(usize::from(index - run.first_step));
             let (outcome, text) = match record {
                 Some(record) => explainer.recorded(index, step, record.outcome, record.at),
-                None => explainer.unrecorded(index),
+                None => explainer.unrecorded(index, step),
             };
             Some(StepExplanation {
                 step: index,
@@ -108,10 +108,10 @@ impl Explainer<'_> {
         (outcome.name(), text)
     }
 
-    fn unrecorded(&self, index: u8) -> Explanation {
+    fn unrecorded(&self, index: u8, step: &Step) -> Explanation {
         let is_next = index == self.run.next_step() && self.run.batch().is_none();
         match self.run.status {
-            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next => self.failure(error, at),
+            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next => self.failure(step, error, at),
             RunStatus::Ended { end: RunEnd::Cancelled, at } => {
                 ("not_reached", format!("not reached: the run was cancelled at {}", self.time(at)))
             }
@@ -120,8 +120,17 @@ impl Explainer<'_> {
         }
     }
 
-    fn failure(&self, error: RunError, at: UnixMs) -> Explanation {
-        ("failed", format!("failed at {}: {}", self.time(at), error.description()))
+    /// Describes an error. If an expression caused it, also quotes the step's expressions.
+    fn failure(&self, step: &Step, error: RunError, at: UnixMs) -> Explanation {
+        let text = format!("failed at {}: {}", self.time(at), error.description());
+        let expressions = step.conditions().chain(step.text_template().map(|(_, template)| template));
+        let quoted: Vec<String> = expressions.map(|expression| format!("`{expression}`")).collect();
+        let is_in_expression =
+            matches!(error, RunError::MissingValue | RunError::InvalidValue | RunError::TooExpensive);
+        if is_in_expression && !quoted.is_empty() {
+            return ("failed", format!("{text} (in {})", quoted.join(" or ")));
+        }
+        ("failed", text)
     }
 
     fn send(&self, index: u8, progress: SendProgress, accepted_at: UnixMs) -> String {
@@ -159,7 +168,7 @@ impl Explainer<'_> {
             RunStatus::Ended { end: RunEnd::Dropped(cause), .. } => {
                 ("dropped", format!("dropped from the batch: {}", self.reason(cause, step.conditions().last(), "true")))
             }
-            RunStatus::Ended { end: RunEnd::Failed(error), at } => self.failure(error, at),
+            RunStatus::Ended { end: RunEnd::Failed(error), at } => self.failure(step, error, at),
             RunStatus::Ended { at, .. } => ("cancelled", format!("left the batch: cancelled at {}", self.time(at))),
             _ => ("waiting", format!("waits in a batch that closes at {}", self.time(closes_at))),
         }

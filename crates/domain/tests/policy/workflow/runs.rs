@@ -129,6 +129,8 @@ fn an_item_that_fails_at_the_close_opens_another_batch_when_redriven() {
     let decision = decide_item(&workflow, 0, &run, &FakeEvaluator);
     run.leave_batch(decision, minutes(1));
     assert_eq!(run.end(), Some(RunEnd::Failed(RunError::MissingValue)));
+    let expected = "b failed at 10:01: an expression uses a value that is missing (in `broken`)";
+    assert_eq!(sentences(&workflow, &run), [expected, "mail not reached"]);
     assert!(run.redrive(minutes(2)));
     assert_ne!(join_of(&workflow, &mut run, &facts()).new_batch, first_batch);
 }
