@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeRequest};
 use belfry_core::ports::history::{HistoryRow, LiveState, RowVersion};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
+use belfry_domain::notification::Tombstone;
 use belfry_domain::{NotificationId, UnixMs};
 
 use crate::breaker::Need;
@@ -79,6 +80,10 @@ impl RetentionStore for ArchiveView {
             }
         }
         Ok(purge)
+    }
+
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.store.live.tombstone_unused_ids(batch).await
     }
 
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {

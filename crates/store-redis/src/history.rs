@@ -126,7 +126,7 @@ impl RedisStore {
         Ok(MovableBatch { records, has_more: replies::parse_i64(&has_more)? == 1 })
     }
 
-    async fn write_tombstones(&self, operation: &str, batch: Vec<RebuiltTombstone>) -> Result<Vec<bool>> {
+    pub(super) async fn write_tombstones(&self, operation: &str, batch: Vec<RebuiltTombstone>) -> Result<Vec<bool>> {
         let to_item = |rebuilt: &RebuiltTombstone| -> Result<Item> {
             Ok((rebuilt.tombstone.id, vec![codec::encode_tombstone(&rebuilt.tombstone, rebuilt.moved_revision)?]))
         };

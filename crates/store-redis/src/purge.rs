@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::{PurgeCounts, PurgeRequest};
+use belfry_core::ports::history::RebuiltTombstone;
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
 use belfry_domain::NotificationId;
+use belfry_domain::notification::Tombstone;
 
 use crate::client::WaitFor;
 use crate::codec::{Result, corrupt, decode_key};
@@ -21,6 +23,11 @@ impl RetentionStore for RedisStore {
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> Result<PartialPurge> {
         self.ensure_clock_in_sync()?;
         self.purge_all_shards(request, Some(lease)).await
+    }
+
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
+        let to_rebuilt = |tombstone| RebuiltTombstone { tombstone, moved_revision: None, position: 0 };
+        self.write_tombstones("unused", batch.into_iter().map(to_rebuilt).collect()).await.map(drop)
     }
 
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use belfry_core::ports::deliveries::{PurgeCounts, PurgeRequest};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
 use belfry_domain::delivery::StateName;
-use belfry_domain::notification::NotificationRecord;
+use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{NotificationId, State, UnixMs};
 use rusqlite::params;
 
@@ -51,6 +51,12 @@ impl<S: SqliteExecutor> RetentionStore for EmbeddedStore<S> {
             .write(OnDisk, move |db, now| {
                 batch.iter().map(|snapshot| db.tombstone_if_unchanged(*snapshot, now)).collect()
             })
+            .await
+    }
+
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> StoreResult<()> {
+        self.executor
+            .write(OnDisk, move |db, now| batch.iter().try_for_each(|tombstone| db.tombstone_if_unused(tombstone, now)))
             .await
     }
 }

@@ -3,6 +3,7 @@
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{Key, UnixMs};
@@ -12,7 +13,6 @@ use crate::WorkflowService;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page};
 use crate::records::{Change, Index, Result};
 use crate::runs::RunView;
-use crate::runs::record::Run;
 use crate::triggers::MAX_CANCELLED_RECIPIENTS;
 use crate::triggers::record::{Phase, TriggerContent, TriggerState, content_key};
 
@@ -154,7 +154,7 @@ impl WorkflowService {
 
 #[async_trait]
 impl RunEraser for WorkflowService {
-    async fn erase_runs(&self, owner: &Owner, recipient: &str) -> Result<bool> {
+    async fn erase_runs(&self, owner: &Owner, recipient: &str, retention: &dyn RetentionStore) -> Result<bool> {
         // Triggers go first, so that none of them creates a run afterwards.
         let list = List::triggers_of_person(owner, recipient);
         let triggers = self.records.list(list, None, MAX_PAGE_SIZE).await?;
@@ -168,9 +168,6 @@ impl RunEraser for WorkflowService {
         if !self.erase_from_fan_outs(owner, recipient).await? {
             return Ok(false);
         }
-        let page = self.records.list(List::runs_of_recipient(owner, recipient), None, MAX_PAGE_SIZE).await?;
-        let records = self.records.get_all::<Run>(page.items).await?;
-        let deletions: Vec<Change> = self.activate(records).await?.iter().map(|run| run.deletion()).collect();
-        Ok(self.records.commit_all(deletions).await? && page.next_cursor.is_none())
+        self.erase_page_of_runs(owner, recipient, retention).await
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_domain::NotificationId;
-use belfry_domain::notification::NotificationRecord;
+use belfry_domain::notification::{NotificationRecord, Tombstone};
 
 use super::StoreError;
 use super::deliveries::{PurgeCounts, PurgeRequest};
@@ -43,4 +43,9 @@ pub trait RetentionStore: Send + Sync + 'static {
     /// age, leaving a tombstone for each whose deduplication window is open. Skips a record that changed since it was
     /// read, or has a delivery waiting or being sent. Returns, in order, whether each is now gone. Durable on return.
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>, StoreError>;
+
+    /// Writes each of up to [`MAX_BATCH_ITEMS`](super::deliveries::MAX_BATCH_ITEMS) tombstones whose id has neither a
+    /// record nor a tombstone, so that no notification can be accepted under that id until it expires. Skips one that
+    /// has already expired. Durable on return.
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<(), StoreError>;
 }

@@ -11,6 +11,7 @@ use belfry_domain::{Key, UnixMs};
 
 use super::StoreError;
 use super::deliveries::Owner;
+use super::retention::RetentionStore;
 
 /// Maximum number of transactions, keys, list entries or due records per queue in one call.
 pub const MAX_RECORDS_PER_CALL: usize = 256;
@@ -175,6 +176,12 @@ pub trait WorkflowStore: Send + Sync + 'static {
 /// Lets an erasure reach workflow runs, which the service crate cannot read.
 #[async_trait]
 pub trait RunEraser: Send + Sync + 'static {
-    /// Erases a bounded part of a recipient's runs and triggers, and returns whether nothing is left.
-    async fn erase_runs(&self, owner: &Owner, recipient: &str) -> Result<bool, StoreError>;
+    /// Erases a bounded part of a recipient's runs and triggers, and returns whether nothing is left. From then on
+    /// the runs create no notification, even if a worker is in the middle of a step.
+    async fn erase_runs(
+        &self,
+        owner: &Owner,
+        recipient: &str,
+        retention: &dyn RetentionStore,
+    ) -> Result<bool, StoreError>;
 }

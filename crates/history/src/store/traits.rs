@@ -193,6 +193,10 @@ impl RetentionStore for CombinedStore {
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {
         self.erase_records(batch).await
     }
+
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.live.tombstone_unused_ids(batch).await
+    }
 }
 
 #[async_trait]

@@ -1,11 +1,14 @@
--- Erases moved records, or writes tombstones that the server has lost. Records and ordinary tombstones stay.
--- KEYS[2..]: the notifications. ARGV[6]: 'erase' to replace moved tombstones only, or 'rebuild'. ARGV[7]: now, capped
--- as in purge.lua. ARGV[8]: a position that later records must exceed. ARGV[9..]: one tombstone per item.
+-- Erases moved records, writes tombstones that the server has lost, or blocks unused ids. Records and ordinary
+-- tombstones stay.
+-- KEYS[2..]: the notifications. ARGV[6]: 'erase' to replace moved tombstones only, 'unused' to replace none, or
+-- 'rebuild'. ARGV[7]: now, capped as in purge.lua. ARGV[8]: a position that later records must exceed. ARGV[9..]: one
+-- tombstone per item.
 -- Returns per item 0 if the record exists, else 1.
 local answers, at = {}, math.min(tonumber(ARGV[7]), clock())
 
 local function write_tombstone(nid, tombstone)
   local stored = call('HGET', tombstone_key(nid, buckets), nid)
+  if stored and ARGV[6] == 'unused' then return end
   -- The id of an expired tombstone may have been used again.
   if stored and ARGV[6] == 'rebuild' and read_u48(stored, ${tombstone.REMEMBERED_UNTIL}) <= at then stored = false end
   local old, new = moved_revision(stored), moved_revision(tombstone)

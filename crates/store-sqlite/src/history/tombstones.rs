@@ -62,6 +62,12 @@ impl SqliteCore {
         Ok(true)
     }
 
+    pub(crate) fn tombstone_if_unused(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
+        let id = tombstone.id;
+        let is_unused = self.reads().notification_seq(id)?.is_none() && self.reads().tombstone(id)?.is_none();
+        if is_unused && tombstone.dedup_until > now { self.put_tombstone(tombstone, None) } else { Ok(()) }
+    }
+
     fn put_erased(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
         if tombstone.dedup_until > now {
             self.put_tombstone(tombstone, None)

@@ -2,6 +2,7 @@
 
 mod dead_letters;
 mod encoding;
+mod erasure;
 pub(crate) mod events;
 mod progress;
 pub(crate) mod record;

@@ -105,7 +105,7 @@ async fn the_end_of_a_run_waits_for_each_sink_of_its_owner_and_one_node_publishe
     h.service.remove_run_events(vec![key]).await.unwrap();
     assert_eq!(h.service.fetch_run_events("a", "two").await.unwrap().lag, 0);
 
-    assert!(h.service.erase_runs(&owner(), "ann").await.unwrap());
+    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
     let after_erasure = h.service.fetch_run_events("b", "one").await.unwrap().events.remove(0).1;
     assert!(after_erasure.id == event.id && !after_erasure.body.contains("ann"));
     h.pass(400 * DAY).await;

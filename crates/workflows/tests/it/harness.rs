@@ -34,6 +34,7 @@ use belfry_workflows::triggers::{
 };
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 /// The name under which [`Harness::define`] stores its workflow.
@@ -69,6 +70,50 @@ impl TelemetrySink for AcceptedIds {
     }
 }
 
+/// Holds back the reply to one chosen store call, so that a test can act while the caller is stalled.
+#[derive(Default)]
+pub struct Stall {
+    /// The number of calls up to and including the chosen one; 0 if none is chosen.
+    remaining_calls: AtomicU64,
+    reached: Notify,
+    released: Notify,
+}
+
+impl Stall {
+    async fn after_call(&self) {
+        let remaining = self.remaining_calls.load(Ordering::SeqCst);
+        self.remaining_calls.store(remaining.saturating_sub(1), Ordering::SeqCst);
+        if remaining == 1 {
+            self.reached.notify_one();
+            self.released.notified().await;
+        }
+    }
+
+    /// Runs `work`, and runs `meanwhile` after the store has handled its commit or list call with this number, from 1.
+    /// Returns `None` if `work` makes fewer calls.
+    pub async fn interrupt<T>(
+        &self,
+        work: impl Future<Output = ()>,
+        call_number: u64,
+        meanwhile: impl Future<Output = T>,
+    ) -> Option<T> {
+        self.remaining_calls.store(call_number, Ordering::SeqCst);
+        let mut work = Box::pin(work);
+        tokio::select! {
+            biased;
+            () = &mut work => {
+                self.remaining_calls.store(0, Ordering::SeqCst);
+                return None;
+            }
+            () = self.reached.notified() => {}
+        }
+        let result = meanwhile.await;
+        self.released.notify_one();
+        work.await;
+        Some(result)
+    }
+}
+
 /// Fails one chosen commit, which loses what a crash at that point would.
 pub struct FailingStore {
     inner: Arc<InlineStore>,
@@ -77,6 +122,7 @@ pub struct FailingStore {
     pub failure: Mutex<Option<(u64, bool)>>,
     /// Whether a commit first yields, so that other work can happen between a worker's reads and its writes.
     pub is_slow: AtomicBool,
+    pub stall: Stall,
 }
 
 #[async_trait]
@@ -88,7 +134,9 @@ impl WorkflowStore for FailingStore {
         let number = self.commit_count.fetch_add(1, Ordering::SeqCst) + 1;
         let failure = *self.failure.lock().unwrap();
         let Some((_, is_applied)) = failure.filter(|(failing_number, _)| *failing_number == number) else {
-            return self.inner.commit_records(transactions).await;
+            let results = self.inner.commit_records(transactions).await;
+            self.stall.after_call().await;
+            return results;
         };
         if is_applied {
             self.inner.commit_records(transactions).await?;
@@ -110,7 +158,9 @@ impl WorkflowStore for FailingStore {
     }
 
     async fn list_records(&self, query: ListQuery) -> Result<Vec<ListEntry>, StoreError> {
-        self.inner.list_records(query).await
+        let entries = self.inner.list_records(query).await;
+        self.stall.after_call().await;
+        entries
     }
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError> {
@@ -176,6 +226,7 @@ impl Harness {
             commit_count: AtomicU64::new(0),
             failure: Mutex::new(None),
             is_slow: AtomicBool::new(false),
+            stall: Stall::default(),
         });
         let intake = Arc::new(Intake::new(intake_deps, &[7; 32]));
         let service = WorkflowService::new(WorkflowDeps {

@@ -48,7 +48,7 @@ async fn erasure_removes_what_an_export_shows_and_spares_other_recipients() {
     let exported = h.service.export_runs(&owner(), "ann", None).await.unwrap().items;
     assert!(exported.len() == 2 && exported[0].data.contains("own") && exported[1].data.contains("shared"));
 
-    assert!(h.service.erase_runs(&owner(), "ann").await.unwrap());
+    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
     h.pass(10 * MINUTE).await;
     assert!(h.service.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
     assert_eq!(h.batch_titles().await, [["shared"]]);
@@ -71,7 +71,7 @@ async fn an_erased_person_gets_nothing_from_a_waiting_run_or_an_unfinished_fan_o
     assert_eq!((export.runs.len(), export.triggers.len(), export.next), (1, 1, None));
     assert!(export.runs[0].run.trigger == waiting && export.triggers[0].id == by_ann && export.triggers[0].is_actor);
 
-    assert!(h.service.erase_runs(&owner(), "ann").await.unwrap());
+    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
     for _ in 0..2 {
         h.pass(2 * MINUTE).await;
     }

@@ -5,6 +5,7 @@
 mod batches;
 mod cancellation;
 mod crashes;
+mod erasure;
 mod events;
 mod fan_out;
 mod harness;

@@ -74,6 +74,10 @@ impl RetentionStore for FaultyStore {
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {
         self.with_faults(self.inner.tombstone_records(batch)).await
     }
+
+    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.with_faults(self.inner.tombstone_unused_ids(batch)).await
+    }
 }
 
 #[async_trait]

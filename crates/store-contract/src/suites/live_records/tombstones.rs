@@ -1,5 +1,6 @@
 //! The lifetime of moved tombstones, erasing them and rebuilding them.
 
+use belfry_core::ports::deliveries::AcceptResult;
 use belfry_core::ports::history::{LiveState, MovedTombstone, RebuiltTombstone, WholeRecord};
 use belfry_domain::notification::Tombstone;
 use belfry_domain::{State, UnixMs};
@@ -14,6 +15,7 @@ on_every_store!(
     a_moved_tombstone_lasts_until_its_record_expires,
     an_erased_record_cannot_be_restored_or_rebuilt,
     erasing_changes_only_moved_tombstones,
+    only_unused_ids_are_tombstoned_and_then_accept_nothing,
     rebuilding_never_lowers_a_revision_or_replaces_a_record,
     rebuilding_replaces_an_expired_tombstone,
     records_accepted_after_a_rebuild_get_higher_positions,
@@ -60,6 +62,23 @@ async fn an_erased_record_cannot_be_restored_or_rebuilt(h: Harness) {
     assert!(!h.try_replace_with_moved(&whole).await);
     assert!(rebuild(&h, &tombstone_of(&whole).tombstone, Some(99), whole.position).await);
     assert_eq!(state_of(&h, "k").await, LiveState::Deleted(erased));
+}
+
+async fn only_unused_ids_are_tombstoned_and_then_accept_nothing(h: Harness) {
+    let whole = moved_record(&h, "moved").await;
+    h.create(intent(&h, "live")).await;
+    let unused = tombstone_for(&h, "unused", DEDUP_WINDOW_MS);
+    let others = [("moved", DEDUP_WINDOW_MS), ("live", DEDUP_WINDOW_MS), ("expired", -DEDUP_WINDOW_MS)];
+    let mut batch = vec![unused.clone()];
+    batch.extend(others.map(|(key, lifetime_ms)| tombstone_for(&h, key, lifetime_ms)));
+    // The second call simulates a retry after a lost reply.
+    for _ in 0..2 {
+        h.store.tombstone_unused_ids(batch.clone()).await.unwrap();
+    }
+    assert_eq!(state_of(&h, "moved").await, LiveState::Moved(tombstone_of(&whole)));
+    assert!(matches!(state_of(&h, "live").await, LiveState::Record(_)));
+    assert_eq!(state_of(&h, "expired").await, LiveState::Absent);
+    assert!(matches!(h.accept(intent(&h, "unused")).await, AcceptResult::Tombstoned(stored) if stored == unused));
 }
 
 async fn erasing_changes_only_moved_tombstones(h: Harness) {

@@ -1,0 +1,69 @@
+//! An erasure and a worker, each interrupted by the other after every store call.
+
+use std::time::Duration;
+
+use belfry_core::ports::deliveries::DeliveryStore as _;
+use belfry_core::ports::workflows::RunEraser as _;
+use serde_json::json;
+
+use crate::batches::{comment, comment_steps};
+use crate::harness::{Harness, MINUTE, owner};
+
+async fn erase_ann(h: &Harness) {
+    while !h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap() {}
+}
+
+async fn count_notifications(h: &Harness, recipient: &str) -> usize {
+    let mut count = 0;
+    for id in h.accepted() {
+        let record = h.store.read(&owner(), id).await.unwrap().unwrap();
+        count += usize::from(record.notification.recipient.as_deref() == Some(recipient));
+    }
+    count
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_in_progress_creates_no_notification_once_its_recipient_is_erased() {
+    let mut counts_at_erasure = Vec::new();
+    for call_number in 1..100 {
+        let h = Harness::new(&comment_steps(100)).await;
+        h.put_profile("bob", &[]).await;
+        let mut shared = comment("shared", "7");
+        shared["to"] = json!({"recipients": ["ann", "bob"]});
+        h.trigger("k", &shared).await;
+        let work = async {
+            for duration in [Duration::ZERO, 11 * MINUTE, 11 * MINUTE] {
+                h.pass(duration).await;
+            }
+        };
+        let erase = async {
+            erase_ann(&h).await;
+            count_notifications(&h, "ann").await
+        };
+        let Some(count_at_erasure) = h.records.stall.interrupt(work, call_number, erase).await else { break };
+
+        let counts = (count_notifications(&h, "ann").await, count_notifications(&h, "bob").await);
+        assert_eq!(counts, (count_at_erasure, 2), "erased after call {call_number}");
+        counts_at_erasure.push(count_at_erasure);
+    }
+    counts_at_erasure.dedup();
+    assert_eq!(counts_at_erasure, [0, 1, 2], "the erasure comes before, between and after the two sends");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_closes_during_an_erasure_leaves_no_run() {
+    let mut interruption_count = 0;
+    for call_number in 1..100 {
+        let h = Harness::new(&comment_steps(100)).await;
+        let mut shared = comment("shared", "7");
+        shared["to"] = json!({"recipients": ["ann", "bob"]});
+        h.start("k", &shared).await;
+        if h.records.stall.interrupt(erase_ann(&h), call_number, h.pass(11 * MINUTE)).await.is_none() {
+            break;
+        }
+        let runs = h.service.export_runs(&owner(), "ann", None).await.unwrap().items;
+        assert!(runs.is_empty(), "closed after call {call_number}");
+        interruption_count += 1;
+    }
+    assert!(interruption_count >= 4, "the erasure reads three lists and deletes the run");
+}
