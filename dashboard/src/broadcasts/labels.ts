@@ -27,6 +27,7 @@ export function statusOf(broadcast: Broadcast): { label: string; tone: Tone } {
     case "paused":
       return { label: why === "canary" ? "Canary sent" : "Paused", tone: "warning" };
     case "done":
+      if (isHeld(broadcast)) return { label: "On hold", tone: "warning" };
       return { label: "Finished", tone: "success" };
     case "aborted":
       return { label: "Aborted", tone: "neutral" };

@@ -69,7 +69,7 @@
                     label: "Cancel held messages",
                     icon: Ban,
                     danger: true,
-                    onselect: () => onstop({ what, name, label, forced }),
+                    onselect: () => onstop({ what, name, label, forced, isPaused: true }),
                   },
               ]}
             />

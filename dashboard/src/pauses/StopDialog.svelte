@@ -27,12 +27,12 @@
 
   const TYPING_DELAY_MS = 300;
   const MODES = [
+    { value: "pause", label: "Pause", description: "Holds it until you resume. Messages can expire meanwhile." },
     {
       value: "cancel",
       label: "Cancel permanently",
       description: `Cancels what is unsent in ${owner}, aborts its broadcasts, and pauses anything new. This cannot be undone.`,
     },
-    { value: "pause", label: "Pause", description: "Holds it until you resume. Messages can expire meanwhile." },
   ] as const;
   const DURATIONS = [
     { value: "", label: "When I resume it" },
@@ -43,7 +43,7 @@
 
   let what = $state<PauseKind>(target?.what ?? "group");
   let name = $state(target?.name ?? "");
-  let mode = $state<"cancel" | "pause">(target ? "cancel" : "pause");
+  let mode = $state<"cancel" | "pause">(target?.isPaused ? "cancel" : "pause");
   let forced = $state(target?.forced ?? false);
   let minutes = $state("");
   let why = $state("");

@@ -13,6 +13,8 @@ export interface StopTarget {
   broadcastId?: string;
   /** Whether an existing pause of the target holds the exempt classes too. */
   forced?: boolean;
+  /** Set if the user chose to cancel what an existing pause holds. */
+  isPaused?: boolean;
 }
 
 interface CancellationPage {

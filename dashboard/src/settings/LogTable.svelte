@@ -5,6 +5,7 @@
   import Badge from "../ui/Badge.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
   import Time from "../ui/Time.svelte";
+  import AuditAction from "./AuditAction.svelte";
 
   interface LogEntry {
     at: number;
@@ -40,7 +41,9 @@
     <td>
       {#if who.startsWith("key_")}<ActorName id={who} /><small>{who}</small>{:else}{ACTOR_LABELS.get(who) ?? who}{/if}
     </td>
-    <td><code>{what}</code></td>
+    <td>
+      {#if log === "audit"}<AuditAction entry={what} {status} />{:else}<code>{what}</code>{/if}
+    </td>
     <td>{why || "–"}</td>
     <td>
       {#if status}<Badge tone={status < 300 ? "success" : "warning"}>{status}</Badge>{:else}–{/if}

@@ -210,7 +210,12 @@ async function orders({ url, api, send, page, until, open, sees, choose, confirm
 }
 
 async function stopping({ url, api, send, page, open, sees, enter }) {
-  const { key, id } = await api("POST", "/v1/keys", { name: "Importer", tenant: "default", can: ["send"], environment: "live" });
+  const { key, id } = await api("POST", "/v1/keys", {
+    name: "Importer",
+    tenant: "default",
+    can: ["send"],
+    environment: "live",
+  });
   const later = mail({ send_at: new Date(Date.now() + 36e5) });
   const body = JSON.stringify({
     items: Array.from({ length: 61 }, (_, at) => ({ key: `amok${at}`, ...later, ...(!at && { class: "security" }) })),
@@ -221,6 +226,7 @@ async function stopping({ url, api, send, page, open, sees, enter }) {
   await open("stop");
   await page.getByRole("button", { name: "Stop Importer" }).click();
   await page.getByText("60 messages not sent yet").waitFor();
+  await page.getByRole("radio", { name: /^Cancel permanently/ }).check();
   await enter("Reason", "it runs amok");
   await sees("60 cancelled, 0 in flight");
   const left = await api("POST", "/v1/notifications/search", { asked_by: id, state: "scheduled" });

@@ -1,5 +1,5 @@
 //! Tests the dashboard in Chromium against real nodes with real traffic. Each script starts its own nodes. Screenshots
-//! of every screen are saved in `target/tmp/dashboard`.
+//! of every screen are saved in `target/tmp/dashboard` if `BELFRY_TEST_SCREENSHOTS` is set.
 
 mod outcomes;
 

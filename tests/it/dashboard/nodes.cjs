@@ -87,7 +87,7 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
   await ask(url, "POST /admin/api/users", ada, { name: "bo", role: "none" });
   await until("bo is out", async () => (await ask(second.url, "GET /admin/api/session", bo)).status === 401);
   await open("audit");
-  await page.getByRole("row", { name: /bo POST \/admin\/api\/drill .*a test 200/ }).waitFor();
+  await page.getByRole("row", { name: /bo Started a failure drill POST \/admin\/api\/drill .*a test 200/ }).waitFor();
 
   second.child.kill("SIGTERM");
   await open("nodes");

@@ -78,7 +78,7 @@ async function pauseAndResume(stage, id) {
   await dialog.getByText("42 messages not sent yet").waitFor();
   await dialog.getByText("Unsent rows of Spring shipment").waitFor();
   await checkScreen(stage, "stop-dialog");
-  await dialog.getByRole("radio", { name: /^Pause/ }).check();
+  assert(await dialog.getByRole("radio", { name: /^Pause/ }).isChecked());
   await confirm("wrong link");
   await page.getByRole("row", { name: /^Spring shipment .*42 messages .*wrong link ada/ }).waitFor();
   assert.doesNotMatch(await page.locator("main").innerText(), /brc_|user:/);
@@ -87,14 +87,19 @@ async function pauseAndResume(stage, id) {
   await open(`broadcast/${id}`);
   await sees("holds this broadcast's queued messages");
   await act("Send to the rest");
-  await hasStatus(page, "Finished");
   await sees("45 of 45 rows processed");
+  await page.getByText("Ended", { exact: true }).waitFor();
+  await hasStatus(page, "On hold");
   assert.equal((await sentOf(api, id)).length, 3, "the pause holds the rest");
 
   await open("pauses");
   await act("Resume");
   await sees("Nothing is paused");
   await until("all are sent", async () => (await sentOf(api, id)).length === 45);
+  await open(`broadcast/${id}`);
+  await hasStatus(page, "Finished");
+  await open("audit");
+  await page.getByRole("row", { name: /Paused broadcast Spring shipment POST \/v1\/pauses .*wrong link/ }).waitFor();
 }
 
 async function scheduleForTopicAndStop(stage) {
@@ -129,6 +134,7 @@ async function scheduleForTopicAndStop(stage) {
   await hasStatus(page, "Scheduled");
   await click("Stop…");
   await page.getByText("3 messages not sent yet").waitFor();
+  await page.getByRole("radio", { name: /^Cancel permanently/ }).check();
   await stage.confirm("not this week");
   await sees("1 broadcast was aborted");
   await hasStatus(page, "Aborted");

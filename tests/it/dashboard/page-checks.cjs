@@ -1,6 +1,15 @@
 // Checks and steps that the browser tests share.
 const assert = require("node:assert/strict");
 
+/** Runs in the page. Lets charts adapt to the window, and ends transitions, whose colours axe would otherwise see. */
+async function finishRendering() {
+  await document.fonts.ready;
+  await new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)));
+  for (const animation of document.getAnimations()) {
+    if (Number.isFinite(animation.effect.getComputedTiming().endTime)) animation.finish();
+  }
+}
+
 /** Checks that the screen passes axe and fits the window, in both themes and at a phone's width. */
 async function checkScreen({ page, picture }, name) {
   await page.locator("[aria-busy]").first().waitFor({ state: "detached" });
@@ -11,6 +20,7 @@ async function checkScreen({ page, picture }, name) {
   ]) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 800 });
+    await page.evaluate(finishRendering);
     await picture(`${name}-${colorScheme}-${width}`);
     assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} overflows ${width}`);
     const { violations } = await page.evaluate(() => window.axe.run({ iframes: false, resultTypes: ["violations"] }));

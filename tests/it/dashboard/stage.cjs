@@ -228,7 +228,10 @@ function gestures(page, url) {
       await choose("Account", "Sign out");
       await sees("First time");
     },
-    picture: (name) => page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true, animations: "disabled" }),
+    // No check reads these, and they are slow to render.
+    picture: async (name) =>
+      process.env.BELFRY_TEST_SCREENSHOTS &&
+      page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true, animations: "disabled" }),
   };
 }
 

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { importSource } from "./import-source.js";
+
+const { describeAction } = await importSource("settings/audit-actions.ts");
+
+test("a request is described by its route and fields", () => {
+  for (const [entry, expected] of [
+    ['POST /v1/pauses in default/live name="marketing" what="class"', "Paused class marketing"],
+    ['POST /v1/cancellations in default/live filter group="sale"', "Cancelled the unsent messages of sale"],
+    ["POST /v1/templates/welcome/publish in default/live", "Published template welcome"],
+    ["POST /v1/codes/unlock in default/live", "Unlocked one-time codes"],
+    ['POST /admin/api/users in default/live name="bo" password=… role="editor"', "Changed user bo (role editor)"],
+    ["signed in", undefined],
+    ["GET /v1/unknown", undefined],
+  ]) {
+    assert.equal(describeAction(entry, 200), expected);
+  }
+});
+
+test("an action that failed or has no result is only an attempt", () => {
+  assert.equal(describeAction("DELETE /v1/keys/{id}", 403), "Tried to revoke API key");
+  assert.equal(describeAction("POST /v1/erasures in default/live", null), "Tried to erase a person's data");
+});
+
+test("a value cannot pass for another field", () => {
+  const name = 'x" what="all $1';
+  const entry = `POST /v1/pauses in default/live name=${JSON.stringify(name)} what="group"`;
+  assert.equal(describeAction(entry, 201), `Paused group ${name}`);
+});
