@@ -20,7 +20,7 @@ use crate::http_client::build_http_client;
 
 /// Time limit for the whole chain, including its retries.
 const CHAIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long keys without an expiry are cached. After that, a changed profile is noticed.
+/// How long keys without an expiry time are cached. A changed profile takes effect after this time.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(20 * 60);
 /// Keeps a source that returns expired keys, or a wrong local clock, from causing a fetch for every request.
 const MIN_LIFETIME: Duration = Duration::from_secs(10);
