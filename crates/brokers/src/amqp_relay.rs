@@ -116,8 +116,8 @@ impl<'a> FrameCursor<'a> {
 /// Sanitises a `basic.deliver` or content header frame in place (AMQP 0-9-1, 4.2.4 and 4.2.6.1).
 fn sanitize_frame(frame_type: u8, mut frame: FrameCursor<'_>) -> Option<()> {
     const BASIC_DELIVER: usize = 60 << 16 | 60;
-    // Field layout: `s` is a short string, `t` a table, and a digit that many bytes. The highest flag bit marks the
-    // first field as present.
+    // In the layout string, `s` is a short string, `t` is a table, and a digit is a field of that many bytes. The
+    // highest flag bit marks the first field as present.
     let (field_layout, presence_flags) = match (frame_type, frame.read_uint(4)?) {
         (1, BASIC_DELIVER) => ("s9ss", usize::MAX),
         (2, _) => ("sst11ssss8ssss", frame.take(8).and_then(|_| frame.read_uint(2))?),

@@ -37,7 +37,7 @@ pub struct Subscription {
     /// Redis only: the field of a stream entry that holds the body.
     pub body_field: String,
     pub batch_size: u16,
-    /// Events held by a reader that has been silent for this long are given to another reader.
+    /// How long an event may stay unacknowledged, without an extension, before it is redelivered to another reader.
     pub ack_wait: Duration,
 }
 

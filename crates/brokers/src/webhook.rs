@@ -17,13 +17,12 @@ use crate::{SinkConnector, transport_error};
 
 const MAX_CONCURRENT_REQUESTS: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time after which no further request of a batch starts, so that the batch finishes within this node's turn to
-/// publish.
+/// No request of a batch starts after this time, so that the batch finishes before another node takes over publishing.
 const START_WINDOW: Duration = Duration::from_secs(2);
 
 pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<SigningKey>, TransportConfigError> {
     let url = Url::parse(&config.url).map_err(|_| ("url", "must be a URL"))?;
-    // The AWS console shows a queue's URL with https://, which here would be a webhook.
+    // The AWS console shows a queue's URL as https://…, which would be mistaken for a webhook URL.
     let is_sqs_queue = url.host_str().is_some_and(|host| host.starts_with("sqs.") && host.ends_with(".amazonaws.com"));
     let missing_key_message = if is_sqs_queue {
         "for SQS, must be sqs://sqs.REGION.amazonaws.com/ACCOUNT_ID; the queue's name goes in the source's `from`"
@@ -32,7 +31,7 @@ pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<Signing
     };
     let key_file_text = config.credentials().ok_or(("url", missing_key_message))?;
     let parse_key = |line: &str| line.parse::<SigningKey>().map_err(|requirement| ("credentials_file", requirement));
-    // Earlier releases read only four lines, so files may have other text after those.
+    // Only the first four lines must be valid keys. Earlier releases ignored the rest, so it may be any text.
     key_file_text
         .lines()
         .take(4)

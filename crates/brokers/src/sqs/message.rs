@@ -74,7 +74,7 @@ impl SqsMessage {
 
 impl SnsEnvelope {
     fn parse(body: &str) -> Option<Self> {
-        // The search spares other events a second JSON parse.
+        // The substring check avoids parsing the JSON twice for events that do not come from SNS.
         let envelope: Self = body.contains("\"TopicArn\"").then(|| serde_json::from_str(body).ok())??;
         (envelope.r#type == "Notification" && envelope.topic_arn.starts_with("arn:")).then_some(envelope)
     }

@@ -28,7 +28,7 @@ const MESSAGES_PER_REQUEST: usize = 10;
 const MAX_BATCH_SIZE: usize = 20 * MESSAGES_PER_REQUEST;
 /// The longest wait that SQS allows. SQS bills every request, even an empty one.
 const LONG_POLL_SECS: u64 = 20;
-/// How long a lag reading is reused, for the same reason.
+/// How long a lag reading is cached, because SQS bills every request.
 const STATS_TTL: Duration = Duration::from_secs(10);
 const LAG_ATTRIBUTES: [&str; 2] = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
 /// Errors that mean that a message's visibility timeout has run out. It is redelivered, and recognised as a duplicate.
@@ -47,7 +47,7 @@ pub(super) struct SqsSource {
     batch_size: usize,
     /// `ack_wait`, rounded up.
     visibility_secs: u64,
-    /// The long poll in progress. It spans calls of `receive`, which must return sooner.
+    /// The long poll in progress. It is kept between calls to `receive`, which must return before the poll ends.
     long_poll: Option<ReceiveFuture>,
     /// The receipt handles of the current batch.
     receipt_handles: Vec<String>,
