@@ -10,7 +10,7 @@ use crate::http_api::{Classification, Verdict};
 pub(super) fn lacks_directory_permission(response: &HttpsResponse) -> bool {
     let body = response.json();
     match body["error"]["code"].as_str() {
-        // The second is a 401, for an application that has no directory permission at all.
+        // `Authorization_IdentityNotFound` comes with a 401, if the application has no directory permission at all.
         Some("Authorization_RequestDenied" | "Authorization_IdentityNotFound") => true,
         Some(_) => response.status == StatusCode::FORBIDDEN,
         None => false,
@@ -43,7 +43,7 @@ fn refusal_verdict(code: &str) -> Verdict {
             Verdict::Account(ReasonCode::QuotaExceeded)
         }
         "ErrorAccountSuspend" | "ErrorMessageSubmissionBlocked" => Verdict::Account(ReasonCode::AccountRefused),
-        // A new token is requested, because a permission that is granted later appears only in a new one.
+        // Request a new token, because a permission that is granted later appears only in new tokens.
         "ErrorAccessDenied" => Verdict::Account(ReasonCode::CredentialRefused),
         "ErrorInvalidUser" | "ErrorNonExistentMailbox" | "MailboxNotEnabledForRESTAPI" | "ResourceNotFound" => {
             Verdict::Account(ReasonCode::SetupRefused)

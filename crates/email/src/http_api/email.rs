@@ -13,7 +13,7 @@ use crate::receipts::MARK_HEADER;
 pub struct ApiEmail<'a> {
     pub outgoing: &'a OutgoingMessage,
     pub mail: &'a EmailMessage,
-    /// The tracking mark. An operator alert has none.
+    /// The tracking mark: a signed id that matches the provider's events to this delivery. `None` for operator alerts.
     pub mark: Option<DeliveryMark>,
     /// The email's own sender, or else the configured one.
     pub from: ApiMailbox,
@@ -88,8 +88,8 @@ impl<'a> ApiEmail<'a> {
         self.build_mime(self.mail, provider_headers)
     }
 
-    /// Like [`Self::to_mime`], for an API that sends to everyone in the headers: To is the recipient of this copy, and
-    /// there is no Cc.
+    /// Like [`Self::to_mime`], for an API that sends to every address in the headers. The `To` header holds only this
+    /// copy's recipient, and there is no `Cc`.
     ///
     /// # Errors
     /// A permanent refusal if the email cannot be built.
@@ -110,7 +110,7 @@ impl<'a> ApiEmail<'a> {
         self.mark.map(|mark| (MARK_HEADER, mark.to_string()))
     }
 
-    /// Returns the Message-ID that the email has as raw MIME.
+    /// Returns the Message-ID that the raw MIME form of this email would have.
     #[must_use]
     pub fn message_id(&self) -> String {
         mime::message_id(self.outgoing, &self.from.address)
@@ -121,7 +121,7 @@ impl<'a> ApiEmail<'a> {
         replace_control_chars(&self.mail.subject)
     }
 
-    /// Returns the plain text, which is never empty, because the APIs refuse that.
+    /// Returns the plain-text body. It is never empty, because the APIs reject an empty body.
     #[must_use]
     pub fn text(&self) -> &'a str {
         if self.mail.text.is_empty() { "\n" } else { &self.mail.text }

@@ -157,7 +157,8 @@ impl CommonSettings<'_> {
     fn build_receipts<A: EmailApi>(&self) -> Result<Option<MailReceipts>, ConfigError> {
         let Some(config) = self.receipts else { return Ok(None) };
         let kind = config.kind.unwrap_or(A::RECEIPTS_KIND);
-        // These two rely only on the mark in the email's header, so they work with every provider.
+        // `Signed` and `Mail` receipts need only the tracking mark in the email's header, so they work with every
+        // provider.
         if ![A::RECEIPTS_KIND, ReceiptsKind::Signed, ReceiptsKind::Mail].contains(&kind) {
             let problem = format!("names another provider's format; remove it to receive {}'s receipts", A::NAME);
             return Err(config_error("receipts.kind", problem));

@@ -1,11 +1,12 @@
 //! Checks for [`EmailApi::unsupported_content`](super::EmailApi::unsupported_content) that several APIs need. Each
-//! returns the end of the sentence "… cannot send".
+//! returns a phrase that completes the error message "… cannot send".
 
 use belfry_core::message::{Address, Attachment, EmailMessage};
 
 const MIB: usize = 1024 * 1024;
 
-/// For an API without support for internationalized addresses (RFC 6531). An international domain is sent as punycode.
+/// Rejects non-ASCII local parts, for an API that does not support internationalized addresses (RFC 6531). An
+/// international domain is allowed, because it is sent as punycode.
 #[must_use]
 pub fn non_ascii_address(mail: &EmailMessage, recipient: &Address) -> Option<String> {
     let mailboxes = mail.from.iter().chain(&mail.reply_to).chain(&mail.to).chain(&mail.cc);
@@ -15,14 +16,14 @@ pub fn non_ascii_address(mail: &EmailMessage, recipient: &Address) -> Option<Str
         .then(|| "an email with an address that has non-ASCII characters before the @".to_owned())
 }
 
-/// For an API that takes only a text and an HTML body.
+/// Rejects alternative bodies, for an API that takes only a text and an HTML body.
 #[must_use]
 pub fn alternative_body(mail: &EmailMessage) -> Option<String> {
     (!mail.alternatives.is_empty())
         .then(|| "alternative bodies, such as a calendar invitation or AMP; use an attachment instead".to_owned())
 }
 
-/// For an API that takes headers as a JSON object.
+/// Rejects a repeated header, for an API that takes headers as a JSON object.
 #[must_use]
 pub fn repeated_header(mail: &EmailMessage) -> Option<String> {
     let names: Vec<&str> = mail.headers.iter().chain(&mail.raw_headers).map(|(name, _)| name.as_str()).collect();
@@ -35,7 +36,7 @@ pub fn empty_subject(mail: &EmailMessage) -> Option<String> {
     mail.subject.trim().is_empty().then(|| "an email without a subject".to_owned())
 }
 
-/// For an API that limits the size of the bodies and the base64-encoded attachments together.
+/// Rejects an email whose bodies and base64-encoded attachments together exceed the API's size limit.
 #[must_use]
 pub fn larger_than(mail: &EmailMessage, max_mib: usize) -> Option<String> {
     let bodies = [&mail.text].into_iter().chain(&mail.html).chain(mail.alternatives.iter().map(|part| &part.text));

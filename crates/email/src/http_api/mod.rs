@@ -40,8 +40,8 @@ pub trait EmailApi: Send + Sync + 'static {
         DuplicateProtection::None
     }
 
-    /// Returns what the API cannot carry in this email, as the end of the sentence "`NAME` cannot send". Never quotes
-    /// the email. Checked when a request is accepted, and again before each call.
+    /// Describes any content of this email that the API does not support, as a phrase that completes the error message
+    /// "`NAME` cannot send". Never quotes the email. Checked when a request is accepted, and again before each call.
     fn unsupported_content(&self, mail: &EmailMessage, recipient: &Address) -> Option<String>;
 
     /// Builds the request that sends `email`, without credentials. It must be the same on every attempt.

@@ -33,7 +33,7 @@ impl<A: EmailApi> EmailApiProvider<A> {
         self.mark_key.as_ref().map(|key| key.sign(outgoing.delivery, outgoing.send))
     }
 
-    /// Makes the call. `Err` is the outcome if there is no response.
+    /// Calls the API. If there is no response, `Err` holds the outcome of the attempt.
     async fn call(
         &self,
         outgoing: &OutgoingMessage,
@@ -92,7 +92,7 @@ impl<A: EmailApi> Provider for EmailApiProvider<A> {
         outcome
     }
 
-    /// The mark identifies one send of one delivery, so the filter is not needed.
+    /// The filter is not needed, because the tracking mark already identifies the message.
     async fn look_up(&self, outgoing: &OutgoingMessage, _filter: &LookupFilter) -> ProviderLookup {
         match self.mark(outgoing) {
             Some(mark) => self.api.look_up(&self.client, &mark).await,

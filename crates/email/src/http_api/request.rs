@@ -42,7 +42,7 @@ pub fn endpoint(base_url: &str, path: &str) -> Result<Uri, ConfigError> {
     parse(&format!("{}{path}", base_url.trim_end_matches('/')))
 }
 
-/// Rejects a `region` beside a `url`, because it would have no effect.
+/// Rejects a configuration that sets both `region` and `url`, because `region` would have no effect.
 ///
 /// # Errors
 /// A [`ConfigError`] for the key `region`.
@@ -77,7 +77,7 @@ pub fn get(uri: Uri) -> Request<Bytes> {
     request
 }
 
-/// Authorizes and sends a request that sends no email, as a probe or a lookup does.
+/// Authorizes and executes a read-only request, such as a probe or a lookup.
 ///
 /// # Errors
 /// Describes why there is no response.
@@ -109,7 +109,7 @@ fn describe(outcome: &Outcome, detail: Option<String>) -> String {
     ProviderCheckError { reason: outcome.reason().clone(), detail }.to_string()
 }
 
-/// The setting `api_key`, as the header that carries it.
+/// The `api_key` setting, formatted as an HTTP header.
 pub struct ApiKey {
     header: HeaderName,
     value: HeaderValue,

@@ -1,4 +1,4 @@
-//! What a provider's response is about, and the outcome that follows from it.
+//! Classifies a provider's response by its cause, and maps each cause to a send outcome.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use belfry_provider_kit::https::common::{classify_by_status, credential_throttle
 use crate::receipts::events::is_valid_provider_ref;
 use crate::smtp::redact::{Redactions, redact_response};
 
-/// What a response is about.
+/// The meaning of a response: whether the email was accepted and, if not, what was at fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The provider accepted the email, under this id if it returns one.
@@ -18,11 +18,12 @@ pub enum Verdict {
     Recipient,
     /// The message was refused: `ContentRefused`, `PolicyRefused` or `TooLarge`. The delivery fails.
     Message(ReasonCode),
-    /// The From address was refused. Only messages from the same sender wait.
+    /// The From address was refused. Only messages from the same sender are delayed.
     Sender,
-    /// `CredentialRefused`, `SetupRefused`, `QuotaExceeded` or `AccountRefused`. All messages wait or fail over.
+    /// The account is at fault: `CredentialRefused`, `SetupRefused`, `QuotaExceeded` or `AccountRefused`. All messages
+    /// are delayed or fail over to another provider.
     Account(ReasonCode),
-    /// All messages wait for `Retry-After`.
+    /// The provider's rate limit was exceeded. All messages are delayed by `Retry-After`.
     RateLimited,
     /// The email may have been accepted.
     Unknown(ReasonCode),
@@ -67,7 +68,7 @@ impl Classification {
             }
             Verdict::Unknown(code) => Outcome::Unknown { retry_after, reason: reason(code) },
             Verdict::ByStatus => match status {
-                // Many of these in a row count as an account error.
+                // A long run of unrecognised refusals is treated as an account error.
                 400 | 422 => Outcome::Refused { reason: reason(ReasonCode::Unrecognised) },
                 401 => credential_throttled_outcome(reason(ReasonCode::CredentialRefused)),
                 402 | 403 => credential_throttled_outcome(reason(ReasonCode::AccountRefused)),

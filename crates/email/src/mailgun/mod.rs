@@ -1,5 +1,5 @@
-//! Mailgun's API for raw MIME. It has no idempotency key and no search by the caller's reference, so only an event can
-//! settle a call with an unknown outcome.
+//! Mailgun's API for raw MIME. It has no idempotency key and no search by the caller's reference, so only a webhook
+//! event can show whether an unanswered call sent the email.
 
 mod classify;
 pub mod config;

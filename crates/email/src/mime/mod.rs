@@ -45,7 +45,8 @@ impl MailSender {
         Ok(Self { name, address: EmailAddress::parse(address)? })
     }
 
-    /// Returns the provider's settings fingerprint. The sender also determines the domain of the Message-ID.
+    /// Returns the provider's settings fingerprint, which changes with the sender. The sender also determines the
+    /// domain of the Message-ID.
     pub(crate) fn fingerprint(&self) -> String {
         format!("{} <{}>", self.name.as_deref().unwrap_or_default(), self.address.as_str())
     }
@@ -223,7 +224,7 @@ fn encode_custom_headers<'a>(
         add_field(name, header::encode_unstructured(name, value));
     }
     for (name, value) in &mail.raw_headers {
-        // Mailgun merges all occurrences of its header, so the provider's value can stand beside these.
+        // Mailgun merges all `X-Mailgun-Variables` headers, so the caller's can be kept alongside Belfry's.
         if !is_replaced(name) || name.eq_ignore_ascii_case("X-Mailgun-Variables") {
             add_field(name, header::encode_raw(name, value));
         }

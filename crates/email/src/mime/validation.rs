@@ -1,5 +1,5 @@
-//! Final validation of an email before it is built, using the same rules as the accept path
-//! ([`belfry_core::message::mail`]). It only fails for a message that did not come through the accept path.
+//! Final validation of an email before it is built. It uses the same rules as request validation
+//! ([`belfry_core::message::mail`]), so it fails only for a message that bypassed that validation.
 
 use belfry_core::message::mail::{
     MAX_ATTACHMENTS, MAX_HEADERS, UNSUBSCRIBE_HEADER_COUNT, alternative_type_error, attachment_errors, header_error,

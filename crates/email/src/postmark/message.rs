@@ -1,4 +1,4 @@
-//! The body of Postmark's `POST /email`, and what it cannot express.
+//! Builds the body of Postmark's `POST /email`, and rejects content that the API does not support.
 
 use std::collections::BTreeMap;
 

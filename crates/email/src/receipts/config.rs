@@ -17,7 +17,7 @@ pub enum ReceiptsKind {
     Resend,
     /// Belfry's own event format, signed according to Standard Webhooks.
     Signed,
-    /// No callbacks, only returned mail.
+    /// No webhook callbacks: receipts come only from bounce and complaint emails.
     Mail,
 }
 
@@ -45,7 +45,7 @@ pub struct ReceiptsConfig {
     pub secret: Option<SecretString>,
     #[serde(default)]
     pub secret_file: Option<PathBuf>,
-    /// The envelope sender. `+<mark>` is inserted before its `@`.
+    /// The envelope sender. The tracking mark is inserted before its `@` as `+<mark>` (VERP).
     #[serde(default)]
     pub return_path: Option<String>,
     /// How long to wait for a receipt after an unknown outcome. Defaults to one minute, or to zero if only bounces are

@@ -1,11 +1,11 @@
 //! Finds the cause of a failure in the words of an SMTP reply or a bounce. No I/O.
 //!
-//! The phrases for a missing mailbox are narrow, because they lead to a suppression. The others are broad and take
-//! precedence, because a false match only costs one more bounce.
+//! The phrases for a missing mailbox are strict, because a match suppresses the address. The phrases for other causes
+//! are loose and take precedence, because a false match only costs one more bounce.
 
 use super::phrases::{Phrases, Words};
 
-/// What a mail server says went wrong.
+/// The cause of a failure, as reported by a mail server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureCause {
     MailboxFull,
@@ -19,7 +19,7 @@ pub enum FailureCause {
     Temporary,
     /// "User unknown" and its variants. Some filters give the same answer to a sender that they block.
     UnknownUser,
-    /// The wording of a server that looked the address up in its own directory, or of a null MX (RFC 7505).
+    /// The server says that the address is not in its own directory, or the domain has a null MX record (RFC 7505).
     NotInDirectory,
     /// DNS has no mail server for a domain. A failed or timed-out lookup is [`Self::Temporary`].
     UnknownDomain,
@@ -61,7 +61,7 @@ static BLOCKED: Phrases = Phrases::new(&[
     // Authentication of the sender and its host.
     "spf|dkim|dmarc|rdns|ptr|reverse (?:dns|lookup|hostname)|helo|ehlo|(?:start)?tls required",
     "(?:un)?authenticat[a-z]+|(?:not |un)authori[sz]ed",
-    // The sender's address, whose rejection is often worded like the recipient's.
+    // Rejections of the sender's address, which are often worded like rejections of the recipient.
     "sender (?:address|domain|verif[a-z]+|rejected|refused|denied|unknown|invalid|not|is|was|does)",
     "(?:unknown|invalid|bad|unverified|verify|of|such) sender|from address",
     // Other rules of the receiving system or its user.

@@ -236,7 +236,7 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
         _ => None,
     };
     let mark = data["tags"].get(MARK_METADATA_KEY).or_else(|| find_mark_header(&data["headers"]));
-    // `to` repeats the email's header and does not say whom the event is about. The mark does.
+    // `to` only copies the email's header, so it cannot identify the recipient. The tracking mark does that.
     let status = status.map(|status| RecipientStatus { recipient: None, status });
     Ok(vec![build_receipt(mark.unwrap_or(&Value::Null), &data["email_id"], status)])
 }

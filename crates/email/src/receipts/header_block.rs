@@ -41,7 +41,7 @@ impl HeaderBlock {
         self.get(name).split([' ', '\t', '(', ';']).next().unwrap_or_default().to_ascii_lowercase()
     }
 
-    /// Extracts the delivery mark from a `bounces+<mark>@…` address in the named header.
+    /// Extracts the tracking mark from a `bounces+<mark>@…` address in the named header.
     pub fn find_mark(&self, name: &str) -> Option<DeliveryMark> {
         self.get_all(name).flat_map(|value| value.split(['+', '@'])).find_map(|part| part.parse().ok())
     }

@@ -1,5 +1,5 @@
-//! Email receipts: the tracking mark that a message carries so that later reports can be matched to it, and the
-//! verification of those reports.
+//! Email receipts (delivery, bounce and complaint reports). Each email carries a tracking mark, a signed id by which
+//! later reports are matched to its delivery. This module adds the mark and verifies the reports.
 
 pub mod config;
 pub mod diagnostic;
@@ -163,7 +163,7 @@ impl MailReceiptSource for MailReceipts {
     }
 }
 
-/// Rejects keys that belong to another receipts kind, because they would suggest a check that is not performed.
+/// Rejects settings that belong to another kind of receipts, so that nobody relies on a check that is not performed.
 fn validate_keys_for_kind(kind: ReceiptsKind, config: &ReceiptsConfig) -> Result<(), ConfigError> {
     use ReceiptsKind::{Mailgun, Postmark, Resend, Sendgrid, Ses, Signed};
     const SES_ONLY: &str = "applies only to kind = \"ses\"";

@@ -62,7 +62,7 @@ static FAILURE_TEXT: Phrases = Phrases::new(&[
     "permanent(?:ly)? (?:[a-z]+ )?(?:errors?|fail[a-z]+)|failed permanently|action failed|rejected|aborted|giv(?:en|ing) up",
 ]);
 
-/// The mail system is still trying, or has succeeded.
+/// Phrases which say that the mail system is still trying or has succeeded.
 static NOT_FINAL_TEXT: Phrases = Phrases::new(&[
     "warning (?:message )?only|only a (?:warning|temporary)|(?:do not|don t|no) need to re ?send",
     "not yet been delivered|(?:not|t) been delivered yet|(?:is|been) delayed|still (?:undelivered|being retried)",
@@ -118,7 +118,7 @@ impl<'a> Notice<'a> {
         entry.map_or("", |(_, text)| text.as_str())
     }
 
-    /// Returns a bounce for each failed recipient, or nothing unless a mail system says that it has given up.
+    /// Returns a bounce for each failed recipient. Empty unless a mail system reports a final failure.
     pub fn bounces(&self) -> Vec<RecipientStatus> {
         let is_bounce = (self.origin.is_mail_system() && self.is_final_failure()) || self.is_list_refusal();
         if !is_bounce {
@@ -243,14 +243,14 @@ impl Origin<'_> {
     }
 }
 
-/// Returns what a notice says about the circumstances of a failure.
+/// Infers from a notice's text at which stage, or why, the delivery failed.
 pub(super) fn verdict_from_text(text: &str) -> BounceVerdict {
     let words = Words::from_prose(text);
     if MAIL_COMMAND.occur_in(&words) {
         // The server refused MAIL FROM, when it had seen only the sender, so any "unknown user" refers to the sender.
         BounceVerdict::Blocked
     } else if diagnose(text) == Some(FailureCause::MailboxFull) {
-        // A full mailbox exists, so this overrides even a report whose diagnostic says that it does not.
+        // A full mailbox must exist, so this overrides even a diagnostic that reports a missing mailbox.
         BounceVerdict::Soft
     } else if FORWARDED_TEXT.occur_in(&words) {
         BounceVerdict::Forwarded

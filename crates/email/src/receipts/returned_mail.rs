@@ -79,7 +79,7 @@ pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
 }
 
 /// Parses an SES event from an SNS subscription with the protocol `email` or `email-json`. As with any returned email,
-/// only the mark authenticates it.
+/// only the tracking mark authenticates it.
 fn parse_sns_email(headers: &HeaderBlock, body: &str) -> Option<MailReceipt> {
     if !headers.get("from").contains("@sns.amazonaws.com") {
         return None;
@@ -128,7 +128,7 @@ fn body_text<'a>(parts: &'a [MessagePart<'_>]) -> Cow<'a, str> {
     Cow::Owned(std::panic::catch_unwind(|| html.map(html_to_text)).ok().flatten().unwrap_or_default())
 }
 
-/// Finds the mark among the original's headers, where a bounce quotes them in its own text.
+/// Finds the tracking mark in a bounce that quotes the original email's headers in its text.
 fn find_quoted_mark(body: &str) -> Option<DeliveryMark> {
     let mut fields = body.lines().filter_map(|line| line.split_once(':'));
     fields.find(|(name, _)| name.trim().eq_ignore_ascii_case(MARK_HEADER))?.1.trim().parse().ok()

@@ -8,7 +8,7 @@ use super::diagnostic::{FailureCause, diagnose};
 use super::phrases::{Phrases, Words};
 use crate::smtp::reply::EnhancedStatusCode;
 
-/// The standard text of reply 550. With the code 5.5.0, it is all that Outlook.com says about a missing mailbox.
+/// The standard text of reply 550. Outlook.com reports a missing mailbox with only this text and the code 5.5.0.
 static MAILBOX_UNAVAILABLE: Phrases = Phrases::new(&["requested action not taken mailbox unavailable"]);
 
 /// What is known about a bounce besides its codes and text.
@@ -72,8 +72,8 @@ fn reason_for_code(code: EnhancedStatusCode) -> Option<ReasonCode> {
     }
 }
 
-/// Whether the recipient's domain was not found. A server that answered a command was found, so the domain that it
-/// names may be the sender's.
+/// Whether the recipient's domain was not found. If a server answered a command, the recipient's domain exists, and the
+/// domain in the error may be the sender's.
 fn is_domain_missing(verdict: BounceVerdict, codes: &[EnhancedStatusCode], cause: Option<FailureCause>) -> bool {
     verdict == BounceVerdict::Unspecified
         && cause.map_or_else(|| has_code(codes, 1, 2), |cause| cause == FailureCause::UnknownDomain)

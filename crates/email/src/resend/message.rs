@@ -1,4 +1,4 @@
-//! The body of Resend's `POST /emails`, and what it cannot express.
+//! Builds the body of Resend's `POST /emails`, and rejects content that the API does not support.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The body of SendGrid's `POST /v3/mail/send`, and what it cannot express.
+//! Builds the body of SendGrid's `POST /v3/mail/send`, and rejects content that the API does not support.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! SendGrid's v3 Mail Send API. It has no idempotency key and no search by the caller's reference, so only an event can
-//! settle a call with an unknown outcome.
+//! SendGrid's v3 Mail Send API. It has no idempotency key and no search by the caller's reference, so only a webhook
+//! event can show whether an unanswered call sent the email.
 
 mod classify;
 pub mod config;

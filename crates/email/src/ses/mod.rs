@@ -84,7 +84,7 @@ impl EmailApi for SesApi {
     }
 
     async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
-        // Loaded first for the full error, which an outcome does not carry.
+        // Load the credentials first to get the detailed error, which a send outcome does not include.
         self.signer.credentials().await.map_err(|error| error.to_string())?;
         let response = request::query(self, client, request::get(self.account_uri.clone())).await?;
         // A role that may only send cannot read the account, but SES has verified its signature.
@@ -110,7 +110,8 @@ fn custom_tags(mail: &EmailMessage) -> impl Iterator<Item = (&str, &str)> {
     tags.map(|tag| tag.split_once('=').map_or((tag, ""), |(name, value)| (name.trim(), value.trim())))
 }
 
-/// No credentials are available, so all messages wait or fail over. A source's own error text is not stored.
+/// Returns the outcome when no credentials are available: all messages are delayed or fail over. The error text of the
+/// credential source is not stored.
 fn credentials_outcome(error: CredentialsError) -> Outcome {
     let detail = match error {
         CredentialsError::Unavailable(_) => "the AWS credentials could not be loaded; run `belfry doctor`".to_owned(),

@@ -1,8 +1,8 @@
 //! Maps an SMTP result to an outcome, depending on the phase in which it occurred. Pure: no network or clock access.
 //!
-//! A refusal that is about the account or the sender never fails the message. Otherwise the reply's first digit
-//! decides, then the enhanced code (RFC 5321 4.2.1, RFC 3463). Before the final dot nothing can have been sent; after
-//! it, only the server's reply proves that the message was not accepted.
+//! A refusal caused by the account or the sender never fails the message. Other replies are classified by their first
+//! digit, then by their enhanced code (RFC 5321 4.2.1, RFC 3463). Nothing can have been sent before the final dot that
+//! ends DATA; after it, only the server's reply proves that the message was not accepted.
 
 mod cause;
 
@@ -50,7 +50,7 @@ pub enum SmtpStepResult {
     TooLarge,
     /// No pooled connection became available in time.
     PoolExhausted,
-    /// The claim no longer covered the call right before the final dot.
+    /// The worker's lease on the delivery was no longer valid right before the final dot.
     LeaseLost,
 }
 
@@ -138,7 +138,7 @@ fn classify_account_error(
     let (delay, scope, code) = match RefusalCause::identify(reply, redactions) {
         Some(RefusalCause::Quota) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::QuotaExceeded),
         Some(RefusalCause::Account) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::AccountRefused),
-        // The caller classifies these by reply code and phase, whatever their text.
+        // The caller of this function classifies these replies by code and phase, ignoring their text.
         _ if reply.code == 421 || requires_authentication(reply) || !has_sent_mail_from => return None,
         Some(RefusalCause::RateLimit) => (RATE_LIMIT_DELAY, ThrottleScope::Provider, ReasonCode::RateLimited),
         Some(RefusalCause::Sender) => (Duration::ZERO, ThrottleScope::Sender, ReasonCode::SenderRefused),

@@ -16,7 +16,8 @@ const MIN_CODE_CHARS: usize = 4;
 /// A word of at least this length counts as a token even if it has no digit.
 const MIN_TOKEN_CHARS: usize = 20;
 
-/// Values that a server may quote but that must not be stored, because a delivery record outlives content and secrets.
+/// Values that a server may quote but that must not be stored, because a delivery's record is retained longer than the
+/// message content and the secrets.
 #[derive(Clone, Copy, Default)]
 pub struct Redactions<'a> {
     /// The recipient's address. Its local part is also masked where it appears without the domain ("no such user ann").

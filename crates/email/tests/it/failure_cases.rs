@@ -240,7 +240,7 @@ async fn a_250_reply_means_accepted_and_no_receipt_is_expected() {
     assert_eq!(provider.duplicate_protection(), DuplicateProtection::None);
 }
 
-/// For email, the Message-ID is what distinguishes one intent from another.
+/// For email, the Message-ID is what distinguishes one notification from another.
 #[tokio::test]
 async fn message_id_differs_between_intents_and_is_stable_across_retries() {
     let stub = SmtpStub::start(SmtpScript::default().nth(SmtpStage::Dot, 2, reply_action("451 4.3.0 later"))).await;

@@ -1,10 +1,10 @@
-//! Identifies what a refusal is about. Relays use the same reply codes for a bad message and for an exhausted account,
-//! and many send no enhanced code, so their wording counts too.
+//! Identifies the cause of an SMTP refusal. Relays use the same reply codes for a bad message and for an exhausted
+//! account, and many send no enhanced code, so their wording counts too.
 
 use crate::smtp::redact::Redactions;
 use crate::smtp::reply::Reply;
 
-/// What a 4yz or 5yz reply is about.
+/// The cause of a 4xx or 5xx reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RefusalCause {
     Recipient,
@@ -73,8 +73,8 @@ const RULES: &[CauseRule] = &[
     },
 ];
 
-/// Wording about limits that does not say whose they are. A match stops all of the provider's messages, so these rules
-/// do not apply to a reply that has one of [`RECIPIENT_WORDS`].
+/// Rules for replies that mention a limit without saying whether it is the sender's or the recipient's. A match stops
+/// all of the provider's messages, so these rules do not apply to a reply that has one of [`RECIPIENT_WORDS`].
 #[rustfmt::skip]
 const LIMIT_RULES: &[CauseRule] = &[
     CauseRule {
@@ -111,8 +111,8 @@ impl RefusalCause {
             enhanced_code.is_some_and(|code| rule.codes.contains(&code))
                 || rule.phrases.iter().any(|phrase| text.contains(*phrase))
         };
-        // Amazon SES: the user's policy, which may cover only some senders, does not allow this one. Elsewhere in a
-        // reply the same words concern the client or the recipient.
+        // Amazon SES: the IAM user's policy does not allow this sender, although it may allow others. Elsewhere in a
+        // reply, the same words refer to the client or the recipient.
         let is_access_denied = reply.code == 554 && reply.text.to_lowercase().starts_with("access denied");
         // Postfix puts this before the response of any policy check, including limits on the sender.
         let explanation = text.trim_start_matches("recipient address rejected:");

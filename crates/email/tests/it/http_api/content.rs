@@ -39,7 +39,7 @@ async fn a_body_cannot_add_a_field_to_the_mailgun_form() {
     let text = format!("Hi{delimiter}\r\nContent-Disposition: form-data; name=\"to\"\r\n\r\neve@example.com");
     let mail = EmailMessage { html: Some(text.clone()), text, ..plain_email() };
     let request = mailgun().request_for(&outgoing_email(mail)).await;
-    // One after each of the recipient, the mark and the email.
+    // The delimiter appears once after each of the three form fields: recipient, tracking mark and email.
     assert_eq!(request.body.matches(delimiter).count(), 3, "{}", request.body);
 }
 

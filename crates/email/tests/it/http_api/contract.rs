@@ -51,7 +51,7 @@ async fn a_bcc_copy_goes_to_its_own_recipient() {
         let request = case.request_for(&outgoing).await;
         let body = (case.readable_body)(&request);
         assert!(body.contains("bob@example.com") || request.body.contains("bob@example.com"), "{}", case.kind);
-        // The others may appear only as the headers of raw MIME whose envelope is given separately.
+        // Other recipients may appear only in the headers of raw MIME, whose envelope is sent separately.
         let is_header = |line: &&str| line.starts_with("To: ") || line.starts_with("Cc: ");
         let rest: String = body.lines().filter(|line| !is_header(line)).collect();
         assert!(!rest.contains("ann@") && !rest.contains("cy@"), "{}: {body}", case.kind);
