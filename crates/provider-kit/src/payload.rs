@@ -1,5 +1,5 @@
-//! Builds the payload sent to a device: the rendered JSON plus one extra field with the delivery id and the token the
-//! device uses to report the message as seen.
+//! Builds the payload sent to a device: the rendered JSON plus one extra field. That field holds the delivery id and
+//! the token with which the device reports the message as seen.
 
 use std::collections::BTreeMap;
 

@@ -75,8 +75,8 @@ impl SettingKeys {
     }
 }
 
-/// Reads a password or token file again, without its final line break. Returns `None` unless the file holds one line,
-/// as it may not while it is being replaced.
+/// Reads a password or token file again, without its final line break. Returns `None` unless the file holds exactly one
+/// line; it may be incomplete while it is being replaced.
 pub async fn reread_secret(path: &Path) -> Option<SecretString> {
     let path = path.to_owned();
     let text = tokio::task::spawn_blocking(move || file::read(&path, file::MAX_SMALL_FILE_BYTES)).await.ok()?.ok()?;

@@ -42,7 +42,7 @@ pub fn post_request(uri: Uri, content_type: &'static str, body: String) -> Reque
     let mut request = Request::new(Bytes::from(body));
     (*request.method_mut(), *request.uri_mut()) = (Method::POST, uri);
     request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    // Some front ends reject requests without a `User-Agent`.
+    // Some proxies and load balancers reject requests without a `User-Agent`.
     request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(concat!("Belfry/", env!("CARGO_PKG_VERSION"))));
     request
 }

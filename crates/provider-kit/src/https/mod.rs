@@ -55,7 +55,7 @@ impl HttpsResponse {
 /// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HttpsError {
-    /// The delivery's lease was lost before the request was written. Nothing was accepted.
+    /// The worker's lease on the delivery was lost before the request was written. Nothing was accepted.
     LeaseLost,
     /// The request was definitely not accepted.
     NotAccepted {

@@ -94,7 +94,7 @@ impl OriginPool {
                 let changed = self.changed.notified();
                 tokio::pin!(changed);
                 changed.as_mut().enable();
-                // Check again: changes from before this wait was registered send no notification.
+                // Check again, because a change made before this waiter was registered does not wake it.
                 step = self.next_step(avoided_connection, initial_failure_count);
                 if matches!(step, AcquireStep::Wait) {
                     let wait_result = timeout_at(deadline, changed).await;

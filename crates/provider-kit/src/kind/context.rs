@@ -22,7 +22,7 @@ pub struct BuildContext<'a> {
     pub brand_senders: BrandSenders,
 }
 
-/// What providers need from the `[senders.<name>]` sections.
+/// The brands' email domains and SMS senders, from the `[senders.<name>]` sections.
 #[derive(Clone, Debug, Default)]
 pub struct BrandSenders {
     pub domain_keys: Vec<DomainKey>,

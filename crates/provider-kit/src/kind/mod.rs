@@ -111,7 +111,7 @@ pub trait ProviderKind: Any + Debug + Send + Sync {
     }
 }
 
-/// The keys with which a new configuration starts. `init` adds `kind` and, for email, `from`.
+/// The settings that `belfry init` writes for a new provider. `init` adds `kind` and, for email, `from`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Starter {
     /// The key that names the file with the provider's secret, if it takes one.
@@ -123,14 +123,15 @@ pub struct Starter {
 }
 
 impl Starter {
-    /// Returns the starter of a provider that requires the secret file named by `key`.
+    /// Returns the starter settings of a provider that requires the secret file named by `key`.
     #[must_use]
     pub const fn with_secret(key: &'static str, examples: &'static [(&'static str, &'static str)]) -> Self {
         Self { secret_file_key: Some(key), is_secret_optional: false, examples }
     }
 }
 
-/// What an SMS provider sends. Providers that fail over to each other must agree on `countries` and `max_segments`.
+/// The SMS settings of a provider that other configuration is checked against. Providers that fail over to each other
+/// must have the same `countries` and `max_segments`.
 #[derive(Clone, Debug)]
 pub struct SmsScope<'a> {
     pub countries: &'a [String],

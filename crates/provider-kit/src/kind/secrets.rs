@@ -1,4 +1,4 @@
-//! How a provider kind lists its secrets and files.
+//! The interface through which a provider loads its secrets and files.
 
 use std::path::Path;
 

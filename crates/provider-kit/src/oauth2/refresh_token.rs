@@ -42,7 +42,8 @@ pub(super) struct RefreshToken {
 
 struct TokenState {
     latest: SecretString,
-    /// The token that was last seen in the file or the environment. It is older than `latest` if that was not saved.
+    /// The token that was last read from the file or the environment. It is older than `latest` if saving `latest`
+    /// failed.
     stored: SecretString,
     save_error: Option<String>,
 }

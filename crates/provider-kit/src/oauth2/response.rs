@@ -1,4 +1,4 @@
-//! Interprets the response of a token endpoint (RFC 6749, 5). Pure.
+//! Interprets the response of a token endpoint (RFC 6749, 5). No I/O.
 
 use std::time::Duration;
 
