@@ -1,5 +1,5 @@
-//! Maps a chat platform's response to an outcome. Pure. Only the status is reported, never the response text, which may
-//! contain the address.
+//! Maps a chat platform's response to an outcome. No I/O. Only the status is reported, never the response text, which
+//! may contain the address.
 
 use std::time::Duration;
 

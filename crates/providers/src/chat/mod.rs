@@ -130,7 +130,7 @@ impl Provider for ChatProvider {
         false
     }
 
-    /// Each host is a separate service, so a platform that is down or rejects the bot does not delay the others.
+    /// Each host has its own circuit breaker, so a platform that is down or rejects the bot does not delay the others.
     fn service(&self, address: &Address) -> Option<UpstreamService> {
         let ChatTarget { platform, uri, .. } = self.resolve_target(address).ok()?;
         let key = uri.authority()?.as_str().to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! Chat platforms: which platform an address belongs to and the body posted to each. Pure.
+//! Chat platforms: which platform an address belongs to and the body posted to each. No I/O.
 //!
 //! Message text may contain untrusted input, so it is always posted in a form that cannot mention a whole channel.
 

@@ -1,4 +1,4 @@
-//! Maps Expo's tickets and receipts to outcomes and reports. Pure. Only error codes are reported, never Expo's
+//! Maps Expo's tickets and receipts to outcomes and reports. No I/O. Only error codes are reported, never Expo's
 //! messages, which quote the device token.
 
 use std::time::Duration;
@@ -48,7 +48,8 @@ fn classify_ticket_error(code: Option<&str>, retry_after: Option<Duration>) -> O
         Some("MessageRateExceeded") => {
             throttled_outcome(retry_after, ThrottleScope::Recipient, reason(ReasonCode::RateLimited))
         }
-        // The project's key for one platform. An open circuit would also hold the messages to the other one.
+        // The project's credentials for one platform are wrong. Fail only this message, because opening the circuit
+        // breaker would also delay messages to the other platform.
         Some("InvalidCredentials" | "MismatchSenderId") => {
             Outcome::Refused { reason: reason(ReasonCode::ThirdPartyRefused) }
         }

@@ -34,7 +34,7 @@ impl Default for ExpoConfig {
             access_token_file: None,
             access_token: None,
             app: None,
-            // As Expo recommends.
+            // The delay that Expo recommends.
             receipt_delay: ConfigDuration::from_secs(15 * 60),
             url: "https://exp.host".to_owned(),
             ca_file: None,

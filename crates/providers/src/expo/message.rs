@@ -25,8 +25,8 @@ pub(super) fn build_body(outgoing: &OutgoingMessage, now: UnixMs) -> Option<Stri
         message.entry("ttl").or_insert(json!(outgoing.expires_at.since(now).min(MAX_TTL).as_secs()));
     }
     let collapse_id = json!(outgoing.collapse_id().to_string());
-    // Expo also passes `collapseId` on as FCM's `collapse_key`, of which an offline device keeps only four. One for
-    // every message would lose messages, so it is set only if the caller wants them replaced.
+    // Expo also passes `collapseId` on as FCM's `collapse_key`, and FCM keeps only four collapse keys for an offline
+    // device. A unique key on every message would lose messages, so it is set only if the caller asked for collapsing.
     if outgoing.collapse_key.is_some() {
         message.entry("collapseId").or_insert(collapse_id.clone());
     }

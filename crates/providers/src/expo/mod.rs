@@ -1,5 +1,5 @@
-//! Expo push provider: one JSON POST per device. Expo responds with a ticket, and what APNs or FCM made of the message
-//! has to be requested later, as that ticket's receipt.
+//! Expo push provider: one JSON POST per device. Expo responds with a ticket. The result from APNs or FCM has to be
+//! requested later, as that ticket's receipt.
 
 mod classify;
 pub mod config;

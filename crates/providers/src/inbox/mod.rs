@@ -1,4 +1,4 @@
-//! The in-app inbox provider. A message is stored for its recipient under its send key, so a duplicate finds the
+//! The in-app inbox provider. A message is stored under its idempotency key (the send key), so a duplicate finds the
 //! existing message.
 
 mod kind;

@@ -6,7 +6,7 @@ use belfry_provider_kit::kind::{BuildContext, BuiltProvider, ProviderKind};
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use serde::{Deserialize, Serialize};
 
-/// The node's outbox under another name. It has no settings of its own.
+/// An additional name for the node's built-in outbox. It has no settings of its own.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct NamedOutboxConfig {}

@@ -1,8 +1,8 @@
-//! The outbox provider, which stores messages for developers to inspect and simulates failures on request.
+//! The outbox provider: a mock that stores messages for developers to inspect, and simulates failures on request.
 //!
 //! It mocks a real provider, failures included: a duplicate is stored as a second message, a response can be lost after
-//! the message is stored, and receipts arrive later or never. Addresses select outcomes ([`SimulatedOutcome`]) and
-//! switches inject failures ([`FailureInjector`]).
+//! the message is stored, and receipts arrive later or never. Special addresses select outcomes ([`SimulatedOutcome`])
+//! and switches inject failures ([`FailureInjector`]).
 
 mod kind;
 mod send_counter;
@@ -95,8 +95,8 @@ impl OutboxProvider {
         Ok(stored_messages.iter().any(|message| message.send_key == send_key))
     }
 
-    /// Commits the call and stores the message. Returns its sequence number, or the outcome if that failed. The call
-    /// stays committed even if storing fails.
+    /// Marks the call as committed (it may now have an effect) and stores the message. Returns its sequence number, or
+    /// the outcome if that failed. The call stays committed even if storing fails.
     async fn store_message(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<u64, Outcome> {
         call.commit().map_err(|_| not_accepted_outcome(ReasonCode::LeaseLost, "the lease expired before the call"))?;
         let message = OutboxMessage {

@@ -1,4 +1,4 @@
-//! Counts how often each send was seen, for a bounded number of recent sends.
+//! Counts the attempts of each send, for a bounded number of recent sends.
 
 use std::collections::{HashMap, VecDeque};
 

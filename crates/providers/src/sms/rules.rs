@@ -156,8 +156,8 @@ impl SmsRules {
     }
 }
 
-/// Returns the key of the circuit for messages from `sender` to the country of `to`. Registration rules are national,
-/// so a sender that is refused for one country may work for the others.
+/// Returns the key of the circuit breaker for messages from `sender` to the country of `to`. Registration rules are
+/// national, so a sender that is refused for one country may work for the others.
 pub(super) fn sender_circuit_key(sender: &str, to: &str) -> String {
     let country = parse_country(to).ok().flatten();
     format!("{sender} {}", country.as_ref().map_or("", AsRef::as_ref))
@@ -172,8 +172,8 @@ fn is_country_listed(country: Option<Id>, countries: &[String]) -> bool {
 fn parse_country(number: &str) -> Result<Option<Id>, Reason> {
     let parsed_number = phonenumber::parse(None, number)
         .map_err(|_| Reason::with_detail(ReasonCode::BadNumber, "the number does not belong to any country"))?;
-    // Reject a trunk prefix: providers silently drop it, so each spelling of a number would have its own caps and STOP
-    // state.
+    // Reject a trunk prefix: providers silently drop it, so each spelling of a number would have its own frequency caps
+    // and opt-out state.
     if parsed_number.format().mode(Mode::E164).to_string() != number && parsed_number.is_valid() {
         return Err(Reason::with_detail(
             ReasonCode::BadNumber,

@@ -1,9 +1,9 @@
 //! Classifies a push service's response. Pure: no I/O and no clock.
 //!
-//! One provider talks to every push service, and whoever registers a subscription chooses the service. So a service's
-//! request to back off applies to that recipient only; otherwise one fake endpoint answering 429 for a day would stop
-//! push for everyone behind its host. Only credential errors from the known browsers' services apply to all traffic to
-//! that service; otherwise a fake endpoint could alert an operator.
+//! One provider talks to every push service, and whoever registers a subscription chooses the service. A service's
+//! request to back off therefore applies to that recipient only; otherwise one fake endpoint answering 429 for a day
+//! would stop push for everyone behind its host. Only credential errors from the known browsers' services apply to all
+//! traffic to that service; otherwise a fake endpoint could alert an operator.
 //!
 //! A response is reported by its status and a label from the table below, never by its own text, which may contain the
 //! endpoint.

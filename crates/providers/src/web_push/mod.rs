@@ -164,8 +164,8 @@ impl Provider for WebPushProvider {
         false
     }
 
-    /// Each subscription names its own service, so errors or timeouts from one service must not open the circuit for
-    /// the others. An invalid subscription has no service and is never sent to.
+    /// Each subscription names its own service, so errors or timeouts from one service must not open the circuit
+    /// breaker for the others. An invalid subscription has no service and is never sent to.
     fn service(&self, address: &Address) -> Option<provider::UpstreamService> {
         let subscription = Subscription::parse(&address.0, self.allow_internal).ok()?;
         let is_well_known = PushServiceKind::from_host(subscription.authority()) == PushServiceKind::Known;
@@ -176,8 +176,8 @@ impl Provider for WebPushProvider {
         })
     }
 
-    /// A key mismatch may come from one old subscription or from a wrong VAPID key, so it counts as unrecognised. So
-    /// does a bare `400`, which is what is reported when the body matches no known error phrase.
+    /// A key mismatch counts as unrecognised, because it may come from one old subscription or from a wrong VAPID key.
+    /// So does a `400` whose body matches no known error phrase.
     fn is_unrecognised_refusal(&self, reason: &Reason) -> bool {
         matches!(reason.code, ReasonCode::Unrecognised | ReasonCode::WrongApp)
             || reason.detail.as_deref() == Some("400")

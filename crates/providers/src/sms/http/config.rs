@@ -35,7 +35,7 @@ pub struct HttpSmsConfig {
     /// JSON pointer to the provider's message id.
     #[serde(default)]
     pub id_pointer: Option<String>,
-    /// What the error codes in responses are about.
+    /// The error codes in responses, grouped by cause.
     #[serde(default)]
     pub errors: Option<ErrorCodes>,
     /// How the provider reports deliveries. If unset, Belfry expects no receipts.
@@ -73,7 +73,7 @@ pub enum BodyFormat {
     Form,
 }
 
-/// An API's error codes, by what they are about.
+/// An API's error codes, grouped by cause.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ErrorCodes {
@@ -127,12 +127,12 @@ pub struct ReceiptsConfig {
     /// JSON pointer to the provider's message id.
     pub id_pointer: String,
     pub status_pointer: String,
-    /// The statuses that mean that the provider has the message.
+    /// The statuses that mean that the provider has accepted the message.
     #[serde(default)]
     pub accepted: Vec<String>,
     pub delivered: Vec<String>,
     pub failed: Vec<String>,
-    /// What the error codes in receipts with a `failed` status are about.
+    /// The error codes in receipts with a `failed` status, grouped by cause.
     #[serde(default)]
     pub errors: Option<ErrorCodes>,
 }
@@ -141,9 +141,9 @@ pub struct ReceiptsConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiptAuth {
-    /// By the reference alone, for providers that sign nothing.
+    /// Only by the signed reference, for providers that do not sign their receipts.
     Reference,
-    /// A header has a fixed, secret value.
+    /// By a header with a fixed, secret value.
     Token,
     HmacSha256,
     Ed25519,

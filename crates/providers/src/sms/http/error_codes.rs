@@ -52,7 +52,7 @@ impl ErrorCodes {
         }
     }
 
-    /// Returns what the error in `json` is about; `Unrecognised` if its code is absent or not listed.
+    /// Returns the reason for the error in `json`; `Unrecognised` if its code is absent or not listed.
     pub(super) fn reason(&self, json: &Value) -> Reason {
         let Some(code) = text_at(json, &self.pointer) else { return Reason::new(ReasonCode::Unrecognised) };
         let listed_reason =

@@ -14,7 +14,7 @@ use secrecy::ExposeSecret as _;
 
 use super::config::{ReceiptAuth, ReceiptsConfig};
 
-/// How far a signature's time may be from this node's.
+/// Maximum difference between a signature's timestamp and this node's clock.
 const TIMESTAMP_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 const MIN_SECRET_LEN: usize = 16;
 const ED25519_KEY_LEN: usize = 32;
@@ -31,7 +31,7 @@ pub(super) struct Verifier {
 }
 
 enum VerificationKey {
-    /// The token as an HMAC key, and its own tag. Comparing tags takes constant time.
+    /// The expected token as an HMAC key, with the HMAC of the token itself. Comparing HMACs takes constant time.
     Token(hmac::Key, hmac::Tag),
     Hmac(hmac::Key),
     Ed25519(UnparsedPublicKey<Vec<u8>>),
@@ -152,7 +152,7 @@ fn signed_affixes(config: &ReceiptsConfig) -> Result<(String, String), ConfigErr
             "must contain {body} once, and no other placeholder than {timestamp}",
         ));
     };
-    // A timestamp that is not signed protects against nothing.
+    // An unsigned timestamp does not prevent replay attacks.
     if signed.contains(TIMESTAMP) != config.timestamp_header.is_some() {
         return Err(config_error("receipts.signed", "must contain {timestamp} if and only if timestamp_header is set"));
     }

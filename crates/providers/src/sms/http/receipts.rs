@@ -1,7 +1,7 @@
 //! Delivery receipts in the format that the configuration describes.
 //!
-//! A receipt finds its delivery by the signed reference that was sent with the message. Providers that sign their
-//! receipts do not sign the URL, so the reference is verified in every case.
+//! A receipt is matched to its delivery by the signed reference that was sent with the message. Providers that sign
+//! their receipts do not sign the URL, so the reference is verified in every case.
 
 use belfry_core::crypto::mail_mark::{DeliveryMark, MarkKey};
 use belfry_core::message::OutgoingMessage;
@@ -31,7 +31,7 @@ pub(super) struct ReceiptEndpoint {
     config: ReceiptsConfig,
     verifier: Option<Verifier>,
     mark_key: MarkKey,
-    /// Empty without a public URL, which the configuration then does not use.
+    /// Empty if there is no public URL. In that case the configuration does not use `{callback_url}`.
     url: String,
 }
 
@@ -49,7 +49,8 @@ impl ReceiptEndpoint {
 
     pub fn address_for(&self, outgoing: &OutgoingMessage) -> ReceiptAddress {
         let reference = self.mark_key.sign(outgoing.delivery, outgoing.send).to_string();
-        // Some providers limit the URL's length, so the reference is added only if it has no field of its own.
+        // Some providers limit the URL's length, so the reference goes in the URL only if the receipt has no field for
+        // it.
         let callback_url = match self.config.reference_pointer {
             Some(_) => self.url.clone(),
             None => format!("{}?{REFERENCE_PARAMETER}={reference}", self.url),
@@ -74,7 +75,8 @@ impl ReceiptEndpoint {
         Ok(CallbackEvent::Report(CallbackReport {
             delivery: mark.delivery,
             send: mark.send,
-            // These two serve only to store a STOP, which is never reported because no START would lift it.
+            // These two fields are used only to record a STOP reply. This provider reports none, because it could not
+            // report the START that lifts it.
             environment: String::new(),
             senders: Vec::new(),
             report,

@@ -1,4 +1,4 @@
-//! Maps Twilio's responses and error codes to outcomes (its "Error and Warning Dictionary"). Pure. Only numeric codes
+//! Maps Twilio's responses and error codes to outcomes (its "Error and Warning Dictionary"). No I/O. Only numeric codes
 //! are reported, never the response text, which contains the recipient's number.
 
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Finds the message of an earlier call in the account's message list, which contains no Belfry id. Pure.
+//! Searches the account's message list for the message that an earlier call created. The list contains no Belfry ids.
+//! No I/O.
 
 use std::time::Duration;
 

@@ -146,7 +146,7 @@ pub fn push_with_payload(token: &str, idempotency_key: &str, payload: &str) -> O
     }
 }
 
-/// Builds a push for the intent `key`, which is also used as its title.
+/// Builds a push whose idempotency key and title are both `key`.
 pub fn push_to(token: &str, key: &str) -> OutgoingMessage {
     push_with_payload(token, key, &format!(r#"{{"notification":{{"title":"{key}"}},"data":{{"order":"42"}}}}"#))
 }

@@ -137,7 +137,7 @@ async fn send(provider: &WebPushProvider, message: &OutgoingMessage, call: &Call
     outcome
 }
 
-/// Builds a push for the intent `key` to `address` that expires in an hour.
+/// Builds a push to `address` with the idempotency key `key`. It expires in an hour.
 fn push_with_payload(key: &str, address: &str, payload: &str) -> OutgoingMessage {
     let notification = NotificationId::from_idempotency_key("default", "live", "main", key);
     let delivery = DeliveryId::new(notification, "web_push", "dev_1");
