@@ -1,4 +1,4 @@
-//! Applies a notification's frozen brand to its messages.
+//! Applies a brand to a notification's messages. The brand is a snapshot taken when the notification was accepted.
 
 use std::sync::LazyLock;
 
@@ -34,7 +34,7 @@ fn to_value(brand: &Brand) -> Value {
         ("link_color", color(Color::on_light)),
         ("dark_link_color", color(Color::on_dark)),
         ("footer", text(brand.footer.as_deref())),
-        // Native numbers, which compare by value.
+        // Use the engine's own number type, so that comparisons in templates are numeric.
         ("data", from_json(&data, NumberMode::Float).0),
     ])
 }

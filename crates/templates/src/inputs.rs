@@ -1,5 +1,5 @@
-//! The inputs frozen at accept time: where the message goes and what it is rendered from. Rendering reads nothing else,
-//! so a retry after any crash renders the same message.
+//! The render inputs, stored when a request is accepted: where the message goes and what it is rendered from. Rendering
+//! reads nothing else, so a retry after any crash renders the same message.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::cells::Cells;
 use crate::push::PushFormat;
 use crate::stored_attachments::InputAttachment;
 
-/// The address slot of a delivery to the recipient's inbox.
+/// The address slot (position among a notification's addresses on one channel) of a delivery to the recipient's inbox.
 pub const INBOX_SLOT: &str = "recipient";
 
 /// Stored as one JSON string alongside the record, and purged before it.
@@ -68,7 +68,7 @@ pub struct RecipientLinks {
     pub base: String,
     /// Whether recipients can unsubscribe from this email.
     pub unsubscribe: bool,
-    /// The sealed link token for each address slot.
+    /// The encrypted link token for each address slot.
     pub tokens: BTreeMap<String, String>,
 }
 
@@ -118,7 +118,8 @@ pub struct Device {
     pub app: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
-    /// The device's id, if it belongs to a stored recipient. `token` is then its token as of accept time.
+    /// The device's id, if it belongs to a stored recipient. `token` is then its token at the time the request was
+    /// accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
 }

@@ -15,8 +15,8 @@ use crate::metering;
 use crate::strict_filters::{self, ensure_defined};
 use crate::value::{ExactNumber, to_json};
 
-/// Fuel limit per part. One unit is an instruction, or 64 bytes read or written. A digest of a thousand entries uses a
-/// quarter of it; the whole budget takes some tens of milliseconds.
+/// Work budget ("fuel") for rendering one part of a message. One unit is an instruction, or 64 bytes read or written. A
+/// digest of a thousand entries uses a quarter of it; the whole budget takes some tens of milliseconds.
 const MAX_FUEL: u64 = 200_000;
 /// Maximum output of `tojson` for one value, in bytes.
 const MAX_JSON_BYTES: usize = 2 * 1024 * 1024;

@@ -1,4 +1,5 @@
-//! Renders messages: turns the inputs frozen at accept time into one message per address. Rendering is pure.
+//! Renders messages: turns the inputs that were stored with a notification into one message per address. Rendering is
+//! deterministic and has no side effects.
 //!
 //! Only [`stored`] uses a store and a clock. Template versions are exported and imported as text
 //! ([`TemplateCatalog::export`], [`TemplateCatalog::import`]).
@@ -80,7 +81,7 @@ pub struct TemplateCatalog {
     by_version: BTreeMap<String, Arc<Template>>,
     /// Imported versions that are no longer on disk, newest last.
     old_versions: Mutex<VecDeque<Arc<Template>>>,
-    /// The folder's files as they were written, from which stored templates start.
+    /// The folder's unprocessed files, which serve as the starting point for stored templates.
     sources: FolderContents,
 }
 
@@ -154,7 +155,8 @@ impl TemplateCatalog {
         self.by_name.values().flat_map(|template| &template.warnings)
     }
 
-    /// Returns why a built-in template does not use the folder's replacement of its layout, if it does not.
+    /// Returns why a built-in template cannot use the custom layout in the templates folder, or `None` if there is no
+    /// problem.
     #[must_use]
     pub fn layout_problem(&self, name: &str) -> Option<&str> {
         self.by_name.get(name)?.layout_problem.as_deref()
@@ -208,7 +210,7 @@ impl TemplateCatalog {
         self.find_version(version).is_some_and(|template| template.compiled().uses_recipient_links)
     }
 
-    /// Whether a template has a variable that a column of this name fills.
+    /// Whether the template uses a variable that a table column of this name would fill.
     #[must_use]
     pub fn reads_column(&self, name: &str, column: &str) -> bool {
         let Some(template) = self.by_name.get(name) else { return false };
@@ -230,7 +232,8 @@ impl TemplateCatalog {
         self.render_with(inputs, channel, slot, NumberCheck::Run)
     }
 
-    /// Like [`Self::render`], for inputs that it has already rendered. Skips the checks that they passed then.
+    /// Like [`Self::render`], for inputs that rendered successfully when the request was accepted. Skips the checks
+    /// that they passed then.
     ///
     /// # Errors
     /// As [`Self::render`].

@@ -1,4 +1,4 @@
-//! Lays a templates folder over the built-in templates and compiles the result.
+//! Merges a templates folder with the built-in templates, which it overrides, and compiles the result.
 //!
 //! A template in the folder gets a built-in shared file only if it refers to it. Its version therefore does not depend
 //! on built-in files that it does not use.
@@ -23,7 +23,7 @@ const CONTENT_BLOCK: &str = "content";
 pub enum TemplateOrigin {
     BuiltIn,
     Folder,
-    /// From the folder, under the name of a built-in template.
+    /// From the folder, replacing the built-in template of the same name.
     Override,
 }
 

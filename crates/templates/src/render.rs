@@ -1,5 +1,5 @@
-//! Renders one message from frozen inputs. Rendering is pure: the same inputs give the same bytes on any node and after
-//! any crash, which makes it safe to repeat.
+//! Renders one message from its stored inputs. Rendering is pure: the same inputs give the same bytes on any node and
+//! after any crash, which makes it safe to repeat.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,7 +36,7 @@ const BUILTIN_VARIABLE: &str = "belfry";
 /// Path of the file being rendered, shared with the caller that waits for the result.
 pub type CurrentFile = Arc<Mutex<String>>;
 
-/// Whether to make sure that the output does not depend on how exact numbers compare. That takes two more renders.
+/// Whether to verify that the output would be the same if exact numbers were floats. The check takes two more renders.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum NumberCheck {
     Run,
@@ -44,7 +44,8 @@ pub enum NumberCheck {
     Skip,
 }
 
-/// Renders the message for one address slot. If the inputs name a template, `template` is its frozen version.
+/// Renders the message for one address slot. If the inputs name a template, `template` is the version that they are
+/// pinned to.
 ///
 /// # Errors
 /// If the content has nothing for the channel, or cannot be rendered with this data.

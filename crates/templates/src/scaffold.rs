@@ -17,8 +17,8 @@ const STARTER_FILES: [(&str, &str); 5] = [
     (TEXT, include_str!("../starter/text.txt")),
 ];
 
-/// The built-in templates that a new template of the same name starts as a copy of. Any other name gives the starter
-/// email, so that adding a built-in template does not change what a command creates.
+/// Names for which a new template starts as a copy of the built-in template of that name. Any other name gets the
+/// starter email, so that adding a built-in template does not change what a command creates.
 const COPIED_BY_NAME: [&str; 4] = ["login_code", "order_shipped", "receipt", "weekly_digest"];
 
 #[derive(Debug, Error)]

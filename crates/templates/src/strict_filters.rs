@@ -4,7 +4,7 @@
 use minijinja::value::{Kwargs, Rest, StringInput, Value, ValueOrKwargs, from_args};
 use minijinja::{Environment, Error, State, filters};
 
-/// The engine charges one unit of fuel for this many bytes.
+/// The template engine charges one unit of fuel (its work budget) for this many bytes.
 const BYTES_PER_FUEL_UNIT: u64 = 64;
 
 /// Rejects an undefined value with the same error as printing it, which names the variable.

@@ -26,7 +26,7 @@ pub struct Template {
     pub version: String,
     pub meta: TemplateMeta,
     pub origin: TemplateOrigin,
-    /// Why a built-in template does not use the folder's replacement of its layout.
+    /// Why this built-in template cannot use the custom layout in the templates folder.
     pub layout_problem: Option<String>,
     /// Likely mistakes that do not prevent loading. Empty for a stored version.
     pub warnings: Vec<TemplateError>,
@@ -76,7 +76,7 @@ impl Template {
         Ok(Self { origin: TemplateOrigin::BuiltIn, ..Self::new(meta, OnceLock::new(), files) })
     }
 
-    /// Returns the compiled files, and compiles them first if that was left until now.
+    /// Returns the compiled files, compiling them on first use.
     pub fn compiled(&self) -> &Compiled {
         self.compiled.get_or_init(|| {
             let mut environment = language::environment();
@@ -189,7 +189,7 @@ impl Template {
         }
     }
 
-    /// Makes a tenant's template pay fuel for all of its work.
+    /// Makes all of a tenant template's operations count against its work budget.
     fn with_metering(mut self) -> Result<Self, Vec<TemplateError>> {
         if let Some(compiled) = self.compiled.get_mut().filter(|_| self.files.contains(SOURCE_HASH)) {
             metering::enable(&mut compiled.environment)

@@ -1,7 +1,7 @@
 //! A small, dedicated thread pool for compiling and rendering templates. Its stacks are deep enough for anything the
 //! [grammar](crate::grammar) accepts. Callers wait for a bounded time. A job that is not done by then is abandoned: the
-//! caller gets an error, the thread is replaced, and the job runs until its fuel is exhausted without blocking other
-//! work.
+//! caller gets an error, the thread is replaced, and the job runs until its work budget (fuel) is exhausted, without
+//! blocking other work.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -16,7 +16,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 /// Time limit for a running job. Rendering normally takes a few milliseconds, and the fuel limit alone bounds most jobs
 /// to a few hundred milliseconds.
 pub const JOB_TIMEOUT: Duration = Duration::from_secs(2);
-/// The time limit is waited for in this many steps, so that a suspension of the process uses up only one.
+/// The timeout is split into this many waits, so that suspending the process uses up only one of them.
 const WAIT_STEPS: u32 = 10;
 /// Maximum wait for a free thread.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -126,7 +126,7 @@ struct Pool {
 #[derive(Default)]
 struct AbandonedThreads {
     total_count: usize,
-    /// How many of these threads were not replaced. That many rejoin the pool when their jobs end.
+    /// How many of these threads were not replaced. The same number of threads rejoin the pool when their jobs end.
     unreplaced_count: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Cells in the data of a digest's items.
+//! Handles digests whose items come from table rows, so that the items' values behave as table cells.
 
 use std::sync::Arc;
 

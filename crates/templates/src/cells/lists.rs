@@ -1,4 +1,4 @@
-//! The list filters, adapted to sort, add and select cells by their meaning.
+//! The list filters, adapted to sort, add and select table cells by their parsed values instead of their text.
 
 use std::borrow::Cow;
 
@@ -43,7 +43,7 @@ fn test_or_default(test: Option<String>) -> Cow<'static, str> {
     test.map_or(Cow::Borrowed(CONDITION), Cow::Owned)
 }
 
-/// The items of a list, each with the keys by which it is ordered or added: itself, or some of its attributes.
+/// The items of a list, each with the keys that it is sorted or summed by: the item itself, or some of its attributes.
 struct KeyedItems(Vec<(Value, Vec<Value>)>);
 
 impl KeyedItems {

@@ -1,10 +1,10 @@
-//! Template data that comes from the cells of a table.
+//! Template data that comes from the cells of a table, such as a broadcast's CSV file.
 //!
-//! A cell is text: it prints as written, equals its text and works with every string filter. It also has a meaning,
-//! which applies where a template uses it as a number, a condition or a date. The engine has no hook for comparing a
-//! string with a number, so a message with cells is rendered from a copy of its template in which those uses go through
-//! filters. The filters recognise a cell by the identity of its string, so that strings in JSON data stay plain
-//! strings.
+//! A cell is text: it prints as written, equals its text and works with every string filter. It may also have a parsed
+//! value (its meaning), which applies where a template uses it as a number, a condition or a date. The template engine
+//! has no hook for comparing a string with a number, so a message with cells is rendered from a copy of its template in
+//! which those uses go through filters. The filters recognise a cell by the memory address of its string, so that
+//! strings in JSON data stay plain strings.
 
 mod digest;
 mod lists;
@@ -26,11 +26,11 @@ use crate::template::Template;
 /// Name of the global that holds the [`BoundCells`]. It is not an identifier, so no template can read it.
 const CELLS_GLOBAL: &str = "belfry cells";
 
-/// Marks the strings at the top level of a message's data as cells. Their meanings are frozen at accept time, so
-/// rendering does not depend on how a later version reads a table.
+/// Marks the strings at the top level of a message's data as table cells. Their parsed values are stored when the
+/// request is accepted, so rendering does not depend on how a later release parses tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Cells {
-    /// The meaning of each cell that is more than text, by column name.
+    /// The parsed value of each cell that is not plain text, by column name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, CellValue>,
     /// The names of the data's members that are shared by all rows, and so are not cells.
@@ -42,7 +42,7 @@ pub struct Cells {
 }
 
 impl Cells {
-    /// Returns the cells of a digest of these items, unless none of them has any.
+    /// Returns the cells of a digest with these items, or `None` if no item has cells.
     #[must_use]
     pub fn for_digest(items: Vec<Option<Self>>) -> Option<Self> {
         items.iter().any(Option::is_some).then(|| Self { items, ..Self::default() })
@@ -126,19 +126,19 @@ struct Cell {
 }
 
 impl Cell {
-    /// Returns the string by whose identity the cell is recognised.
+    /// Returns the cell's text as a template value. It shares the allocation by which the cell is later recognised.
     fn to_value(&self) -> Value {
         Value::from(Arc::clone(&self.text))
     }
 
-    /// Returns the cell's place in the message's data.
+    /// Returns the cell's JSON pointer in the message's data.
     fn pointer(&self) -> String {
         let row_pointer = self.item_index.map(|index| format!("/{}/{index}/{}", digest::ITEMS, digest::DATA));
         child_pointer(&row_pointer.unwrap_or_default(), &self.column)
     }
 }
 
-/// Why a value does not fit its use. The engine's error would describe the rewritten template.
+/// Why a value cannot be used as the template uses it. The engine's own error would refer to the rewritten template.
 #[derive(Debug)]
 struct CellFailure {
     message: String,
@@ -148,7 +148,7 @@ struct CellFailure {
 /// The cells of the message that is being rendered.
 #[derive(Debug)]
 struct BoundCells {
-    /// By the memory address of their text.
+    /// Keyed by the memory address of the cell's text.
     cells: BTreeMap<usize, Arc<Cell>>,
     latest_failure: Mutex<Option<CellFailure>>,
 }
@@ -230,7 +230,7 @@ impl CellContext {
     }
 }
 
-/// Finds the column that a variable means, ignoring case and spacing, or else by a synonym.
+/// Finds the column that a variable refers to, ignoring case and spacing, or else by a synonym.
 fn find_column<'c>(cells: &'c [Arc<Cell>], variable: &str) -> Option<&'c Arc<Cell>> {
     let wanted_key = column_name::comparison_key(variable);
     let is_synonym = |cell: &&Arc<Cell>| {

@@ -1,5 +1,5 @@
-//! The filters and tests through which a rewritten template uses the meaning of a cell. Any other value passes through
-//! them unchanged.
+//! The filters and tests through which a rewritten template uses a table cell's parsed value. Any other value passes
+//! through them unchanged.
 
 use minijinja::value::{Rest, Value, ValueKind};
 use minijinja::{Environment, Error, State, tests};
@@ -29,7 +29,7 @@ const TEXT_AND_NUMBER: &str = "compares text with a number; convert the text wit
 const AMBIGUOUS_DATE: &str = "has a date whose day and month could be swapped; set the date_order option to dmy or mdy";
 const NOT_A_DATE: &str =
     "is a number in this row, but the template uses it as a date; in a spreadsheet, format the column as a date";
-/// The engine charges one unit of fuel for this many bytes.
+/// The template engine charges one unit of fuel (its work budget) for this many bytes.
 const BYTES_PER_FUEL_UNIT: usize = 64;
 
 /// Each comparison operator with the names of the test that applies it.
@@ -77,7 +77,7 @@ pub(super) fn register(env: &mut Environment<'static>) {
 pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bool) -> Option<&'static str> {
     match filter {
         "number" | "round" | "abs" | "decimal" | "percent" => Some(NUMBER),
-        // These two parse text themselves, and have a default for text that is not a number.
+        // These two filters parse text themselves, and have a default for text that is not a number.
         "int" | "float" if argument_count < 2 && !has_base => Some(MAYBE_NUMBER),
         "date" | "time" | "datetime" => Some(TIME),
         "bool" => Some(CONDITION),
@@ -87,7 +87,7 @@ pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bo
 }
 
 impl Cell {
-    /// Returns the cell's number as JSON data would give it.
+    /// Returns the cell's number, represented like the same number in JSON data.
     fn to_number(&self, mode: NumberMode) -> Option<Value> {
         match &self.meaning {
             Some(CellValue::Number(text)) => Some(from_json(&Json::Number(text.clone()), mode).0),

@@ -1,6 +1,6 @@
-//! Rewrites a template so that comparisons, conditions, arithmetic and number and date filters see what a cell means:
-//! `points > 100` becomes `(points, ">", 100)|cell_compare`, and `if vip` becomes `if vip|cell_condition`. Everything
-//! else, including line numbers, stays as it is.
+//! Rewrites a template so that comparisons, conditions, arithmetic and number and date filters use a table cell's
+//! parsed value: `points > 100` becomes `(points, ">", 100)|cell_compare`, and `if vip` becomes
+//! `if vip|cell_condition`. Everything else, including line numbers, stays as it is.
 
 use minijinja::machinery::ast::{BinOpKind, CallArg, Expr, Stmt, UnaryOpKind};
 use minijinja::machinery::{Span, parse, tokenize};

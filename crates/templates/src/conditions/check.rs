@@ -24,7 +24,7 @@ const FILTERS: [&str; 16] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ExpressionKind {
     Condition,
-    /// A `key` or `until`.
+    /// A string with `{{ … }}` expressions: a step's `key` or `until`.
     Text,
 }
 
@@ -78,7 +78,7 @@ fn check_tokens(template: &str) -> Result<(), String> {
     for (count, (token, _)) in tokenize(template, false, syntax()).map_while(Result::ok).enumerate() {
         match token {
             Token::BlockStart => return Err("cannot contain `{% … %}` statements".to_owned()),
-            // Multiplying a text or a list repeats it.
+            // Multiplying a string or a list repeats it, which could produce a huge value.
             Token::Mul | Token::Pow => return Err("cannot use `*` or `**`; put the result in the data".to_owned()),
             Token::Ident(name) if follows_pipe && !FILTERS.contains(&name) => {
                 return Err(format!("unknown filter `{name}`; available filters: {}", FILTERS.join(", ")));

@@ -23,7 +23,7 @@ const FUEL: u64 = 100_000;
 
 static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut env = Environment::new();
-    // A missing value is false, but comparing it is an error: a mistyped name must not decide silently.
+    // A missing value is false, but comparing it is an error, so that a mistyped name does not silently pick a branch.
     env.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     env.set_fuel(Some(FUEL));
     env
@@ -40,7 +40,7 @@ pub struct RunVariables<'a> {
     pub actor: Option<&'a str>,
     /// The brand's id.
     pub brand: Option<&'a str>,
-    /// The items of the batch that the run continues, as a JSON list. Without it, the run is the only item.
+    /// The items of the batch that this run continues, as a JSON list. If absent, the run itself is the only item.
     pub items: Option<&'a str>,
 }
 
@@ -80,7 +80,8 @@ impl<'a> RunEvaluator<'a> {
         self.variables.items.map_or(1, |items| parse(items).len().unwrap_or(0))
     }
 
-    /// Returns the variables of a key. They are the same at every evaluation, so a key never changes.
+    /// Returns the variables available to a step's `key` or `until`. They are the same at every evaluation, so a key
+    /// never changes.
     fn text_context(&self, template: &str) -> ExpressionContext {
         let RunVariables { data, actor, brand, .. } = self.variables;
         let (actor, brand) = (serde_json::json!(actor), serde_json::json!(brand));

@@ -149,7 +149,7 @@ fn check_attachment_name(file: &str) -> Result<(), String> {
     }
 }
 
-/// An attachment or a shared file that looks like clutter.
+/// An attachment or a shared file that was skipped because its name looks like a backup, a system file or a README.
 struct SkippedFile {
     template: String,
     name: String,

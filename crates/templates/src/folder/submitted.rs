@@ -1,4 +1,4 @@
-//! Moves templates between folders and the API, where a template is a map of files that includes its shared files.
+//! Converts templates between a folder on disk and the API's format: a map of files that includes the shared files.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -57,8 +57,8 @@ impl FolderContents {
     }
 }
 
-/// Returns the `shared` files that `files` lack and mention, directly or through each other, by their path in a
-/// template.
+/// Returns the `shared` files that `files` refer to, directly or indirectly, but do not contain. They are keyed by
+/// their path in a template.
 pub(crate) fn referenced_shared_files(files: &FilesByPath, shared: &FilesByPath) -> FilesByPath {
     let mut referenced = FilesByPath::new();
     let mut unsearched: Vec<&String> =
@@ -80,7 +80,7 @@ pub(crate) fn referenced_shared_files(files: &FilesByPath, shared: &FilesByPath)
 /// Applies the rules of a folder to a map of files, and normalises them as reading a folder does.
 ///
 /// # Errors
-/// Every file that a folder could not hold. No path that passes can lead out of a templates folder.
+/// Returns an error for every file that is not allowed in a template folder. An accepted path cannot escape the folder.
 pub fn check_submitted_files(name: &str, files: FilesByPath) -> Result<FilesByPath, Vec<TemplateError>> {
     if !is_valid_template_name(name) {
         return Err(vec![template_error("", "", NAME_RULE)]);

@@ -1,10 +1,10 @@
 //! Restrictions on templates beyond Jinja's syntax. Checked once, when the files are loaded.
 //!
-//! The engine meters work, but not all of it. A list that contains another list twice, nested forty times, is a
-//! terabyte to print, compare or add, and a list wrapped ten thousand times overflows the stack when dropped. Both
-//! require a list or object built from variables to be *stored* and built upon, so the language forbids storing one;
-//! [`tag_texts_and_kinds`] enforces this. Parts of the engine's parser also recurse without a limit, so [`check_token_limits`] counts
-//! tokens before parsing.
+//! The template engine limits the work of a render, but does not count all of it. A list that contains another list
+//! twice, nested forty times, is a terabyte to print, compare or add, and a list wrapped ten thousand times overflows
+//! the stack when dropped. Both require a list or object built from variables to be *stored* and built upon, so the
+//! language forbids storing one; [`expr_kinds`] enforces this. Parts of the engine's parser also recurse without a
+//! limit, so [`check_token_limits`] counts tokens before parsing.
 
 mod comments;
 mod expr_kinds;
@@ -214,7 +214,8 @@ pub fn variable_origins(text: &str) -> VariableOrigins {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TemplateProvenance {
     New,
-    /// A stored version. Messages are pinned to it, and most of them never reach its faulty parts.
+    /// A stored version. It is validated less strictly, because queued messages depend on it and most of them never
+    /// reach its faulty parts.
     Stored,
 }
 

@@ -1,5 +1,5 @@
-//! Template lint. Finds problems before customers do: wording that is wrong if a message arrives twice, data that is
-//! only true once, and missing parts.
+//! Template lint. Finds wording that is wrong if a message arrives twice, data that describes a change instead of a
+//! state, and missing parts.
 
 mod translations;
 mod unsafe_values;
@@ -222,7 +222,7 @@ impl TemplateLinter<'_> {
                 }
                 let location = (path.clone(), wording::line_of(text, variable.rsplit('.').next().unwrap_or_default()));
                 let is_missing = sample.as_ref().is_some_and(|sample| !has_path(sample, variable));
-                // A shared file also serves templates that do not need this value.
+                // Skip shared files: they also serve other templates, so this one may not need the variable.
                 if is_missing && !path.starts_with(SHARED) {
                     warnings.push((location.clone(), "sample_lacks", format!("`{variable}` is not in {SAMPLE}")));
                 }

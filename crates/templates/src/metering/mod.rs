@@ -1,7 +1,8 @@
-//! Charges fuel for work that the engine does for free: comparing, searching, sorting or indexing large values. The
-//! engine counts only the top level of a list, and nothing for a string in a comparison.
+//! Charges fuel (the template engine's work budget) for work that the engine does not count: comparing, searching,
+//! sorting or indexing large values. The engine counts only the top level of a list, and nothing for a string in a
+//! comparison.
 //!
-//! Applies to stored templates, whose authors are tenants. The operator's own templates render as they are written.
+//! Applies only to templates that tenants store through the API. The operator's own templates are not rewritten.
 
 mod rewrite;
 
@@ -12,7 +13,7 @@ use minijinja::{Environment, Error, State, filters, tests};
 
 use crate::language::data_free_error;
 
-/// Name of the filter that charges for all of a value.
+/// Name of the filter that charges for a value's full size, including nested values.
 const DEEP: &str = "metered";
 /// Like [`DEEP`] for the right side of `in`, where an object is searched by key and so is free.
 const CONTAINER: &str = "metered_container";
@@ -23,14 +24,14 @@ const PER_ITEM: &str = "metered_per_item";
 /// The global that marks a metered environment.
 const ENABLED_GLOBAL: &str = "belfry metering";
 
-/// The engine charges one unit of fuel for this many bytes.
+/// The template engine charges one unit of fuel (its work budget) for this many bytes.
 const BYTES_PER_FUEL_UNIT: usize = 64;
-/// What a value counts as in addition to its text, in bytes.
+/// The fixed size in bytes that is charged for each value, in addition to its text.
 const BYTES_PER_VALUE: usize = 8;
 /// Maximum size of an argument that is used once per item, in bytes.
 const MAX_PER_ITEM_ARGUMENT_BYTES: usize = 1_024;
 
-/// Rewrites every file in the environment so that it pays for this work.
+/// Rewrites every file in the environment so that these operations consume fuel.
 ///
 /// # Errors
 /// The path of a file that exceeds the parser's nesting limit once it is rewritten.
@@ -49,7 +50,7 @@ pub fn enable(environment: &mut Environment<'static>) -> Result<(), String> {
         state.consume_fuel(fuel_for(value.as_str().map_or(0, str::len))).map(|()| value)
     });
     environment.add_filter(PER_ITEM, limit_per_item_argument);
-    // `select` and `map` call these by name, where no rewriting reaches their arguments.
+    // `select` and `map` call these by name, so rewriting the template cannot meter their arguments.
     environment.add_filter("trim", trim);
     environment.add_test("in", |state: &State, value: Value, container: Value| {
         charge(state, &value)?;

@@ -84,7 +84,7 @@ impl Rewriter<'_> {
                 self.wrap(&node.left, DEEP);
                 self.wrap(&node.right, CONTAINER);
             }
-            // A comparison ends with its shorter side.
+            // Comparing with a short literal is cheap, because a comparison stops at the end of the shorter operand.
             Expr::BinOp(_) if operands.iter().any(|operand| is_short_literal(operand)) => {}
             Expr::BinOp(node) if matches!(node.op, Eq | Ne | Lt | Lte | Gt | Gte) => {
                 operands.iter().for_each(|operand| self.wrap(operand, DEEP));
@@ -129,7 +129,8 @@ impl Rewriter<'_> {
         self.insertions.push((expression.span().end_offset as usize, format!(")|{filter} ")));
     }
 
-    /// Turns `is eq b[i]` into `is eq (b[i])`, where a bracket inserted before `b` is not taken for the argument list.
+    /// Turns `is eq b[i]` into `is eq (b[i])`, so that a bracket inserted before `b` is not mistaken for the start of
+    /// the argument list.
     fn bracket_bare_argument(&mut self, argument: &Expr<'_>) {
         if let Some(start) = self.start_of(argument)
             && matches!(argument, Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Slice(_) | Expr::Call(_))

@@ -1,4 +1,5 @@
-//! Static analysis of a file's HTML elements. Anything that template tags decide is known only per message.
+//! Static analysis of a file's HTML elements. Anything that depends on template tags is unknown until a message is
+//! rendered.
 
 use std::ops::Range;
 

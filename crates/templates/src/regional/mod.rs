@@ -25,7 +25,7 @@ pub use moment::local_time_value;
 const REGION_GLOBAL: &str = "belfry region";
 /// Error message for an invalid number of decimal places.
 pub const INVALID_PLACES_MESSAGE: &str = "the number of decimal places must be between 0 and 20";
-/// Fuel charged for each call of these filters.
+/// Units of the template engine's work budget (fuel) charged for each call of these filters.
 const FUEL_PER_CALL: u64 = 50;
 
 /// The regional settings for rendering one part.

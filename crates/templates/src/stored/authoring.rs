@@ -1,5 +1,6 @@
-//! Limits the template threads that authors can occupy. Compiling MJML and inlining CSS use no fuel, and a lint renders
-//! every locale, so without a limit one tenant's drafts could delay everybody's messages.
+//! Limits the template threads that authors can occupy. Compiling MJML and inlining CSS are not limited by the engine's
+//! work budget, and a lint renders every locale, so without a limit one tenant's drafts could delay everybody's
+//! messages.
 
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
@@ -27,7 +28,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 pub enum AuthoringError {
     /// The files are not a valid template.
     Invalid(Vec<TemplateError>),
-    /// Other work is in the way, or this work timed out. A retry may succeed.
+    /// The job timed out, or no slot became free for it. A retry may succeed.
     Busy(String),
 }
 
@@ -56,7 +57,7 @@ impl AuthoringGate {
         tenants.entry(tenant.to_owned()).or_insert_with(new_slot).clone()
     }
 
-    /// Waits for the tenant's turn and then for the node's, so that a tenant holds at most one place in the queue.
+    /// Acquires the tenant's permit before the node's, so that each tenant has at most one job in the node's queue.
     async fn acquire(&self, slot: &TenantSlot) -> Option<[OwnedSemaphorePermit; 2]> {
         let tenant_permit = Arc::clone(&slot.permit).acquire_owned().await.ok()?;
         Some([tenant_permit, Arc::clone(&self.node_permits).acquire_owned().await.ok()?])

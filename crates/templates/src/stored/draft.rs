@@ -1,4 +1,4 @@
-//! Turns the files that an author submits into a version.
+//! Compiles the files that an author submits into a template version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -149,8 +149,8 @@ impl Draft {
         Ok(Self { version: TemplateVersion::new(&template, sources, lint), catalog })
     }
 
-    /// Describes a folder or built-in template in the same terms, with the files that would store it unchanged.
-    /// Lints it, which renders every sample.
+    /// Builds a draft from a folder or built-in template, with the files needed to store an identical copy. Lints it,
+    /// which renders every sample.
     #[must_use]
     pub fn from_folder(folder: &Arc<TemplateCatalog>, name: &str, classes: &UnsubscribeByClass) -> Option<Self> {
         let template = folder.by_name.get(name)?;
@@ -160,11 +160,11 @@ impl Draft {
     }
 }
 
-/// Adds the shared files that the sources use but do not bring, and a hash of the sources. The hash makes the version
+/// Adds the shared files that the sources use but do not include, and a hash of the sources. The hash makes the version
 /// depend on files that no message is rendered from, such as the sample.
 fn complete_files(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -> TemplateFiles {
     let mut available_shared = FolderContents::built_in().shared;
-    // A built-in template does not use a folder's layout that it does not fit, and neither does its stored copy.
+    // If the folder's layout is incompatible with a built-in template, the stored copy must not use it either.
     if folder.layout_problem(name).is_none() {
         available_shared.extend(folder.sources.shared.clone());
     }

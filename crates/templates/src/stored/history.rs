@@ -13,17 +13,18 @@ use super::{Result, StoredTemplates, version_key};
 /// Maximum number of templates per tenant and environment.
 pub const MAX_TEMPLATES: u16 = 10_000;
 
-/// Who makes a change, and on what condition.
+/// The author of a change and its precondition.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'a> {
     pub author: &'a str,
-    /// If present, the version that the author saw; `Some(None)` if there was none.
+    /// For optimistic locking: the version that the author last saw, or `Some(None)` if there was none. `None` skips
+    /// the check.
     pub expected: Option<Option<&'a str>>,
 }
 
 impl Change<'_> {
-    /// Rejects a change from `current` to `target` if the author saw something else. A change that has already been
-    /// made succeeds, so that it can be retried.
+    /// Rejects a change from `current` to `target` if `current` is not the expected version. A change that has already
+    /// been made succeeds, so that it can be retried.
     fn check(self, current: Option<&str>, target: &str) -> std::result::Result<(), WriteError> {
         if current == Some(target) || self.expected.is_none_or(|expected| expected == current) {
             return Ok(());
@@ -77,7 +78,7 @@ impl StoredTemplates {
         Ok(Some(Draft { version, catalog }))
     }
 
-    /// Stores a version as the newest of a template. Nothing that is sent changes.
+    /// Stores a version as the newest of a template, without publishing it.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -120,7 +121,7 @@ impl StoredTemplates {
             }
             (outcome, unused_entries)
         };
-        // The live version stays as it is, so the nodes' caches need not be told.
+        // The live version does not change, so the nodes' caches need no invalidation.
         let (outcome, unused_entries) = self.vault.update(self.pointers.document_key(owner, name), add_version).await?;
         self.delete_versions(owner, &unused_entries).await?;
         Ok(outcome)
@@ -188,7 +189,7 @@ impl StoredTemplates {
         if self.vault.update(key.into(), increment).await? <= limit {
             return Ok(true);
         }
-        // The bound also counts templates that were purged or whose creation failed.
+        // The stored count is only an upper bound (it includes purged templates and failed creations), so recount.
         let count = self.pointers.count(owner, MAX_TEMPLATES).await?;
         self.vault.update(key.into(), |stored| *stored = Some(TemplateCount(count + 1))).await?;
         Ok(count < limit)

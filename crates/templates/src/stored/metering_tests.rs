@@ -1,4 +1,4 @@
-//! Checks that a stored template pays for its work, and otherwise renders like a folder template.
+//! Checks that a stored template's work is limited, and that it otherwise renders like a folder template.
 
 use std::sync::Arc;
 

@@ -42,13 +42,13 @@ pub use warnings::{PublishWarning, publish_warnings};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// Maximum number of templates, over all owners, whose live version a node remembers.
+/// Maximum number of templates, across all tenants and environments, whose live version a node caches.
 const MAX_CACHED_POINTERS: usize = 50_000;
-/// How often a node renews the snapshot of a version that it accepts notifications with. Snapshots that are neither
-/// renewed nor referred to are purged.
+/// How often a node renews the stored snapshot of a version that new notifications use. Snapshots that are neither
+/// renewed nor referenced are purged.
 const SNAPSHOT_RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
 
-/// The stored templates of all owners. Every fallible method is safe to retry.
+/// The stored templates of all owners (an owner is a tenant and environment). Every fallible method is safe to retry.
 pub struct StoredTemplates {
     pointers: DocumentCache<LivePointer>,
     vault: Arc<Vault>,
@@ -96,7 +96,7 @@ impl StoredTemplates {
         self.pointers.is_used_by(owner).await
     }
 
-    /// Returns the owner's published version of a template, ready for notifications to be accepted with it.
+    /// Returns the owner's published version of a template, ready for use by new notifications.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -150,7 +150,7 @@ impl StoredTemplates {
         let is_stored = match lock(&self.snapshot_times).get_mut(version) {
             Some(stored_at) if now.saturating_sub(*stored_at) < SNAPSHOT_RENEWAL_INTERVAL => return Ok(()),
             Some(stored_at) if now.saturating_sub(*stored_at) < 2 * SNAPSHOT_RENEWAL_INTERVAL => {
-                // One caller renews it; the others need not wait.
+                // Only this caller renews the snapshot; concurrent callers do not have to wait for it.
                 *stored_at = now;
                 true
             }

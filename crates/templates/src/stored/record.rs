@@ -77,7 +77,7 @@ impl TemplateRecord {
         self.versions.iter().find(|entry| entry.version == version)
     }
 
-    /// Makes a version the newest, and returns the entries that are no longer in the history. A version that is saved
+    /// Makes a version the newest, and returns the entries that were pruned from the history. A version that is saved
     /// again keeps its original entry.
     pub(super) fn add(&mut self, entry: VersionEntry) -> Vec<VersionEntry> {
         let known_index = self.versions.iter().position(|known| known.version == entry.version);

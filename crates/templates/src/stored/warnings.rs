@@ -18,7 +18,7 @@ pub enum PublishWarning {
     NewVariable(String),
     /// The new version fails without data that is optional in the live one.
     RequiredVariable(String),
-    /// The new version has no content for a channel, by name, that the live one has.
+    /// The new version has no content for this channel, but the live version does.
     RemovedChannel(&'static str),
     /// The new version cannot render its own sample. Holds the linter's message.
     SampleFails(String),
@@ -35,7 +35,7 @@ pub fn publish_warnings(name: &str, live: Option<&Draft>, next: &Draft) -> Vec<P
 }
 
 fn compare_versions(name: &str, live: &Draft, next: &Draft) -> Vec<PublishWarning> {
-    // A caller that supplies `order.id` supplies `order`.
+    // If the live version needs `order.id`, callers already supply `order`.
     let is_supplied = |variable: &str| live.version.variables.iter().any(|known| is_within(known, variable));
     let mut new_variables: BTreeSet<String> =
         next.version.variables.iter().filter(|variable| !is_supplied(variable)).cloned().collect();
@@ -86,8 +86,8 @@ fn has_become_required(name: &str, live: &Draft, next: &Draft, sample: &Value, v
         && render_errors(name, next, &data).iter().filter_map(missing_variable).any(|path| is_within(path, variable))
 }
 
-/// Renders the new version with the live version's sample, which finds what the lists of variables leave out: a member
-/// of a loop's items, such as `item.sku`.
+/// Renders the new version with the live version's sample. This finds missing members of a loop's items, such as
+/// `item.sku`, which the lists of variables do not cover.
 fn missing_item_member(name: &str, live: &Draft, next: &Draft) -> Option<String> {
     render_errors(name, next, live.version.sample("")?)
         .iter()

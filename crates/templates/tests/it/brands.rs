@@ -1,4 +1,4 @@
-//! How a frozen brand appears in rendered messages.
+//! How a notification's brand appears in rendered messages.
 
 use belfry_core::brand::Brand;
 use belfry_core::message::RenderedContent;
