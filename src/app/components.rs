@@ -44,7 +44,7 @@ use crate::config::Config;
 
 /// The shared components created at startup, before the API is served.
 pub(super) struct AppComponents {
-    /// This node's name in claims, regenerated at every start.
+    /// The name under which this node claims deliveries. It is regenerated at every start.
     pub(super) node_name: String,
     pub(super) roles: Roles,
     pub(super) clock: Arc<SystemClock>,
@@ -317,7 +317,8 @@ pub(super) fn generate_secret() -> [u8; 32] {
 }
 
 fn api_limits(config: &Config) -> ApiLimits {
-    // Streams get at most half of the connections, so that open browser tabs cannot starve requests for login codes.
+    // Server-sent event streams get at most half of the connections, so that open browser tabs cannot starve requests
+    // for login codes.
     let max_streams = usize::try_from(config.http.max_connections / 2).unwrap_or_default();
     let body_budget = BodyBudget::new(config.http.body_memory_mib as usize * 1024 * 1024);
     ApiLimits { body_deadline: config.http.body_timeout.0, body_budget, max_streams, ..ApiLimits::default() }

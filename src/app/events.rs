@@ -76,7 +76,7 @@ impl QueueSignals {
 
 impl AppComponents {
     /// Registers the configured sinks with the journal and refreshes them periodically. Must run before this node
-    /// changes any delivery. An unavailable shard learns of the sinks when it is first asked for changes.
+    /// changes any delivery. On a shard that is unavailable now, they are registered when its changes are first read.
     pub(super) async fn register_sinks(&self, config: &Config) {
         let (journal, telemetry) = (self.stores.journal.clone(), self.recorder.clone());
         let sink_names: Vec<String> = (config.sinks.iter())

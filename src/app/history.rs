@@ -20,7 +20,8 @@ use super::{Role, Stores};
 use crate::config::Config;
 
 impl Stores {
-    /// Makes the record traits cover the history store too, if one is configured. Does not connect to it.
+    /// If a history store is configured, replaces the record stores with ones that also read from it. Does not connect
+    /// to it.
     pub(super) async fn with_history(
         self,
         config: &Config,
@@ -56,7 +57,8 @@ impl Stores {
         }
     }
 
-    /// Rebuilds the tombstones that a restored backup lacks. Waits for the history store if it is unavailable.
+    /// Rebuilds the tombstones (deduplication entries) that a restored backup lacks. Waits for the history store if it
+    /// is unavailable.
     pub(super) async fn rebuild_tombstones(&self, listener: &dyn StoreHealthListener) -> anyhow::Result<()> {
         let Some(store) = &self.history else { return Ok(()) };
         let on_wait = |reason: String| listener.report(StoreHealthEvent::WaitingForServers { reason });
@@ -75,7 +77,8 @@ fn record_hasher(secret: Secret) -> RecordHasher {
 }
 
 impl AppComponents {
-    /// Starts the history store's monitor and, on a node with the `scheduler` role, the mover and expiry.
+    /// Starts the history store's monitor and, on a node with the `scheduler` role, the tasks that move records to it
+    /// and delete expired ones.
     pub(super) fn start_history(&self, config: &Config) {
         let Some(store) = &self.stores.history else { return self.check_history_usage(config.history.abandoned) };
         self.tasks.spawn("history monitor", Box::pin(store.clone().monitor()));
@@ -91,7 +94,8 @@ impl AppComponents {
         }
     }
 
-    /// Reports records in a history store that this node does not know, or forgets them if it was abandoned.
+    /// Warns if records were moved to a history store that is not configured on this node. If `is_abandoned`, clears
+    /// that marker instead.
     fn check_history_usage(&self, is_abandoned: bool) {
         let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
         let check = async move {

@@ -83,7 +83,7 @@ impl Monitoring {
 /// Builds the alert plan without connecting to anything.
 ///
 /// # Errors
-/// Returns the target addresses that their providers would reject, by configuration key.
+/// Returns each target address that its provider would reject, by configuration key.
 pub fn build_alert_plan(config: &Config) -> Result<AlertPlan, ConfigErrors> {
     let (settings, mut targets, mut problems) = (&config.alerts, BTreeMap::new(), Vec::new());
     for (name, target_config) in &settings.to {

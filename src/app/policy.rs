@@ -39,7 +39,8 @@ impl PolicyManager {
     pub(super) async fn poll_overrides(self: Arc<Self>, engine: Engine, clock: Arc<dyn Clock>) {
         loop {
             clock.sleep_until(clock.monotonic() + POLL_INTERVAL).await;
-            // The engine reports an unavailable store. Until it is back, the last overrides read stay in effect.
+            // Errors are ignored because the engine already reports an unavailable store. The last overrides stay in
+            // effect.
             if let Ok(overrides) = ProviderOverrides::load(&self.vault).await {
                 self.apply_overrides(overrides, &engine);
             }

@@ -79,7 +79,7 @@ pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<BTreeMap<S
     Ok(History::load(&vault, SystemClock.now(), 24 * 60).await?.accept_rates())
 }
 
-/// Returns until when a history store holds records of this installation, if one does.
+/// If records have been moved to a history store, returns the time until which it retains them.
 ///
 /// # Errors
 /// The store is unavailable.

@@ -1,5 +1,5 @@
-//! Adapts templates for the accept path and the engine. Current templates come from memory; frozen versions that are no
-//! longer on disk come from the store.
+//! Provides template rendering to request handling and to the delivery engine. Current templates come from memory;
+//! pinned versions that are no longer on disk come from the store.
 
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ impl Templates {
     }
 }
 
-/// Stores the current version of every template. This must happen before any notification is frozen on that version, so
+/// Stores the current version of every template. This must happen before any notification is pinned to that version, so
 /// that it renders the same after the files on disk change.
 ///
 /// # Errors
@@ -76,7 +76,7 @@ pub async fn store_current_templates(
     catalog: &TemplateCatalog,
     installation: &dyn InstallationStore,
 ) -> Result<(), StoreError> {
-    /// Concurrent writes share a wait for the disk.
+    /// Saves run concurrently so that they can share one disk sync.
     const MAX_CONCURRENT_SAVES: usize = 16;
     let versions: Vec<String> =
         catalog.names().filter_map(|name| catalog.freeze(name, None).ok()).map(|template| template.version).collect();

@@ -46,7 +46,7 @@ pub(super) async fn init_hold<R: TelemetrySink + StoreHealthListener>(
     start_hold: bool,
 ) -> anyhow::Result<()> {
     if !start_hold {
-        // Claims respect the hold even if it cannot be read and reported here.
+        // The hold still blocks deliveries even if it cannot be read and reported here.
         if let Ok(Some(restored_at)) = stores.holds.active_hold().await {
             monitor.record(&TelemetryEvent::HeldAfterRestore { at: restored_at, already_held: false });
         }

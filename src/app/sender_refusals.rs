@@ -1,4 +1,4 @@
-//! Passes the sender refusals that any node received in a callback to this node's engine.
+//! Providers' callbacks can report a refused sender to any node. This task passes those refusals to this node's engine.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use belfry_engine::Engine;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs on workers only: a node that makes no calls could never close the circuits again.
+/// Runs only on workers, because a node that makes no provider calls could never close the circuit breakers again.
 pub(super) async fn poll_sender_refusals(vault: Arc<Vault>, engine: Engine, clock: Arc<dyn Clock>) {
     let mut previous_refusals = SenderRefusals::default();
     loop {
         clock.sleep_until(clock.monotonic() + POLL_INTERVAL).await;
         engine.close_idle_refusal_circuits();
-        // The engine reports an unavailable store.
+        // Errors are ignored because the engine already reports an unavailable store.
         if let Ok(current_refusals) = SenderRefusals::load(&vault).await {
             current_refusals
                 .added_since(&previous_refusals, clock.now())

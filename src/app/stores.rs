@@ -67,7 +67,8 @@ pub struct Stores {
     pub api_keys: Arc<dyn ApiKeyStore>,
     pub installation: Arc<dyn InstallationStore>,
     pub outbox: Arc<dyn OutboxStore>,
-    /// With `[history]`, the store behind `deliveries`, `retention`, `support` and `journal`.
+    /// The combined live and history store, if `[history]` is configured. `deliveries`, `retention`, `support` and
+    /// `journal` then use it.
     pub history: Option<Arc<CombinedStore>>,
     pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.

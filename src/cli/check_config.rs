@@ -48,7 +48,7 @@ fn format_settings(context: &CommandContext, settings: &[EffectiveSetting]) -> S
     let mut rows = Vec::new();
     for setting in settings {
         let value = setting.value.to_string();
-        // All routes on one line would widen the column for every other setting.
+        // Print one route per line; a single long line would widen the column for every other setting.
         let is_route_list = setting.key.starts_with("channels.") && setting.key.rsplit('.').next() == Some("routes");
         let lines = if is_route_list { value.split_inclusive("}, ").collect() } else { vec![value.as_str()] };
         for (index, line) in lines.into_iter().enumerate() {

@@ -388,7 +388,7 @@ impl ApiResponse {
             let string_field = |key: &str| field_error[key].as_str().unwrap_or_default();
             let pointer = string_field("pointer");
             let location = flag_for_pointer(pointer).unwrap_or_else(|| pointer.to_owned());
-            // A label that ends in a space is the subject of the sentence that the detail completes.
+            // A label that ends in a space forms one sentence with the detail, so it gets no colon.
             let location =
                 if location.is_empty() || location.ends_with(' ') { location } else { format!("{location}: ") };
             text.push_str(&format!("\n  {location}{}", string_field("detail")));

@@ -219,7 +219,7 @@ fn describe_entry_point(via: Option<&str>) -> &'static str {
 
 fn describe_outcome<'a>(outcome: &'a str, reason: Option<&str>) -> &'a str {
     match outcome {
-        // Every refusal that makes a message wait is recorded as `throttled`, whether or not it is about the rate.
+        // Every refusal that delays a message is recorded as `throttled`, even if no rate limit caused it.
         "throttled" => match reason {
             Some("credential_refused") => "credentials rejected",
             Some("quota_exceeded") => "quota used up",

@@ -162,7 +162,7 @@ mod tests {
             ("to", "accepted", "email 1…@example.com +2: 1 accepted, 1 suppressed", "It was sent."),
             ("cc/0", "suppressed", "email cc 2…@example.com +2: 2 accepted", "Blocked."),
             ("bcc/0", "accepted", "email bcc 3…@example.com +2: 1 accepted, 1 suppressed", "It was sent."),
-            // A search by something other than an address.
+            // A search that does not filter by address.
             ("", "suppressed", "email cc 2…@example.com +2: 2 accepted", "Blocked."),
         ] {
             let text = render(matched_slot);

@@ -105,7 +105,7 @@ pub struct DeliveryView {
     pub reason: String,
     #[serde(default)]
     pub provider: String,
-    /// Number of the current send.
+    /// Number of the current send. It increases when an operator sends the delivery again as a new message.
     #[serde(default)]
     pub send: u32,
     #[serde(default)]

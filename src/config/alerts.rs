@@ -32,7 +32,7 @@ pub struct AlertsConfig {
     pub to: BTreeMap<String, AlertTarget>,
 }
 
-/// For each priority, how long a due delivery may wait before its lane raises an alert.
+/// For each priority, how long a due delivery may wait in the queue before an alert is raised.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaxQueueAges {

@@ -1,4 +1,4 @@
-//! The `[caps.<name>]` sections, and the classes that reference them.
+//! The `[caps.<name>]` sections (frequency caps), and the classes that reference them.
 
 use std::collections::BTreeMap;
 

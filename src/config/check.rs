@@ -78,7 +78,7 @@ struct ConfigValidator<'a> {
 
 impl ConfigValidator<'_> {
     fn report(&mut self, key: &str, message: impl Into<String>) {
-        // An entry of a list has the origin of the list.
+        // A list entry has the same origin (file or variable) as the list.
         let origin_key = key.split_once('[').map_or(key, |(list_key, _)| list_key);
         self.problems.push(ConfigProblem {
             key: key.to_owned(),
@@ -214,7 +214,8 @@ impl ConfigValidator<'_> {
                     let hint = format!("; use a provider of kind {} or \"outbox\"", kinds.join(", "));
                     self.report(&key, format!("\"{name}\" cannot send {kind}{hint}"));
                 }
-                // A provider whose section is too broken to read is defined, and has been reported.
+                // A provider with an unparsable section still counts as defined, and its problem has already been
+                // reported.
                 None if name == OUTBOX_PROVIDER || self.has_problem(&format!("providers.{name}")) => {}
                 None => {
                     let suggestion = closest_match(name, config.provider_names());
@@ -232,7 +233,7 @@ impl ConfigValidator<'_> {
     fn check_senders(&mut self, config: &Config, name: &str, provider: &ProviderConfig) {
         let mut classes = provider.settings.sms_scope().into_iter().flat_map(|scope| scope.sender_classes);
         let key = format!("providers.{name}.senders");
-        // Several routes may list the provider.
+        // Report the problem only once, although several routes may list the provider.
         if let Some(class) = classes.find(|class| !config.classes.contains_key(*class))
             && !self.has_problem(&key)
         {

@@ -52,10 +52,10 @@ pub struct ClassConfig {
     /// Whether a message with an unknown outcome fails over to another provider, although it may have arrived.
     #[serde(default)]
     pub failover_after_unknown: bool,
-    /// Replaces `channels`: tries the channels one after another, only as far as needed.
+    /// Used instead of `channels`: tries one channel after another, and stops as soon as one is enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<EscalationConfig>,
-    /// Names of the caps that apply to this class.
+    /// Names of the frequency caps that apply to this class.
     #[serde(default)]
     pub caps: Vec<String>,
     /// If unset, messages are sent at any hour.
@@ -244,7 +244,8 @@ pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
 }
 
 impl ClassConfig {
-    /// Returns the class's admission rules. Invalid settings were already rejected when the configuration was loaded.
+    /// Returns the rules that decide whether and when a message of this class is sent. Invalid settings were already
+    /// rejected when the configuration was loaded.
     #[must_use]
     pub fn admission_rules(&self) -> AdmissionRules {
         AdmissionRules {

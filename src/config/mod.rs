@@ -156,8 +156,8 @@ pub struct Config {
     registry: &'static [RegisteredKind],
 }
 
-/// The parts of the configuration that intake and the engine need, except for the providers, which only the application
-/// wiring can build.
+/// The parts of the configuration that request handling and the delivery engine need, except for the providers, which
+/// only the application wiring can build.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyParts {
     pub classes: BTreeMap<String, Class>,

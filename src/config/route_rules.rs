@@ -15,9 +15,9 @@ use super::{ChannelConfig, Config, closest_match, routes};
 pub struct ClassRoute {
     pub channel: ChannelKind,
     pub class: String,
-    /// Empty if the route is for all tenants that no earlier route of the class takes.
+    /// Empty if the route applies to every tenant that no earlier route of the class matches.
     pub tenants: Vec<String>,
-    /// Empty if the route is for all brands that no earlier route of the class takes.
+    /// Empty if the route applies to every brand that no earlier route of the class matches.
     pub brands: Vec<String>,
     /// `default`, or the route's position, as in `routes[0]`.
     pub route: String,
@@ -70,7 +70,8 @@ pub(super) fn route_key(index: usize) -> String {
     format!("routes[{index}]")
 }
 
-/// Returns the channel that would have this route as its default, so that both are built and validated alike.
+/// Converts this route to a channel configuration, so that routes and channels are built and validated by the same
+/// code.
 fn as_default_route(route: &RouteConfig, channel: &ChannelConfig) -> ChannelConfig {
     ChannelConfig {
         providers: route.providers.clone(),

@@ -132,7 +132,7 @@ impl SectionLoader<'_> {
     }
 
     fn load_password(&mut self, key: &str, password: &mut Option<SecretString>, file: Option<&Path>) {
-        // Messages name the key as it is written in its own table.
+        // Descend into the nested table, so that error messages show the key as it is written there.
         if let Some((table, key)) = key.rsplit_once('.') {
             let section = format!("{}.{table}", self.section);
             let mut loader = SectionLoader { section, origin_of: self.origin_of, problems: &mut *self.problems };

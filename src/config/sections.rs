@@ -35,7 +35,7 @@ pub struct HttpConfig {
     pub max_connections: u32,
     /// Origins of the web pages that may call the routes that accept a recipient's token.
     pub cors_origins: Vec<String>,
-    /// Addresses and networks of the reverse proxies whose `X-Forwarded-For` header is believed.
+    /// Addresses and networks of the reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<String>,
     /// Rate limit per API key and node. Unlimited if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,8 +120,8 @@ pub struct LinksConfig {
     /// Sender name shown on the pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<String>,
-    /// File with one key per line: the first seals new links, and all can open links. If unset, the installation's own
-    /// key is used.
+    /// File with one key per line: the first encrypts new links, and any of them can decrypt a link. If unset, the
+    /// installation's own key is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys_file: Option<PathBuf>,
     #[serde(default, skip_serializing)]

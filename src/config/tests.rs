@@ -168,7 +168,7 @@ fn defaults_file_lists_exactly_the_known_keys() {
             // These keys are parsed separately, before the provider's own type.
             "providers.main" => assert!(documented_keys.remove("kind") && documented_keys.remove("rate_limit")),
             "providers.ios" | "providers.android" | "providers.web" => assert!(documented_keys.remove("kind")),
-            // The other key is in a second example, because an environment may have only one of the two.
+            // The remaining key is in a second example, because `allow` and `outbox` are mutually exclusive.
             "environments.staging" => documented_keys.extend(keys_at(&tree, "environments.preview")),
             // These keys are documented for one class only.
             _ if known_keys.contains("quiet_hours") => documented_keys

@@ -1,4 +1,4 @@
-//! One intent in the demo and the request bodies that express it.
+//! One notification that the demo intends to send (an intent), and the request bodies for it.
 
 use super::super::send::generate_idempotency_key;
 

@@ -75,7 +75,7 @@ async fn serve_until_interrupted(context: &CommandContext, url: &str, api_key: &
     tokio::signal::ctrl_c().await.context("cannot listen for Ctrl-C")
 }
 
-/// Runs all scenarios. Returns whether every intent had exactly one effect and every duplicate was recognized.
+/// Runs all scenarios. Returns whether every notification was sent exactly once and every duplicate was recognized.
 async fn run_scenarios(
     output: OutputStyle,
     demo_client: &DemoClient,

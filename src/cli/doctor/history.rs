@@ -1,4 +1,5 @@
-//! Checks the history database, and that a store whose records have moved is not used without it.
+//! Checks the history database. Also detects records that were moved to a history database that is no longer
+//! configured.
 
 use belfry_core::ports::history::HistoryStore as _;
 use belfry_service::request::instant::rfc3339;
@@ -38,7 +39,7 @@ pub(super) async fn check_moved_records(config: &Config, stores: &Stores) -> Opt
     if config.history.url.is_some() || config.history.abandoned {
         return None;
     }
-    // An unavailable store has its own finding.
+    // An unavailable store is reported by a separate check.
     let usage = probe::history_usage(config, stores).await.ok()??;
     let message = format!(
         "history.url is not set, but records have moved to a history database and may be kept there until {}. This \

@@ -13,8 +13,8 @@ const BYTES_WITH_CONTENT: f64 = 1_700.0;
 const BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
-/// The share of the limit above which memory is a finding. The rest is for backlogs, and for data that is not
-/// projected, such as recipients and inboxes.
+/// The fraction of the memory limit above which `doctor` reports a problem. The remainder is headroom for backlogs, and
+/// for data that is not projected, such as recipients and inboxes.
 const MAX_SHARE: f64 = 0.8;
 
 /// The notifications of one class.
@@ -58,7 +58,7 @@ impl Projection {
         self.loads.iter().map(|load| load.per_second).sum()
     }
 
-    /// Returns the memory at which records expire as fast as they arrive, if each stays in Redis for `record_lifetime`.
+    /// Returns the steady-state memory use, if each record stays in Redis for `record_lifetime`.
     fn steady_bytes(&self, record_lifetime: Duration, tombstone_bytes: f64) -> f64 {
         let class_bytes = |load: &ClassLoad| {
             let with_content = load.content_retention.min(record_lifetime);
@@ -103,7 +103,7 @@ impl Projection {
         };
         let mut message =
             format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_need());
-        // Assumes that nothing expires meanwhile.
+        // The estimate assumes that no record expires before memory is full.
         let time_to_fill =
             |bytes_each: f64| format_time(limit.saturating_sub(used) as f64 / bytes_each / self.per_second());
         let (need, bytes_each, advice) = match self.has_history {

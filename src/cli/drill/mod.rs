@@ -1,5 +1,5 @@
-//! The `drill` command: injects a fault at every hop of the delivery path, with each guard on and off, and shows what a
-//! recipient would have received.
+//! The `drill` command: injects a fault at every hop of the delivery path, with each safeguard (guard) on and off, and
+//! shows what a recipient would have received.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

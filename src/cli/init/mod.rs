@@ -93,7 +93,7 @@ fn write_config(
     let commented_lines: Vec<String> =
         provider_text.lines().map(|line| format!("# {line}").trim_end().to_owned()).collect();
     write(&commented_lines.join("\n"))?;
-    // Variables that configure the provider would be incomplete without its section.
+    // Ignore the provider's environment variables, which would be an incomplete configuration without its section.
     let mut sources = sources;
     sources.env.retain(|name, _| !is_enabled || !name.starts_with("BELFRY__PROVIDERS__MAIN__"));
     let templates_path = Config::load(&sources)?.templates.path;
@@ -103,7 +103,7 @@ fn write_config(
     Ok(templates_path)
 }
 
-/// Accepts problems with example values, such as a secret file that does not exist yet. Any other problem in the
+/// Ignores problems with example values, such as a secret file that does not exist yet. Any other problem in the
 /// provider's section is reported under the flag that caused it.
 fn check_only_examples_are_invalid(mut errors: ConfigErrors, section: &ProviderSection) -> anyhow::Result<()> {
     let example_keys = section.example_keys();

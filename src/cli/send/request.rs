@@ -196,7 +196,7 @@ pub fn read_json_arg(flag: &str, argument: &str) -> Result<Box<RawValue>, Comman
     let text = match argument.strip_prefix('@') {
         Some(path) => read_input(flag, path)?,
         None if argument == "-" => read_input(flag, "-")?,
-        // As from `--data "$(cat data.json)"`.
+        // The argument starts with a byte order mark if it comes from `--data "$(cat data.json)"`.
         None => argument.trim_start_matches('\u{feff}').to_owned(),
     };
     let value = RawValue::from_string(text.trim().to_owned());

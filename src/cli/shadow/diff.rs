@@ -1,4 +1,4 @@
-//! Determines where the two systems differ. Performs no I/O.
+//! Finds the differences between Belfry's decisions and what the old system sent. Performs no I/O.
 
 use std::collections::HashSet;
 

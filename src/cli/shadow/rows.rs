@@ -20,7 +20,7 @@ static SCHEMA: Schema = Schema {
     bare_list_field: None,
     keeps_other_columns: false,
     json_envelopes: &[],
-    // A log may include each message's body.
+    // Generous, because a log may include each message's body.
     max_row_bytes: 4 * 1024 * 1024,
 };
 
@@ -70,7 +70,7 @@ pub fn read_sent_list(path: &Path) -> Result<Vec<SentMessage>, CommandError> {
         }
         messages[index].count += 1;
     }
-    // A failed export must not be mistaken for agreement.
+    // An empty or failed export must not be reported as "no differences".
     if messages.is_empty() { Err(file_error(path, "has no rows")) } else { Ok(messages) }
 }
 

@@ -108,8 +108,8 @@ impl<'o> Import<'o> {
     fn add_row(&mut self, row: &Row) {
         let Some(parser) = &self.parser else { return };
         if row.has_joined_rows {
-            // Import the row despite the damage: its own address is intact, and skipping it would leave that address
-            // unsuppressed.
+            // Import the row although the file is malformed here: its own address is intact, and skipping it would
+            // leave that address unsuppressed.
             self.report.is_damaged = true;
             self.report.warn(row.line, JOINED_ROWS_MESSAGE);
         }

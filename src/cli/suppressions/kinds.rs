@@ -32,12 +32,12 @@ const KIND_BY_WHOLE_WORD: &[(&str, SuppressionKind)] = &[
     ("clean", SuppressionKind::HardBounce),
     ("cleaned", SuppressionKind::HardBounce),
 ];
-/// Words for a failure that will pass.
+/// Words that indicate a temporary failure.
 const TEMPORARY_WORDS: &[&str] = &["soft", "transient", "temporary", "deferred", "mailboxfull"];
 /// A reason with more words than this is a sentence, in which "spam" or "invalid" may mean anything.
 const MAX_REASON_WORDS: usize = 3;
 
-/// Returns the kind that a provider's word or an SMTP reply stands for.
+/// Returns the suppression kind for a provider's reason or an SMTP reply.
 pub fn parse(text: &str) -> Option<SuppressionKind> {
     if let [status_class @ (b'4' | b'5'), b'0'..=b'9', b'0'..=b'9', ..]
     | [status_class @ (b'4' | b'5'), b'.', b'0'..=b'9', ..] = text.as_bytes()
@@ -55,7 +55,7 @@ pub fn parse(text: &str) -> Option<SuppressionKind> {
         .and_then(|(_, kind)| *kind)
 }
 
-/// Whether a provider's word or an SMTP reply reports a failure that will pass, such as `SoftBounce` or `452 …`.
+/// Whether a provider's reason or an SMTP reply reports a temporary failure, such as `SoftBounce` or `452 …`.
 pub fn is_temporary(text: &str) -> bool {
     match text.trim_start_matches("smtp;").trim_start().as_bytes() {
         [b'4', b'2'..=b'7', b'0'..=b'9']
@@ -69,7 +69,7 @@ pub fn is_temporary(text: &str) -> bool {
     }
 }
 
-/// Returns the kind of a whole export that has a column such as Mailchimp's `UNSUB_TIME` or `CLEAN_TIME`.
+/// Infers the kind of every row in an export from a column name, such as Mailchimp's `UNSUB_TIME` or `CLEAN_TIME`.
 pub fn infer_from_header(header: &Header) -> Option<SuppressionKind> {
     header.columns.iter().find_map(|column| {
         let normalized_name = column_name::comparison_key(&column.name);

@@ -41,7 +41,7 @@ pub static SCHEMA: Schema = Schema {
     bare_list_field: Some("address"),
     keeps_other_columns: false,
     json_envelopes: &["SuppressedDestinationSummaries", "Suppressions", "items", "results", "data"],
-    // A note may be a whole bounce message.
+    // Generous, because a note may be a whole bounce message.
     max_row_bytes: 4 * 1024 * 1024,
 };
 
@@ -102,7 +102,7 @@ impl<'o> RowParser<'o> {
         Self { header, options, default_kind, screen }
     }
 
-    /// Decides whether the request that was parsed from a row is to be sent.
+    /// Decides whether to send or skip the request that was parsed from a row.
     pub fn screen(&self, row: &Row, request: &SuppressionRequest) -> Verdict {
         self.screen.check(&self.header, row, request)
     }

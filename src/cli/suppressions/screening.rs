@@ -10,11 +10,11 @@ use belfry_tables::{Header, OptOutColumn, Options, Row};
 use super::kinds;
 use super::rows::SuppressionRequest;
 
-/// What the report says that a screened column was read as.
+/// The label under which the import report lists a column that is used to filter rows.
 const STATUS_LABEL: &str = "status";
 /// Columns besides the kind and the reason in which providers classify a failure.
 const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "bouncetype", "severity"];
-/// Kinds that leave no doubt that the suppression is meant to last, unlike `bounce` or `blocked`.
+/// Kinds that clearly mean a permanent suppression, unlike `bounce` or `blocked`.
 const LASTING_KINDS: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
 
 const NOT_OPTED_OUT_WARNING: &str = "says that the contact has not opted out, so the row was skipped";
@@ -30,7 +30,7 @@ pub enum Verdict {
     Skip { warning: String },
 }
 
-/// Screens the rows below one header.
+/// Decides which rows under one header are skipped or get a warning.
 pub struct RowScreen {
     opt_outs: Vec<OptOutColumn>,
     /// The indexes of the columns that may report a temporary failure.

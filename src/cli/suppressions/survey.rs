@@ -1,4 +1,4 @@
-//! The first pass over an import file, which finds out what no single row can tell.
+//! The first pass over an import file. It infers what needs more than one row, such as the date format.
 
 use belfry_tables::Item;
 use belfry_tables::values::ConventionEvidence;
@@ -7,7 +7,8 @@ use belfry_tables::values::time::{self, DateOrder};
 #[derive(Debug, PartialEq, Eq)]
 pub struct Survey {
     pub rows: usize,
-    /// The order of day and month, if some dates in `until` allow only one and none allows only the other.
+    /// The order of day and month in the `until` column, if at least one date is unambiguous and no date contradicts
+    /// it.
     pub date_order: Option<DateOrder>,
 }
 

@@ -85,7 +85,7 @@ async fn fetch(client: &Client, name: &str, version: &str) -> Result<Option<Remo
     response.error_for_status()?.parse("a template").map(Some)
 }
 
-/// Returns the names of the templates that have a `live` or a `latest` version.
+/// Returns the names of the stored templates: those that have a `live` or a `latest` version.
 async fn stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>, CommandError> {
     let (mut names, mut path) = (BTreeSet::new(), "/v1/templates?limit=200".to_owned());
     loop {
@@ -192,7 +192,7 @@ pub async fn pull(context: &CommandContext, folder: &Path, args: &PullArgs) -> a
     Ok(Exit::Ok)
 }
 
-/// Shows how the folder's files differ from those that the server sends now.
+/// Shows how the folder's files differ from those that the server currently uses.
 pub async fn diff(
     context: &CommandContext,
     folder: &Path,

@@ -136,8 +136,8 @@ impl Import<'_> {
         }
     }
 
-    /// The server refuses a whole request if it refuses one id, such as that of another region's recipient. The request
-    /// is then sent again without those ids.
+    /// Subscribes the current chunk. The server rejects the whole request if one id is invalid, such as that of another
+    /// region's recipient, so the request is then sent again without those ids.
     async fn send_chunk(&mut self) -> Result<(), CommandError> {
         let (client, path, mut rows) = (self.client, self.path.clone(), std::mem::take(&mut self.chunk));
         while !rows.is_empty() {
@@ -156,7 +156,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Reports and removes the rows that a problem names, and returns whether there were any.
+    /// Reports and removes the rows that the server's error refers to, and returns whether there were any.
     fn drop_refused(&mut self, rows: &mut Vec<(u64, String)>, problem: &Value) -> bool {
         let mut refused = BTreeSet::new();
         for error in problem["errors"].as_array().into_iter().flatten() {

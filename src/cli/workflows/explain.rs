@@ -47,7 +47,7 @@ pub async fn explain_trigger(
     let mut text = format_trigger(&context.output, &response.body);
     let mut explainer = Explainer::new(&context.output, client, time_zone);
     for listed_run in &runs.items {
-        // Only a run that is read by itself has the latest state of its notifications.
+        // The list does not include the latest state of a run's notifications, so fetch each run separately.
         if let Some(run) = explainer.fetch_unexplained_run(&field(listed_run, "id")).await? {
             text.push_str(&format!("\n{}", explainer.explain_with_batch(&run).await?));
         }
@@ -72,7 +72,8 @@ impl<'a> Explainer<'a> {
         Self { output, client, time_zone, fetched_runs: BTreeSet::new() }
     }
 
-    /// Explains a run, and the run that its batch continues as. That one may belong to another trigger.
+    /// Explains a run and, if it was added to a batch, the run that continues the batch. That run may belong to another
+    /// trigger.
     async fn explain_with_batch(&mut self, run: &Value) -> anyhow::Result<String> {
         let mut text = self.explain(run).await?;
         if let Some(id) = run["merged_into"].as_str()
@@ -89,7 +90,7 @@ impl<'a> Explainer<'a> {
             let notification = step["notification"].as_str();
             let suffix = notification.map(|id| format!("  {}", self.output.paint(Colour::Faint, id)));
             text.push_str(&format!("  {}{}\n", field(step, "sentence"), suffix.unwrap_or_default()));
-            // Only the notification knows why it waits or has failed.
+            // The reason for a wait or a failure is recorded only on the notification.
             if let Some(id) = notification.filter(|_| step["sent_at"].is_null() || !step["failed_at"].is_null()) {
                 let notification = self.fetch(&format!("/v1/notifications/{id}")).await?.unwrap_or_default();
                 for delivery in notification["deliveries"].as_array().into_iter().flatten() {

@@ -68,7 +68,7 @@ pub enum FailedRunAction {
 }
 
 impl FailedRunAction {
-    /// Returns the last segment of the action's path, and the word for a run that it was applied to.
+    /// Returns the last segment of the action's URL path, and the past-tense verb for the output.
     const fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Redrive => ("redrive", "redriven"),
