@@ -6,14 +6,14 @@ pub(super) mod request;
 use std::time::Duration;
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use request::{build_body, flag_for_pointer};
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
-use super::terminal::{Format, print, print_json};
+use super::terminal::{Colour, Format, OutputStyle, print, print_json};
 use super::view::NotificationView;
 
 #[derive(Args)]
@@ -219,20 +219,29 @@ fn print_result(
         print_json(&json!({ "key": key, "replayed": accept_response.replayed, "notification": latest_response.body }))?;
         return Ok(exit);
     }
-    let duplicate_note = if accept_response.replayed {
-        "Duplicate request: this is the original response, and nothing new was sent.\n"
-    } else {
-        ""
-    };
-    // The response to a duplicate whose record has been purged contains only the id and state.
-    let notification_text = match NotificationView::from_response(latest_response) {
-        Ok(view) => super::status::format_notification(&context.output, &view),
-        Err(_) if latest_response.body["id"].is_string() => format!("{}\n", latest_response.text.trim_end()),
-        Err(error) => return Err(error.into()),
+    let is_replayed = accept_response.replayed;
+    let text = match NotificationView::from_response(latest_response) {
+        Ok(view) => {
+            let note = "Duplicate request: this is the original response, and nothing new was sent.\n";
+            super::status::format_notification(&context.output, &view) + if is_replayed { note } else { "" }
+        }
+        Err(error) => format_short_answer(&context.output, &latest_response.body, is_replayed).ok_or(error)?,
     };
     let in_progress_note = if exit == Exit::RetryLater { "Delivery is still in progress.\n" } else { "" };
-    print(&format!("{notification_text}{duplicate_note}{in_progress_note}"))?;
+    print(&format!("{text}{in_progress_note}"))?;
     Ok(exit)
+}
+
+/// Formats the answer that the server gives if it has only a tombstone. Returns `None` for any other body.
+fn format_short_answer(style: &OutputStyle, body: &Value, is_replayed: bool) -> Option<String> {
+    let (id, state, until) = (body["id"].as_str()?, body["state"].as_str()?, body["remembered_until"].as_str()?);
+    let duplicate_note = if is_replayed { "Duplicate request: nothing new was sent.\n" } else { "" };
+    Some(format!(
+        "{}  {}\n{duplicate_note}No details: the record has expired or was erased, or the history database is \
+         unavailable.\nDuplicates are recognised until {until}.\n",
+        style.paint(Colour::Bold, id),
+        style.paint_state(state)
+    ))
 }
 
 /// Generates a unique idempotency key from 128 random bits.
@@ -247,6 +256,16 @@ pub fn generate_idempotency_key() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_answer_is_explained() {
+        let style = OutputStyle { format: Format::Table, colour: false, width: None };
+        let body = json!({"id": "ntf_1", "state": "delivered", "remembered_until": "2030-01-01T00:00:00Z"});
+        let text = format_short_answer(&style, &body, true).unwrap();
+        assert!(text.starts_with("ntf_1  delivered\nDuplicate request: nothing new was sent.\nNo details"), "{text}");
+        assert!(text.ends_with("until 2030-01-01T00:00:00Z.\n"), "{text}");
+        assert_eq!(format_short_answer(&style, &json!({"id": "ntf_1"}), true), None);
+    }
 
     #[test]
     fn generated_keys_are_unique() {
