@@ -354,6 +354,18 @@ tests:
               description: "Sending continues, but searches and requests about moved records fail with 503. Each record takes about 1.7 kB of Redis; `belfry doctor` says how long the memory will last."
               runbook: docs/runbooks.md#history_down
 
+  - name: one node has the wrong history database
+    interval: 1m
+    input_series:
+      - { series: 'belfry_history_wrong_database{job="belfry", instance="a"}', values: '0x4 1x10' }
+      - { series: 'belfry_history_wrong_database{job="belfry", instance="b"}', values: '0x15' }
+    promql_expr_test:
+      - { eval_time: 4m, expr: 'ALERTS{alertname="BelfryHistoryWrongDatabase", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryHistoryWrongDatabase", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryHistoryWrongDatabase", alertstate="firing", job="belfry", severity="critical"}' }
+
   - name: a history outage fires although the store does not grow
     interval: 1m
     input_series:

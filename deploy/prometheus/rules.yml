@@ -318,6 +318,16 @@ groups:
           description: "Sending continues, but searches and requests about moved records fail with 503. Each record takes about 1.7 kB of Redis; `belfry doctor` says how long the memory will last."
           runbook: docs/runbooks.md#history_down
 
+      - alert: BelfryHistoryWrongDatabase
+        expr: max without (instance, pod) (belfry_history_wrong_database) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "history.url names a database that is not this installation's."
+          description: "Sending continues, but no records move, and searches, exports and erasures fail with 503. Correct history.url; `belfry doctor` has the details."
+          runbook: docs/runbooks.md#history_wrong_database
+
       # A backlog that shrinks, as after history is turned on, needs no attention. The value is the growth in records per
       # hour.
       - alert: BelfryHistoryBehind

@@ -6,11 +6,12 @@ use anyhow::Context as _;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, TaskSpawner as _};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::store_rules::collapse::collapse_groups_of;
-use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, Mover, RecordHasher, RecordHashes};
+use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes};
 use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::recipient_hash;
 use belfry_store_postgres::PostgresHistory;
@@ -35,6 +36,7 @@ impl Stores {
         let store = CombinedStore::new(CombinedStoreDeps {
             live: self.live_records.clone(),
             history,
+            pairing: Pairing::new(self.documents.clone(), clock.clone(), &secret, config.history.adopt.clone()),
             hash_record: record_hasher(Secret::new(&secret)),
             has_archive: config.archive.is_enabled(),
             clock,
@@ -98,9 +100,17 @@ impl AppComponents {
     /// that marker instead.
     fn check_history_usage(&self, is_abandoned: bool) {
         let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
+        let (installation, documents) = (self.stores.installation.clone(), self.stores.documents.clone());
+        let clock: Arc<dyn Clock> = self.clock.clone();
         let check = async move {
             if is_abandoned {
-                if let Err(error) = HistoryUsage::clear(&vault).await {
+                let abandon = async {
+                    let secret = installation.get_or_init_secret(generate_secret()).await?;
+                    Pairing::new(documents, clock, &secret, None).abandon().await?;
+                    HistoryUsage::clear(&vault).await
+                };
+                let result: Result<(), StoreError> = abandon.await;
+                if let Err(error) = result {
                     recorder.record(&TelemetryEvent::StoreUnavailable { operation: "write", error });
                 }
             } else if let Ok(Some(HistoryUsage { until })) = HistoryUsage::load(&vault, now).await {

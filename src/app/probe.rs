@@ -1,20 +1,21 @@
 //! Helpers for CLI commands that run without a server: opening and inspecting the store, and testing whether providers
 //! are reachable.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use belfry_admin::history::History;
+use belfry_admin::history::{AcceptRates, History};
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
+use belfry_core::ports::history::HistoryIdentity;
 use belfry_core::system::SystemClock;
+use belfry_history::Pairing;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
 use belfry_store_sqlite::OpenError;
 
-use super::components::open_vault;
+use super::components::{generate_secret, open_vault};
 use super::restore_hold::NoopTelemetry;
 use super::stores::StoreOptions;
 use super::{StoreNotInitializedError, StoreUnreachableError, Stores};
@@ -70,11 +71,11 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
     })
 }
 
-/// Returns how many notifications of each class all nodes accepted per second, over the last 24 hours.
+/// Returns how much work all nodes accepted per second, over the last 24 hours.
 ///
 /// # Errors
 /// The store is unavailable.
-pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<BTreeMap<String, f64>, StoreError> {
+pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<AcceptRates, StoreError> {
     let vault = open_vault(config, stores).await?;
     Ok(History::load(&vault, SystemClock.now(), 24 * 60).await?.accept_rates())
 }
@@ -86,6 +87,17 @@ pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<BTreeMap<S
 pub async fn history_usage(config: &Config, stores: &Stores) -> Result<Option<HistoryUsage>, StoreError> {
     let vault = open_vault(config, stores).await?;
     HistoryUsage::load(&vault, SystemClock.now()).await
+}
+
+/// Checks whether a node would use this history database, without pairing the store with it.
+///
+/// # Errors
+/// The store is unavailable, or the database is the wrong one.
+pub async fn check_pairing(config: &Config, stores: &Stores, identity: &HistoryIdentity) -> Result<(), StoreError> {
+    let secret = stores.installation.get_or_init_secret(generate_secret()).await?;
+    let pairing = Pairing::new(stores.documents.clone(), Arc::new(SystemClock), &secret, config.history.adopt.clone());
+    let paired = pairing.load().await?;
+    pairing.check(paired.as_ref(), identity)
 }
 
 /// Checks a provider's connection as far as possible without sending anything. `Ok` describes what was found.

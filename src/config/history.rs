@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use belfry_core::text::duration::ConfigDuration;
+use belfry_history::ADOPTION_CODE_PREFIX;
 use belfry_store_postgres::PostgresOptions;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,7 @@ pub struct HistoryConfig {
     pub move_records: bool,
     pub max_connections: u16,
     pub abandoned: bool,
+    pub adopt: Option<String>,
 }
 
 fn expose(secret: Option<&SecretString>) -> Option<&str> {
@@ -57,18 +59,22 @@ impl HistoryConfig {
         expose(self.url.as_ref()) == expose(other.url.as_ref())
             && expose(self.password.as_ref()) == expose(other.password.as_ref())
             && self.ca == other.ca
+            && self.adopt == other.adopt
             && plain(self) == plain(other)
     }
 
     /// Returns each invalid key with what is expected.
     pub(super) fn validate(&self) -> Vec<(String, String)> {
         let has_url = self.url.is_some() || self.url_file.is_some();
+        let is_valid_code = self.adopt.as_ref().is_none_or(|code| code.starts_with(ADOPTION_CODE_PREFIX));
         let checks = [
             (self.move_after <= ConfigDuration::from_secs(MAX_MOVE_AFTER_SECS), "move_after", "must be at most 30d"),
             ((2..=256).contains(&self.max_connections), "max_connections", "must be from 2 to 256"),
             (has_url || self.password_file.is_none(), "password_file", "requires url"),
             (has_url || self.ca_file.is_none(), "ca_file", "requires url"),
             (!has_url || !self.abandoned, "abandoned", "cannot be combined with url"),
+            (has_url || self.adopt.is_none(), "adopt", "requires url"),
+            (is_valid_code, "adopt", "must be the code that `belfry doctor` shows for a wrong database"),
         ];
         let mut problems: Vec<(&str, &str)> =
             checks.into_iter().filter(|(passed, ..)| !passed).map(|(_, key, message)| (key, message)).collect();

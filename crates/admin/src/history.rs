@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use belfry_core::crypto::vault::{Document, Vault};
-use belfry_core::observe::counters::Counters;
+use belfry_core::observe::counters::{Counters, WORKFLOW_RUNS, WORKFLOW_TRIGGERS};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,15 @@ pub struct History {
     /// The counters per time bucket. The last bucket is still filling.
     #[serde(rename = "steps")]
     pub buckets: Vec<Counters>,
+}
+
+/// Averages per second.
+#[derive(Default)]
+pub struct AcceptRates {
+    /// Notifications, by class.
+    pub notifications: BTreeMap<String, f64>,
+    pub workflow_triggers: f64,
+    pub workflow_runs: f64,
 }
 
 fn bucket_key(bucket_minutes: i64, index: i64) -> Key {
@@ -88,16 +97,21 @@ impl History {
         })
     }
 
-    /// Returns the average number of notifications accepted per second, by class. The average starts at the first
-    /// bucket with any counts, since the installation may be new, but covers at least an hour, to even out bursts.
+    /// Returns the average rates of new work. The average starts at the first bucket with any counts, since the
+    /// installation may be new, but covers at least an hour, to even out bursts.
     #[must_use]
-    pub fn accept_rates(&self) -> BTreeMap<String, f64> {
+    pub fn accept_rates(&self) -> AcceptRates {
         let bucket_count = self.buckets.iter().skip_while(|bucket| bucket.0.is_empty()).count() as i64;
         let seconds = (bucket_count * self.step_ms).max(60 * MINUTE_MS) as f64 / 1_000.0;
-        let mut rates = BTreeMap::new();
+        let mut rates = AcceptRates::default();
         for (name, count) in self.buckets.iter().flat_map(|bucket| &bucket.0) {
+            let rate = *count as f64 / seconds;
             if let Some(class) = name.strip_prefix("in/") {
-                *rates.entry(class.to_owned()).or_insert(0.0) += *count as f64 / seconds;
+                *rates.notifications.entry(class.to_owned()).or_insert(0.0) += rate;
+            } else if name == WORKFLOW_TRIGGERS {
+                rates.workflow_triggers += rate;
+            } else if name == WORKFLOW_RUNS {
+                rates.workflow_runs += rate;
             }
         }
         rates
@@ -115,9 +129,18 @@ mod tests {
             bucket.add("in/receipt", 60);
             bucket.add("end/accepted", 60);
         }
-        let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets }.accept_rates();
+        let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets }.accept_rates().notifications;
         assert_eq!(rates.len(), 1);
         rates["receipt"]
+    }
+
+    #[test]
+    fn workflow_triggers_and_runs_have_their_own_rates() {
+        let mut bucket = Counters::default();
+        bucket.add(WORKFLOW_TRIGGERS, 3_600);
+        bucket.add(WORKFLOW_RUNS, 7_200);
+        let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets: vec![bucket] }.accept_rates();
+        assert_eq!(format!("{:.1} {:.1}", rates.workflow_triggers, rates.workflow_runs), "1.0 2.0");
     }
 
     #[test]

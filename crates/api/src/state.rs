@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::flows::FlowStatusesFn;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
@@ -192,10 +193,7 @@ impl Api {
                 Code::Internal,
                 "The store contains data that cannot be read; an operator must investigate.",
             ),
-            StoreError::Unavailable(_) => Problem::new(
-                Code::StoreUnavailable,
-                "The store did not respond or refused the call. Retry the same request with the same idempotency key.",
-            ),
+            StoreError::Unavailable(_) => Problem::new(Code::StoreUnavailable, describe_unavailability(&error)),
         })
     }
 
@@ -210,11 +208,37 @@ impl Api {
     ) -> impl Future<Output = Result<T, StoreError>> {
         // Not an async function, whose future would reserve space for `call` twice and be copied with every request.
         tokio::time::timeout(self.deps.limits.store_deadline, call).map(move |result| {
-            let result = result.unwrap_or_else(|_| Err(StoreError::Unavailable("the store call timed out".into())));
+            let result = result.unwrap_or_else(|_| Err(self.timeout_error()));
             if let Err(error @ StoreError::Unavailable(_)) = &result {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
             }
             result
         })
+    }
+
+    /// Blames the history store if a call to it has just been found to be slow.
+    fn timeout_error(&self) -> StoreError {
+        match self.deps.deliveries.history_status() {
+            Some(HistoryStatus::Suspect) => HistoryFault::Outage.error("the call timed out"),
+            _ => StoreError::Unavailable("the store call timed out".into()),
+        }
+    }
+}
+
+fn describe_unavailability(error: &StoreError) -> &'static str {
+    match HistoryFault::from_error(error).map(|(fault, _)| fault) {
+        None => "The store did not respond or refused the call. Retry the same request with the same idempotency key.",
+        Some(HistoryFault::Outage) => {
+            "This request needs the history database, which is unavailable. Sending continues. Retry the same request \
+             later."
+        }
+        Some(HistoryFault::WrongDatabase) => {
+            "This request needs the history database, but the server is connected to the wrong one. Sending continues. \
+             An operator must correct history.url; `belfry doctor` has the details."
+        }
+        Some(HistoryFault::NotConfigured) => {
+            "This request needs the history database, but the server is not configured to use it. Sending continues. \
+             An operator must set history.url; `belfry doctor` has the details."
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! A document in the live store that says that records have moved to a history store. It lets a node without
-//! `[history]` know that it cannot see every record.
+//! What the live store remembers about the history store, so that a node without `[history]`, or with the wrong
+//! database, knows that it cannot see every record.
 
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
 
+/// Says that records have moved to a history store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryUsage {
     /// Every moved record has expired by this time.
@@ -39,5 +40,51 @@ impl HistoryUsage {
     /// Forgets the history store, which the operator has deleted.
     pub async fn clear(vault: &Vault) -> Result<(), StoreError> {
         vault.remove(document_key().into()).await
+    }
+}
+
+/// The history database that the live store's records move to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PairedDatabase {
+    /// See [`HistoryIdentity::database`](crate::ports::history::HistoryIdentity::database).
+    pub id: String,
+    /// Whether the operator has given it up, so that erasures no longer cover it.
+    pub is_abandoned: bool,
+}
+
+impl Document for PairedDatabase {
+    fn retain_until(&self) -> Option<UnixMs> {
+        None
+    }
+}
+
+impl PairedDatabase {
+    fn key() -> Key {
+        derive_key(KeyKind::Document, &[b"history database"])
+    }
+
+    pub async fn load(vault: &Vault) -> Result<Option<Self>, StoreError> {
+        vault.get(Self::key()).await
+    }
+
+    /// Stores this value if the stored one is still `expected`. Returns what is stored afterwards.
+    pub async fn replace(&self, vault: &Vault, expected: Option<&Self>) -> Result<Option<Self>, StoreError> {
+        let swap = |stored: &mut Option<Self>| {
+            if stored.as_ref() == expected {
+                *stored = Some(self.clone());
+            }
+            stored.clone()
+        };
+        vault.update(Self::key().into(), swap).await
+    }
+
+    /// Marks the paired database, if there is one, as abandoned.
+    pub async fn abandon(vault: &Vault) -> Result<(), StoreError> {
+        let mark = |stored: &mut Option<Self>| {
+            if let Some(paired) = stored {
+                paired.is_abandoned = true;
+            }
+        };
+        vault.update(Self::key().into(), mark).await
     }
 }

@@ -5,6 +5,7 @@ pub mod broker_timeout;
 pub mod credential_cache;
 pub mod crypto;
 pub mod document_cache;
+pub mod history_status;
 pub mod history_usage;
 pub mod inbox;
 pub mod message;

@@ -31,7 +31,7 @@ impl ArchiveView {
     /// Returns expired rows, except outdated copies of records that are or were back in the live store.
     async fn lease_rows(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
         let store = &self.store;
-        let rows = store.breaker.call(Need::Required, store.history.lease_expired(now, lease, limit)).await?;
+        let rows = store.call_history(Need::Required, store.history.lease_expired(now, lease, limit)).await?;
         let (mut expired_rows, mut deleted_rows) = (Vec::new(), Vec::new());
         for (row, state) in store.with_live_states(rows).await? {
             let notification = &row.record.notification;
@@ -49,7 +49,7 @@ impl ArchiveView {
 
     async fn delete_rows(&self, rows: &[RowVersion]) -> Result<()> {
         for batch in rows.chunks(MAX_BATCH_ITEMS) {
-            self.store.breaker.call(Need::Required, self.store.history.delete(batch)).await?;
+            self.store.call_history(Need::Required, self.store.history.delete(batch)).await?;
         }
         Ok(())
     }

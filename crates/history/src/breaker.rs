@@ -1,20 +1,26 @@
 //! Timeouts and a circuit breaker for calls to the history store.
 //!
-//! One failed call may be just a slow query, so it only stops the calls that have a fallback, and triggers a probe. If
-//! the probe fails too, every call fails at once until a probe succeeds. No request is ever used as the trial call.
+//! One failed or slow call may be just a slow query, so it only stops the calls that have a fallback, and triggers a
+//! probe. If the probe fails too, every call fails at once until a probe succeeds. No request is ever used as the trial
+//! call.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_core::observe::HistoryEvent;
+use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
-use belfry_core::ports::history::HistoryStore;
+use belfry_core::ports::clock::{Clock, MonotonicTime};
 use tokio::sync::Notify;
 
 use crate::Result;
 
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a node can miss that the live store has been paired with another database.
+const IDLE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
+/// A request's call triggers a probe after this long. Waiting for its timeout would not do: the API gives up on a call
+/// much sooner, and a call that is dropped reports nothing.
+const SLOW_CALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// How much the caller needs the history store's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,79 +43,168 @@ impl Need {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Health {
-    Up,
-    /// A call has failed, and the probe has not finished yet.
-    Suspect,
-    Down,
-}
-
 pub(crate) struct Breaker {
     clock: Arc<dyn Clock>,
-    health: Mutex<Health>,
-    call_failed: Notify,
+    status: Mutex<HistoryStatus>,
+    probe_requested: Notify,
+}
+
+fn timed_out<T>() -> Result<T> {
+    Err(HistoryFault::Outage.error("the call timed out"))
 }
 
 impl Breaker {
     pub fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, health: Mutex::new(Health::Up), call_failed: Notify::new() }
+        Self { clock, status: Mutex::new(HistoryStatus::Unchecked), probe_requested: Notify::new() }
     }
 
-    fn health(&self) -> Health {
-        *self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_status(&self) -> MutexGuard<'_, HistoryStatus> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn update_health(&self, update: impl FnOnce(Health) -> Health) {
-        let mut health = self.health.lock().unwrap_or_else(PoisonError::into_inner);
-        *health = update(*health);
+    pub fn status(&self) -> HistoryStatus {
+        self.lock_status().clone()
     }
 
     pub fn is_down(&self) -> bool {
-        self.health() == Health::Down
+        matches!(self.status(), HistoryStatus::Unusable { .. })
     }
 
-    /// Runs a call to the history store, unless the circuit is open for it.
+    fn suspect(&self) {
+        let mut status = self.lock_status();
+        if matches!(*status, HistoryStatus::Unchecked | HistoryStatus::Available) {
+            *status = HistoryStatus::Suspect;
+        }
+        drop(status);
+        self.probe_requested.notify_one();
+    }
+
+    /// Runs a call to the history store, unless the circuit is open for it. Only a [`HistoryFault`] counts against it.
     pub async fn call<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
-        if self.is_down() || (need == Need::Optional && self.health() == Health::Suspect) {
-            // The metrics recognise a history outage by the words "the history store".
-            return Err(StoreError::Unavailable("the history store is not responding".into()));
+        match self.status() {
+            HistoryStatus::Unusable { reason } => return Err(StoreError::Unavailable(reason)),
+            HistoryStatus::Suspect if need == Need::Optional => {
+                return Err(HistoryFault::Outage.error("a recent call failed or was slow"));
+            }
+            _ => {}
         }
-        let result = self.with_timeout(need, call).await;
-        if matches!(result, Err(StoreError::Unavailable(_))) {
-            self.update_health(|health| if health == Health::Up { Health::Suspect } else { health });
-            self.call_failed.notify_one();
-        }
-        result
-    }
-
-    async fn with_timeout<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
-        let deadline = self.clock.monotonic() + need.timeout();
-        tokio::select! {
-            biased;
-            result = call => result,
-            () = self.clock.sleep_until(deadline) => Err(StoreError::Unavailable("the history store timed out".into())),
-        }
-    }
-
-    /// Probes the history store, and opens or closes the circuit accordingly.
-    pub async fn probe(&self, history: &dyn HistoryStore) -> Result<()> {
-        let result = self.with_timeout(Need::Required, history.probe()).await;
-        self.update_health(|_| if result.is_ok() { Health::Up } else { Health::Down });
-        result
-    }
-
-    /// Probes at the start, after every failed call, and regularly during an outage.
-    pub async fn monitor(&self, history: &dyn HistoryStore, report: impl Fn(HistoryEvent)) {
-        loop {
-            let error = self.probe(history).await.err().map(|error| error.to_string());
-            let is_up = error.is_none();
-            report(HistoryEvent::Probed { error });
-            if is_up {
-                self.call_failed.notified().await;
-            } else {
-                self.clock.sleep_until(self.clock.monotonic() + PROBE_INTERVAL).await;
+        let started_at = self.clock.monotonic();
+        let mut call = pin!(call);
+        if need == Need::Required {
+            match self.run_until(started_at + SLOW_CALL_THRESHOLD, call.as_mut()).await {
+                Some(result) => return result.inspect_err(|error| self.note_failure(error)),
+                None => self.suspect(),
             }
         }
+        let result = self.run_until(started_at + need.timeout(), call).await;
+        result.unwrap_or_else(timed_out).inspect_err(|error| self.note_failure(error))
+    }
+
+    fn note_failure(&self, error: &StoreError) {
+        if HistoryFault::from_error(error).is_some() {
+            self.suspect();
+        }
+    }
+
+    async fn run_until<T>(&self, deadline: MonotonicTime, call: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            result = call => Some(result),
+            () = self.clock.sleep_until(deadline) => None,
+        }
+    }
+
+    /// Runs the probe, and opens or closes the circuit accordingly. A failure of the live store changes nothing.
+    pub async fn probe(&self, probe: impl Future<Output = Result<()>>) -> Result<()> {
+        let deadline = self.clock.monotonic() + Need::Required.timeout();
+        let result = self.run_until(deadline, probe).await.unwrap_or_else(timed_out);
+        match result.as_ref().map_err(HistoryFault::from_error) {
+            Ok(()) => *self.lock_status() = HistoryStatus::Available,
+            Err(Some((_, reason))) => *self.lock_status() = HistoryStatus::Unusable { reason: reason.to_owned() },
+            Err(None) => {}
+        }
+        result
+    }
+
+    /// Waits until the next probe is due: soon after a failed one, and otherwise when a call fails or is slow.
+    pub async fn wait_for_next_probe(&self, has_probe_failed: bool) {
+        let now = self.clock.monotonic();
+        if has_probe_failed {
+            self.clock.sleep_until(now + RETRY_INTERVAL).await;
+        } else {
+            self.run_until(now + IDLE_PROBE_INTERVAL, self.probe_requested.notified()).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, poll_fn, ready};
+    use std::task::Poll;
+
+    use belfry_domain::UnixMs;
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    /// Wakes no task: the tests poll their futures after each step.
+    #[derive(Default)]
+    struct ManualClock(Mutex<Duration>);
+
+    impl ManualClock {
+        fn step(&self, duration: Duration) {
+            *self.0.lock().unwrap() += duration;
+        }
+    }
+
+    #[async_trait::async_trait]
+    impl Clock for ManualClock {
+        fn now(&self) -> UnixMs {
+            UnixMs(0)
+        }
+
+        fn monotonic(&self) -> MonotonicTime {
+            *self.0.lock().unwrap()
+        }
+
+        async fn sleep_until(&self, until: MonotonicTime) {
+            poll_fn(|_| if self.monotonic() >= until { Poll::Ready(()) } else { Poll::Pending }).await;
+        }
+    }
+
+    fn available_breaker() -> (Breaker, Arc<ManualClock>) {
+        let clock = Arc::new(ManualClock::default());
+        let breaker = Breaker::new(clock.clone());
+        assert_eq!(breaker.probe(ready(Ok(()))).now_or_never(), Some(Ok(())));
+        (breaker, clock)
+    }
+
+    #[test]
+    fn a_hung_store_opens_the_circuit_although_the_caller_gives_up_first() {
+        let (breaker, clock) = available_breaker();
+        let mut next_probe = Box::pin(breaker.wait_for_next_probe(false));
+        let mut call = Box::pin(breaker.call(Need::Required, pending::<Result<()>>()));
+        assert_eq!((call.as_mut().now_or_never(), next_probe.as_mut().now_or_never()), (None, None));
+        clock.step(Duration::from_millis(1_800));
+        assert_eq!(call.now_or_never(), None);
+        assert_eq!((breaker.status(), next_probe.now_or_never()), (HistoryStatus::Suspect, Some(())));
+
+        let mut probe = Box::pin(breaker.probe(pending::<Result<()>>()));
+        assert_eq!(probe.as_mut().now_or_never(), None);
+        clock.step(Need::Required.timeout());
+        assert_eq!(probe.now_or_never(), Some(timed_out()));
+        assert_eq!(breaker.call(Need::Required, pending::<Result<()>>()).now_or_never(), Some(timed_out()));
+
+        assert_eq!(breaker.probe(ready(Ok(()))).now_or_never(), Some(Ok(())));
+        assert_eq!(breaker.call(Need::Optional, ready(Ok(7))).now_or_never(), Some(Ok(7)));
+    }
+
+    #[test]
+    fn a_failure_of_the_live_store_leaves_the_circuit_closed() {
+        let (breaker, _) = available_breaker();
+        let failure: Result<()> = Err(StoreError::Unavailable("Redis is down".into()));
+        assert_eq!(breaker.call(Need::Required, ready(failure.clone())).now_or_never(), Some(failure.clone()));
+        assert_eq!(breaker.probe(ready(failure.clone())).now_or_never(), Some(failure));
+        assert_eq!(breaker.status(), HistoryStatus::Available);
     }
 }

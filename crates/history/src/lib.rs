@@ -9,6 +9,7 @@ mod breaker;
 mod expiry;
 pub mod memory;
 mod mover;
+mod pairing;
 mod rebuild;
 mod store;
 
@@ -16,6 +17,7 @@ use belfry_core::ports::StoreError;
 
 pub use archive::ArchiveView;
 pub use mover::{MoveOutcome, Mover};
+pub use pairing::{ADOPTION_CODE_PREFIX, Pairing};
 pub use store::{CombinedStore, CombinedStoreDeps, LiveStore, RecordHasher, RecordHashes};
 
 type Result<T> = std::result::Result<T, StoreError>;

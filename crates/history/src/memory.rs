@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Owner, find_sms_to};
 use belfry_core::ports::history::{
-    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryPage, HistoryRow, HistoryStore, MovedDuplicate,
-    RebuiltTombstone, RowVersion, TombstonePage, UpsertResult,
+    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
+    HistoryStore, MovedDuplicate, RebuiltTombstone, RowVersion, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::support::MAX_STORED_DUPLICATES;
@@ -32,7 +32,9 @@ struct Tables {
     /// By id and creation time.
     entries: BTreeMap<(NotificationId, UnixMs), StoredEntry>,
     markers: BTreeMap<NotificationId, ErasureMarker>,
-    is_unavailable: bool,
+    identity: HistoryIdentity,
+    /// How many more calls succeed, if an outage is planned or has begun.
+    calls_left: Option<usize>,
 }
 
 impl Tables {
@@ -69,6 +71,13 @@ impl Tables {
         UpsertResult::Stored
     }
 
+    fn block(&mut self, marker: &ErasureMarker) {
+        let id = marker.tombstone.id;
+        if self.markers.get(&id).is_none_or(|known| known.created_at <= marker.created_at) {
+            self.markers.insert(id, marker.clone());
+        }
+    }
+
     fn record_duplicate(&mut self, duplicate: &MovedDuplicate) -> Option<HistoryRow> {
         let entry = self.latest(duplicate.id)?;
         if entry.row.record.notification.fingerprint.request_hash == duplicate.request_hash {
@@ -86,9 +95,21 @@ impl Tables {
 pub struct MemoryHistory(Mutex<Tables>);
 
 impl MemoryHistory {
+    /// Creates an empty store with this [`HistoryIdentity::database`].
+    #[must_use]
+    pub fn with_id(database: &str) -> Self {
+        let identity = HistoryIdentity { database: database.to_owned(), installation: None };
+        Self(Mutex::new(Tables { identity, ..Tables::default() }))
+    }
+
+    /// Starts an outage once this many more calls have succeeded.
+    pub fn fail_after(&self, call_count: usize) {
+        self.lock().calls_left = Some(call_count);
+    }
+
     /// Starts or ends an outage, during which every call fails without any effect.
     pub fn set_available(&self, is_available: bool) {
-        self.lock().is_unavailable = !is_available;
+        self.lock().calls_left = (!is_available).then_some(0);
     }
 
     /// Returns everything that is stored, including expired content, even during an outage.
@@ -102,16 +123,27 @@ impl MemoryHistory {
     }
 
     fn tables(&self) -> Result<MutexGuard<'_, Tables>> {
-        Some(self.lock())
-            .filter(|tables| !tables.is_unavailable)
-            .ok_or_else(|| StoreError::Unavailable("the history store is down".into()))
+        let mut tables = self.lock();
+        if let Some(calls_left) = &mut tables.calls_left {
+            *calls_left =
+                calls_left.checked_sub(1).ok_or_else(|| StoreError::Unavailable("simulated outage".into()))?;
+        }
+        Ok(tables)
     }
 }
 
 #[async_trait]
 impl HistoryStore for MemoryHistory {
-    async fn probe(&self) -> Result<()> {
-        self.tables().map(drop)
+    async fn probe(&self) -> Result<HistoryIdentity> {
+        Ok(self.tables()?.identity.clone())
+    }
+
+    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
+        let mut tables = self.tables()?;
+        if tables.identity == *found {
+            tables.identity.installation = Some(installation.to_owned());
+        }
+        Ok(tables.identity.database == found.database && tables.identity.installation.as_deref() == Some(installation))
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {
@@ -200,14 +232,20 @@ impl HistoryStore for MemoryHistory {
         Ok(counts)
     }
 
+    async fn block(&self, markers: &[ErasureMarker]) -> Result<()> {
+        let mut tables = self.tables()?;
+        for marker in markers {
+            tables.block(marker);
+        }
+        Ok(())
+    }
+
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<()> {
         let mut tables = self.tables()?;
         for marker in markers {
             let erased_id = marker.tombstone.id;
             tables.entries.retain(|(id, created_at), _| *id != erased_id || *created_at > marker.created_at);
-            if tables.markers.get(&erased_id).is_none_or(|known| known.created_at <= marker.created_at) {
-                tables.markers.insert(erased_id, marker.clone());
-            }
+            tables.block(marker);
         }
         Ok(())
     }

@@ -118,7 +118,7 @@ impl Mover {
     /// Stores the entries and, after the commit, replaces the unchanged records. Returns how many were replaced.
     async fn move_entries(&self, entries: &[HistoryEntry]) -> Result<usize> {
         let store = &self.store;
-        let results = store.breaker.call(Need::Background, store.history.upsert(entries)).await?;
+        let results = store.call_history(Need::Background, store.history.upsert(entries)).await?;
         let (mut tombstones, mut erased_versions) = (Vec::new(), Vec::new());
         for (entry, result) in entries.iter().zip(results) {
             match result {
@@ -152,7 +152,7 @@ impl CombinedStore {
     /// The history store is unavailable.
     pub async fn expire_once(&self) -> Result<()> {
         let request = ExpireRequest { now: self.clock.now(), keep_rows: self.has_archive };
-        self.breaker.call(Need::Background, self.history.expire(request)).await
+        self.call_history(Need::Background, self.history.expire(request)).await
     }
 
     /// Calls [`Self::expire_once`] at the given interval. Never returns.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
@@ -21,7 +22,7 @@ impl CombinedStore {
     /// were erased after the backup. Waits for unavailable stores, and passes the reason to `on_wait` each time.
     ///
     /// # Errors
-    /// A store holds unreadable data.
+    /// A store holds unreadable data, or the history store is the wrong database, which waiting would not change.
     pub async fn rebuild_tombstones(&self, on_wait: impl Fn(String)) -> Result<()> {
         let (mut cursor, mut count): (Option<String>, usize) = (None, 0);
         let mut next_report_at = self.clock.monotonic() + PROGRESS_INTERVAL;
@@ -29,6 +30,9 @@ impl CombinedStore {
             match self.rebuild_page(cursor.as_deref(), &mut count).await {
                 Ok(None) => break,
                 Ok(next_cursor) => cursor = next_cursor,
+                Err(error) if matches!(HistoryFault::from_error(&error), Some((HistoryFault::WrongDatabase, _))) => {
+                    return Err(error);
+                }
                 Err(StoreError::Unavailable(reason)) => {
                     on_wait(reason);
                     self.clock.sleep_until(self.clock.monotonic() + RETRY_DELAY).await;
@@ -47,7 +51,7 @@ impl CombinedStore {
     /// Rebuilds one page, adds its size to `count` and returns the next cursor.
     async fn rebuild_page(&self, after: Option<&str>, count: &mut usize) -> Result<Option<String>> {
         self.probe_history().await?;
-        let page = self.breaker.call(Need::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
+        let page = self.call_history(Need::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
         let batches: Vec<_> = page.tombstones.chunks(MAX_BATCH_ITEMS).map(|batch| self.rebuild_batch(batch)).collect();
         try_join_all(batches).await?;
         *count += page.tombstones.len();
@@ -77,7 +81,8 @@ impl CombinedStore {
     }
 
     /// A row that exists despite an erasure marker is a later notification with the same id. The marker has just
-    /// removed its tombstone, or the erased record was in its way.
+    /// removed its tombstone, or the erased record was in its way. The row of an interrupted erasure keeps the marker's
+    /// tombstone.
     async fn rebuild_reused_ids(&self, batch: &[RebuiltTombstone]) -> Result<()> {
         let markers = batch.iter().filter(|rebuilt| rebuilt.moved_revision.is_none());
         let erased_ids: Vec<NotificationId> = markers.map(|rebuilt| rebuilt.tombstone.id).collect();

@@ -13,7 +13,7 @@ use belfry_core::ports::history::HistoryStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{Notification, NotificationId, State, UnixMs};
-use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, LiveStore, Mover, RecordHashes};
+use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, LiveStore, Mover, Pairing, RecordHashes};
 
 use crate::fixture::{ended, weak_hash};
 use crate::harness::{AllStores, BackendAccess, Harness, ManualClock, RecordStores};
@@ -104,6 +104,7 @@ impl Harness {
         let combined = CombinedStore::new(CombinedStoreDeps {
             live: live.clone(),
             history: history.clone(),
+            pairing: Pairing::new(self.store.clone(), self.clock.clone(), &[7; 32], None),
             hash_record: Box::new(|record| RecordHashes {
                 recipient_hash: record.notification.recipient.as_deref().map(weak_hash),
                 collapse_groups: vec![None; record.deliveries.len()],

@@ -18,6 +18,8 @@ pub(crate) enum Error {
     Corrupt(&'static str),
     /// The schema version that this build cannot use.
     NewerSchema(i32),
+    /// The database is no longer the one that the store was bound to.
+    IdentityChanged,
 }
 
 impl Error {
@@ -38,6 +40,9 @@ impl From<Error> for StoreError {
             Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe(&error))),
             Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}")),
             Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres")),
+            Error::IdentityChanged => {
+                Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
+            }
             Error::NewerSchema(version) => Self::Unavailable(format!(
                 "Postgres: the history schema has version {version}, which needs a newer version of Belfry"
             )),

@@ -7,6 +7,7 @@ mod attachments;
 mod codec;
 mod error;
 mod expiry;
+mod identity;
 mod migrations;
 mod options;
 mod partitions;

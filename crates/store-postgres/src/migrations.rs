@@ -13,8 +13,10 @@ struct Migration {
 }
 
 /// Append only. They run in one transaction under the usual timeout, so none may rewrite or index a large table.
-const MIGRATIONS: &[Migration] =
-    &[Migration { version: 1, is_breaking: true, statements: include_str!("migrations/1.sql") }];
+const MIGRATIONS: &[Migration] = &[
+    Migration { version: 1, is_breaking: true, statements: include_str!("migrations/1.sql") },
+    Migration { version: 2, is_breaking: false, statements: include_str!("migrations/2.sql") },
+];
 
 const CREATE_TABLE: &str = "
     CREATE TABLE belfry_migrations (

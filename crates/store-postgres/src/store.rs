@@ -1,13 +1,14 @@
 //! The store, and its implementation of [`HistoryStore`].
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{
-    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryPage, HistoryRow, HistoryStore, MovedDuplicate,
-    RowVersion, TombstonePage, UpsertResult,
+    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
+    HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
@@ -21,6 +22,8 @@ use crate::{error, migrations};
 pub struct PostgresHistory {
     pub(crate) pool: Pool,
     pub(crate) partitions: PartitionCache,
+    /// Set by [`HistoryStore::bind`].
+    pub(crate) bound_identity: Mutex<Option<HistoryIdentity>>,
     is_migrated: AtomicBool,
 }
 
@@ -33,6 +36,7 @@ impl PostgresHistory {
         Ok(Self {
             pool: Pool::new(options)?,
             partitions: PartitionCache::default(),
+            bound_identity: Mutex::default(),
             is_migrated: AtomicBool::new(false),
         })
     }
@@ -47,7 +51,9 @@ impl PostgresHistory {
 
     pub(crate) async fn begin(&self, priority: Priority) -> error::Result<Transaction<'_>> {
         self.ensure_migrated().await?;
-        self.pool.begin(priority).await
+        let transaction = self.pool.begin(priority).await?;
+        self.ensure_same_identity(&transaction).await?;
+        Ok(transaction)
     }
 
     /// Runs one statement in a transaction of its own.
@@ -69,8 +75,17 @@ async fn unless_empty<I, T: Default>(
 
 #[async_trait]
 impl HistoryStore for PostgresHistory {
-    async fn probe(&self) -> Result<(), StoreError> {
-        Ok(self.begin(Priority::Request).await?.commit().await?)
+    async fn probe(&self) -> Result<HistoryIdentity, StoreError> {
+        let result = self.identify().await;
+        if result.is_err() {
+            // The database may have been replaced with an empty one.
+            self.is_migrated.store(false, Ordering::Release);
+        }
+        Ok(result?)
+    }
+
+    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError> {
+        Ok(self.bind_identity(found, installation).await?)
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>, StoreError> {
@@ -111,6 +126,10 @@ impl HistoryStore for PostgresHistory {
 
     async fn attention_counts(&self, now: UnixMs) -> Result<AttentionCounts, StoreError> {
         Ok(self.read_attention_counts(now).await?)
+    }
+
+    async fn block(&self, markers: &[ErasureMarker]) -> Result<(), StoreError> {
+        unless_empty(markers, self.store_markers(markers)).await
     }
 
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<(), StoreError> {

@@ -129,6 +129,14 @@ impl CountedRow {
 }
 
 impl PostgresHistory {
+    pub(crate) async fn store_markers(&self, markers: &[ErasureMarker]) -> Result<()> {
+        let ids: Vec<NotificationId> = markers.iter().map(|marker| marker.tombstone.id).collect();
+        let transaction = self.begin(Priority::Request).await?;
+        transaction.lock_notifications(&ids).await?;
+        insert_markers(&transaction, &ids, markers).await?;
+        transaction.commit().await
+    }
+
     pub(crate) async fn erase_rows(&self, markers: &[ErasureMarker]) -> Result<()> {
         let ids: Vec<NotificationId> = markers.iter().map(|marker| marker.tombstone.id).collect();
         let transaction = self.begin(Priority::Request).await?;

@@ -14,6 +14,7 @@ const LOG_TARGET: &str = "belfry::history";
 #[derive(Default)]
 pub(super) struct HistoryMetrics {
     down: Gauge,
+    wrong_database: Gauge,
     live_records: Gauge,
     moved_records: Counter,
     restored_records: Counter,
@@ -26,7 +27,9 @@ pub(super) struct HistoryMetrics {
 
 impl HistoryMetrics {
     pub fn register(&self, registry: &mut Registry) {
-        registry.register("history_down", "1 while this node cannot reach the history store", self.down.clone());
+        registry.register("history_down", "1 while this node cannot use the history store", self.down.clone());
+        let help = "1 while this node's history database is not the one that the live store is paired with";
+        registry.register("history_wrong_database", help, self.wrong_database.clone());
         let help = "Records in the live store, as measured by a scheduler node that has a history store; otherwise 0";
         registry.register("history_live_records", help, self.live_records.clone());
         let help = "1 while this node moves records without a pause, because more are ready than it has moved";
@@ -43,13 +46,13 @@ impl HistoryMetrics {
     /// Updates the metrics and logs the event. An outage is logged only when it starts and ends.
     pub fn observe(&self, event: &HistoryEvent) {
         match event {
-            HistoryEvent::Probed { error: why } => match (self.down.set(why.is_some().into()), why) {
-                (0, Some(why)) => {
-                    error!(target: LOG_TARGET, fact = "history_unavailable", why, "the history store is unavailable; sending continues, and finished records stay in the live store");
+            HistoryEvent::Probed { error } => self.record_probe(error.as_deref()),
+            HistoryEvent::WrongDatabase { reason: why } => {
+                self.down.set(1);
+                if self.wrong_database.set(1) == 0 {
+                    error!(target: LOG_TARGET, fact = "history_wrong_database", why, "history.url names the wrong database; sending continues, but no records move, and requests about moved records fail");
                 }
-                (1, None) => info!(target: LOG_TARGET, fact = "history_recovered", "the history store has recovered"),
-                _ => {}
-            },
+            }
             HistoryEvent::Moved { count: records } => {
                 self.moved_records.inc_by(*records as u64);
                 *self.last_failure.lock().unwrap_or_else(PoisonError::into_inner) = None;
@@ -78,6 +81,20 @@ impl HistoryMetrics {
             HistoryEvent::NotConfigured { until } => {
                 error!(target: LOG_TARGET, fact = "history_not_configured", until_ms = until.0, "records have moved to a history store, but history.url is not set; this node cannot find them, and refuses erasures and exports");
             }
+        }
+    }
+
+    fn record_probe(&self, failure: Option<&str>) {
+        let was_down = self.down.set(failure.is_some().into()) == 1;
+        let was_wrong = self.wrong_database.set(0) == 1;
+        match failure {
+            Some(why) if !was_down || was_wrong => {
+                error!(target: LOG_TARGET, fact = "history_unavailable", why, "the history store is unavailable; sending continues, and finished records stay in the live store");
+            }
+            None if was_down => {
+                info!(target: LOG_TARGET, fact = "history_recovered", "the history store has recovered")
+            }
+            _ => {}
         }
     }
 

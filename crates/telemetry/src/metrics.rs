@@ -4,6 +4,7 @@
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
+use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
@@ -215,7 +216,7 @@ impl Metrics {
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
         // Sending continues without the history store, which has its own gauge and alert.
-        if !matches!(error, StoreError::Unavailable(reason) if reason.starts_with("the history store")) {
+        if HistoryFault::from_error(error).is_none() {
             self.families.store_up.set(0);
         }
         self.families.store_failures.get_or_create(&[("verb", operation.into())]).inc();

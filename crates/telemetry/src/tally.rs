@@ -2,10 +2,10 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use belfry_core::observe::counters::{OMITTED_ANNOTATIONS, Tally};
+use belfry_core::observe::counters::{OMITTED_ANNOTATIONS, Tally, WORKFLOW_RUNS, WORKFLOW_TRIGGERS};
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::store_health::StoreHealthEvent;
-use belfry_core::observe::{PauseEvent, ProviderEvent, TelemetryEvent};
+use belfry_core::observe::{PauseEvent, ProviderEvent, TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::step::StepTelemetry;
 
@@ -49,6 +49,10 @@ impl TallyCollector {
                     1,
                 );
             }
+            TelemetryEvent::Workflow(WorkflowEvent::Triggered { result: "accepted", .. }) => {
+                self.increment(&[WORKFLOW_TRIGGERS], 1);
+            }
+            TelemetryEvent::Workflow(WorkflowEvent::RunStarted) => self.increment(&[WORKFLOW_RUNS], 1),
             TelemetryEvent::FingerprintMismatch { hop, .. } => self.increment(&["mismatch", hop.name()], 1),
             TelemetryEvent::Transitioned {
                 provider,
@@ -124,4 +128,24 @@ fn to_annotation(event: &TelemetryEvent) -> Option<(&'static str, String)> {
 
 fn is_provider_level_circuit(service: Option<&UpstreamService>) -> bool {
     service.is_none_or(UpstreamService::belongs_to_operator)
+}
+
+#[cfg(test)]
+mod tests {
+    use belfry_domain::Key;
+    use belfry_domain::workflow::TriggerId;
+
+    use super::*;
+
+    #[test]
+    fn new_triggers_and_runs_are_counted() {
+        let collector = TallyCollector::default();
+        let triggered = |result| WorkflowEvent::Triggered { trigger: TriggerId(Key::from_bytes([1; 12])), result };
+        let started = WorkflowEvent::RunStarted;
+        for event in [triggered("accepted"), triggered("duplicate"), started.clone(), started] {
+            collector.observe(&TelemetryEvent::Workflow(event));
+        }
+        let counters = collector.take().counters.0;
+        assert_eq!((counters[WORKFLOW_TRIGGERS], counters[WORKFLOW_RUNS]), (1, 2));
+    }
 }

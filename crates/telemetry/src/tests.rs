@@ -2,6 +2,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::certificate::CertificateExpiry;
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent};
 use belfry_core::ports::StoreError;
@@ -319,7 +320,7 @@ fn events_are_counted_under_their_metric_names() {
 #[test]
 fn a_history_outage_does_not_mark_the_store_as_unavailable() {
     let recorder = test_recorder();
-    let error = StoreError::Unavailable("the history store is not responding".into());
+    let error = HistoryFault::Outage.error("connection refused");
     recorder.record(&TelemetryEvent::StoreUnavailable { operation: "search", error });
     let metrics_text = recorder.render_metrics();
     assert_eq!(metric_value(&metrics_text, "belfry_store_available").as_deref(), Some("1"));

@@ -162,7 +162,8 @@ impl PostgresServer {
         self.sql(
             "DO $$ DECLARE name text; BEGIN
                 FOR name IN SELECT relname FROM pg_class
-                    WHERE relkind = 'r' AND relname LIKE 'belfry%' AND relname <> 'belfry_migrations'
+                    WHERE relkind = 'r' AND relname LIKE 'belfry%'
+                        AND relname NOT IN ('belfry_migrations', 'belfry_identity')
                 LOOP EXECUTE format('DELETE FROM %I', name); END LOOP;
             END $$",
         );

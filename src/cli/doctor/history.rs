@@ -1,37 +1,75 @@
 //! Checks the history database. Also detects records that were moved to a history database that is no longer
 //! configured.
 
-use belfry_core::ports::history::HistoryStore as _;
+use belfry_core::history_status::HistoryFault;
+use belfry_core::ports::history::{HistoryIdentity, HistoryStore as _};
 use belfry_service::request::instant::rfc3339;
 use belfry_store_postgres::PostgresHistory;
 
-use super::{CheckResult, CheckVerdict};
-use crate::app::{Stores, probe};
+use super::{CheckResult, CheckVerdict, server};
+use crate::app::Stores;
+use crate::app::probe::{self, OpenStoreError};
 use crate::config::Config;
 
-/// Connects as a node does at startup, which creates missing tables. Returns `None` if history is off.
-pub(super) async fn check_database(config: &Config) -> Option<CheckResult> {
+const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing installation, but the store is new. \
+     Correct history.url or the [store] section. If the store was lost, see docs/history.md#replace-a-lost-store";
+
+/// Connects as a node does at startup, which creates missing tables, but does not pair the store with the database.
+/// Returns `None` if history is off.
+pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
     let probe_result = match PostgresHistory::new(&config.history.postgres_options()?) {
         Ok(history) => history.probe().await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     };
-    let (verdict, message) = match probe_result {
-        Ok(()) if config.history.move_records => {
+    let pairing_result = match probe_result {
+        Ok(identity) => check_pairing(config, store, &identity).await,
+        Err(error) => Err(error),
+    };
+    let (verdict, message) = match pairing_result {
+        Ok(Some(caveat)) => (CheckVerdict::Note, format!("Postgres is reachable, but {caveat}")),
+        Ok(None) if config.history.move_records => {
             (CheckVerdict::Good, "Postgres is reachable and its tables are up to date".into())
         }
-        Ok(()) => (
+        Ok(None) => (
             CheckVerdict::Note,
             "Postgres is reachable, but history.move_records is false, so this node moves no records to it".into(),
         ),
-        Err(error) => (
+        Err(problem) => (
             CheckVerdict::Finding,
             format!(
-                "{error}\nSending continues, but finished records stay in the store, and searches and requests about \
+                "{problem}\nSending continues, but finished records stay in the store, and searches and requests about \
                  moved records fail with 503"
             ),
         ),
     };
     Some(CheckResult::new("history", verdict, message))
+}
+
+/// Fails if the database is the wrong one. Returns a caveat if that could not be determined.
+async fn check_pairing(
+    config: &Config,
+    store: &Result<Stores, OpenStoreError>,
+    identity: &HistoryIdentity,
+) -> Result<Option<&'static str>, String> {
+    const STORE_UNAVAILABLE: &str = "the store cannot be read to check that it is the right database";
+    match store {
+        Ok(stores) => match probe::check_pairing(config, stores, identity).await {
+            Ok(()) => Ok(None),
+            Err(error) => match HistoryFault::from_error(&error) {
+                Some((_, reason)) => Err(reason.to_owned()),
+                None => Ok(Some(STORE_UNAVAILABLE)),
+            },
+        },
+        Err(OpenStoreError::Missing(_) | OpenStoreError::NotInitialized(_)) => match identity.installation {
+            Some(_) => Err(NEW_STORE_MESSAGE.to_owned()),
+            None => Ok(None),
+        },
+        Err(OpenStoreError::InUse) => match server::history_problem(config).await {
+            Some(problem) => Err(problem),
+            None => Ok(Some("the store is locked; if you have changed history.url, stop the server and check again")),
+        },
+        Err(OpenStoreError::Unavailable(_) | OpenStoreError::Other(_)) => Ok(Some(STORE_UNAVAILABLE)),
+    }
 }
 
 /// Returns a finding if records have moved to a history database that this configuration does not name.

@@ -1,4 +1,5 @@
-//! Projects Redis's memory from the recent rate of notifications. The sizes are explained in `docs/sizing.md`.
+//! Projects Redis's memory from the recent rate of notifications and workflows.
+//! The sizes are explained in `docs/sizing.md`.
 
 use std::time::Duration;
 
@@ -13,6 +14,9 @@ const BYTES_WITH_CONTENT: f64 = 1_700.0;
 const BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
+/// Without its runs.
+const BYTES_PER_TRIGGER: f64 = 1_670.0;
+const BYTES_PER_RUN: f64 = 230.0;
 /// The fraction of the memory limit above which `doctor` reports a problem. The remainder is headroom for backlogs, and
 /// for data that is not projected, such as recipients and inboxes.
 const MAX_SHARE: f64 = 0.8;
@@ -24,8 +28,31 @@ struct ClassLoad {
     dedup_window: Duration,
 }
 
+/// Workflow triggers and runs, which stay in Redis with or without history.
+#[derive(Default)]
+struct WorkflowLoad {
+    triggers_per_second: f64,
+    runs_per_second: f64,
+    lifetime: Duration,
+}
+
+impl WorkflowLoad {
+    fn bytes_per_second(&self) -> f64 {
+        self.triggers_per_second * BYTES_PER_TRIGGER + self.runs_per_second * BYTES_PER_RUN
+    }
+
+    fn steady_bytes(&self) -> f64 {
+        self.bytes_per_second() * self.lifetime.as_secs_f64()
+    }
+
+    fn is_idle(&self) -> bool {
+        self.bytes_per_second() <= 0.0
+    }
+}
+
 struct Projection {
     loads: Vec<ClassLoad>,
+    workflows: WorkflowLoad,
     record_retention: Duration,
     move_after: Duration,
     has_history: bool,
@@ -41,11 +68,21 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
     let PolicyParts { classes, record_retention, .. } = config.policy_parts();
     // A class that is no longer configured receives no more notifications.
     let loads = classes.values().filter_map(|class| {
-        let per_second = *rates.get(&class.name)?;
+        let per_second = *rates.notifications.get(&class.name)?;
         Some(ClassLoad { per_second, content_retention: class.content_retention, dedup_window: class.dedup_window })
     });
+    let loads: Vec<ClassLoad> = loads.collect();
+    // Triggers are not counted by class, so the longest window that is in use stands in for each workflow's own.
+    let window_in_use = loads.iter().map(|load| load.dedup_window).max();
+    let lifetime = window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
+    let workflows = WorkflowLoad {
+        triggers_per_second: rates.workflow_triggers,
+        runs_per_second: rates.workflow_runs,
+        lifetime: lifetime.unwrap_or_default(),
+    };
     let projection = Projection {
-        loads: loads.collect(),
+        loads,
+        workflows,
         record_retention,
         move_after: config.history.move_after.0,
         has_history: config.history.url.is_some() && config.history.move_records,
@@ -68,7 +105,7 @@ impl Projection {
                 + as_tombstone.as_secs_f64() * tombstone_bytes;
             load.per_second * byte_seconds
         };
-        self.loads.iter().map(class_bytes).sum()
+        self.loads.iter().map(class_bytes).sum::<f64>() + self.workflows.steady_bytes()
     }
 
     fn bytes_without_history(&self) -> f64 {
@@ -80,7 +117,7 @@ impl Projection {
     }
 
     fn describe_need(&self) -> String {
-        if self.loads.is_empty() {
+        if self.loads.is_empty() && self.workflows.is_idle() {
             return "No notifications were accepted in the last 24 hours.".into();
         }
         let [with_history, without_history] =
@@ -89,9 +126,17 @@ impl Projection {
             true => format!("{with_history} with history ({without_history} without)"),
             false => format!("{without_history} ({with_history} with [history])"),
         };
+        // The sum of no rates is negative zero.
+        let notifications = self.per_second().abs() * 86_400.0;
+        if self.workflows.is_idle() {
+            return format!("At the recent rate of {notifications:.0} notifications a day, they need about {need}.");
+        }
         format!(
-            "At the recent rate of {:.0} notifications a day, they need about {need}.",
-            self.per_second() * 86_400.0
+            "At the recent rate of {notifications:.0} notifications, {:.0} workflow triggers and {:.0} runs a day, \
+             they need about {need}. Of that, {} is for the triggers and runs, which do not move to history.",
+            self.workflows.triggers_per_second * 86_400.0,
+            self.workflows.runs_per_second * 86_400.0,
+            format_size(self.workflows.steady_bytes() as u64)
         )
     }
 
@@ -104,8 +149,10 @@ impl Projection {
         let mut message =
             format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_need());
         // The estimate assumes that no record expires before memory is full.
-        let time_to_fill =
-            |bytes_each: f64| format_time(limit.saturating_sub(used) as f64 / bytes_each / self.per_second());
+        let time_to_fill = |bytes_each: f64| {
+            let bytes_per_second = bytes_each * self.per_second() + self.workflows.bytes_per_second();
+            format_time(limit.saturating_sub(used) as f64 / bytes_per_second)
+        };
         let (need, bytes_each, advice) = match self.has_history {
             true => (self.bytes_with_history(), BYTES_PER_MOVED_RECORD, "Add memory"),
             false => (self.bytes_without_history(), BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
@@ -150,6 +197,7 @@ mod tests {
     fn at_rate(per_second: f64, has_history: bool) -> Projection {
         Projection {
             loads: vec![ClassLoad { per_second, content_retention: 3 * DAY, dedup_window: 15 * DAY }],
+            workflows: WorkflowLoad::default(),
             record_retention: 15 * DAY,
             move_after: Duration::from_secs(60),
             has_history,
@@ -186,6 +234,16 @@ mod tests {
         assert_result(&without_history, CheckVerdict::Finding, "Memory may run out in about 17 hours");
         assert_result(&at_rate(10.0, true).assess(&servers), CheckVerdict::Good, "would fill Redis in about 17 hours");
         assert_result(&at_rate(20.0, true).assess(&servers), CheckVerdict::Finding, "run out in about 10 days");
+    }
+
+    #[test]
+    fn triggers_and_runs_need_memory_even_with_history() {
+        let workflows = WorkflowLoad { triggers_per_second: 10.0, runs_per_second: 10.0, lifetime: 15 * DAY };
+        let result = Projection { workflows, ..at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
+        assert_result(&result, CheckVerdict::Finding, "864000 workflow triggers and 864000 runs a day");
+        assert_result(&result, CheckVerdict::Finding, "23.6 GiB with history");
+        assert_result(&result, CheckVerdict::Finding, "22.9 GiB is for the triggers and runs");
+        assert_result(&result, CheckVerdict::Finding, "run out in about 15 hours");
     }
 
     #[test]

@@ -70,9 +70,11 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
         let verdict = if warning.affects_recipients { CheckVerdict::Finding } else { CheckVerdict::Note };
         CheckResult::new(&warning.key, verdict, format!("{} {}", warning.key, warning.message))
     }));
+    let open_result = open_store(&config).await;
+    let history_check = history::check_database(&config, &open_result).await;
     // The store's lock shows whether a server is using it; the process responding at the address may be a different
     // one.
-    match open_store(&config).await {
+    match open_result {
         open_result if config.store.kind == StoreKind::Redis => {
             checks.push(server::check_redis_node(&config).await);
             store::check_store(&config, open_result, &mut checks).await;
@@ -87,7 +89,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
             store::check_store(&config, open_result, &mut checks).await;
         }
     }
-    checks.extend(history::check_database(&config).await);
+    checks.extend(history_check);
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
     checks.push(host::check_clock());

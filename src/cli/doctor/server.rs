@@ -51,6 +51,14 @@ pub(super) async fn check_redis_node(config: &Config) -> CheckResult {
     }
 }
 
+/// Returns the problem that the running server reports with its history database, if any.
+pub(super) async fn history_problem(config: &Config) -> Option<String> {
+    let (_, response) = request_readiness(config).await.ok()?;
+    let checks = response.body["checks"].as_array()?;
+    let check = checks.iter().find(|check| check["name"] == "history" && check["ok"] == false)?;
+    check["detail"].as_str().map(str::to_owned)
+}
+
 /// Builds the result for a ready server. A server stays ready while its sources and sinks are unavailable, so those are
 /// checked separately.
 fn ready_result(response: &ApiResponse, message: String) -> CheckResult {

@@ -28,6 +28,8 @@ fn invalid_history_settings_name_their_key() {
         ("url = 'postgres://db/belfry'\npassword = 'deep-secret'", "history.password"),
         ("url = 'postgres://db/belfry'\nmax_connections = 1", "history.max_connections"),
         ("url = 'postgres://db/belfry'\nabandoned = true", "history.abandoned"),
+        ("adopt = 'adopt_0'", "history.adopt"),
+        ("url = 'postgres://db/belfry'\nadopt = 'yes'", "history.adopt"),
         ("move_after = '31d'", "history.move_after"),
     ] {
         let errors = ConfigDir::new().load(&format!("[history]\n{lines}")).unwrap_err();

@@ -199,6 +199,12 @@ fn history_is_checked_and_redis_memory_is_projected() {
     let expected = [("memory", "ok", "with history ("), ("history", "ok", "Postgres is reachable")];
     wait_for_checks(dir.path(), with_history, &expected, || ());
 
+    let empty_url = postgres.url_of(&postgres.create_database());
+    let with_empty_database = [without_history, &[("BELFRY__HISTORY__URL", empty_url.as_str())][..]].concat();
+    wait_for_checks(dir.path(), &with_empty_database, &[("history", "finding", "history.adopt = ")], || ());
+    let with_new_store = [env[0], env[3]];
+    wait_for_checks(dir.path(), &with_new_store, &[("history", "finding", "the store is new")], || ());
+
     postgres.stop();
     let (code, checks) = run_doctor(dir.path(), &[], with_history);
     assert_eq!(code, 3, "{checks:?}");

@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use belfry_core::history_status::HistoryStatus;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::flows::{FlowSide, FlowStatus};
 use belfry_core::ports::pauses::PauseRecord;
@@ -75,7 +76,7 @@ pub async fn livez() -> Json<Alive> {
 /// store at startup; `checks` then says what it is waiting for and since when. It stays ready if only some parts of the
 /// store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if a provider
 /// refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-/// `source` or `sink` is unavailable.
+/// `source` or `sink` or the `history` database is unavailable.
 #[utoipa::path(get, path = "/readyz", tag = "operations", operation_id = "readyz",
     params(("verbose" = Option<String>, Query, description = "If present, the response lists the checks performed.")),
     responses(
@@ -126,6 +127,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
         checks.extend(workers_check(&api).await);
     }
     if verbose {
+        checks.extend(api.deps.deliveries.history_status().map(history_check));
         checks.extend(pause_checks(&api));
         checks.extend((api.deps.flows)().iter().map(flow_check));
         checks.extend((api.deps.circuits)().iter().map(circuit_check));
@@ -144,6 +146,17 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
 fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
     let detail = unavailable_parts.join("; ").into();
     (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts", ok: false, detail, took_ms: 0 })
+}
+
+/// Reports the history database. It does not affect readiness, because accepting and sending do not depend on it.
+fn history_check(status: HistoryStatus) -> Check {
+    let (ok, detail): (bool, Cow<'static, str>) = match status {
+        HistoryStatus::Unchecked => (true, "the history database has not been checked yet".into()),
+        HistoryStatus::Available => (true, "the history database is available".into()),
+        HistoryStatus::Suspect => (false, "a call to the history database failed or was slow".into()),
+        HistoryStatus::Unusable { reason } => (false, reason.into()),
+    };
+    Check { name: "history", ok, detail, took_ms: 0 }
 }
 
 /// Reports the number of workers. Without workers nothing is sent, but the node stays ready, because accepted

@@ -7,6 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::outcomes::OutcomeTally;
 
+/// The counter of accepted workflow triggers.
+pub const WORKFLOW_TRIGGERS: &str = "workflow/triggers";
+/// The counter of started workflow runs.
+pub const WORKFLOW_RUNS: &str = "workflow/runs";
+
 /// Counters keyed by names such as `call/main/accepted`. Name segments come from fixed sets, the configuration, and the
 /// names of API keys and templates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,6 +6,8 @@ use belfry_domain::UnixMs;
 pub enum HistoryEvent {
     /// The history store was checked. `error` says why it is unavailable.
     Probed { error: Option<String> },
+    /// The history store was checked, and is not the one that the live store is paired with.
+    WrongDatabase { reason: String },
     /// Records were stored in the history store and replaced with tombstones.
     Moved { count: usize },
     /// Moved records were put back in the live store, to be changed.

@@ -12,6 +12,7 @@ use belfry_domain::{ChannelKind, Delivery, DeliveryId, Lane, Notification, Notif
 use super::StoreError;
 use super::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use super::search::{SearchPage, SearchQuery};
+use crate::history_status::HistoryStatus;
 use crate::message::attachments::{AttachmentBlob, AttachmentId};
 
 /// Maximum number of items in one store call.
@@ -245,6 +246,11 @@ pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Ow
 pub trait DeliveryStore: Send + Sync + 'static {
     /// If this store includes a [history store](super::history), returns the live store alone.
     fn live_store(&self) -> Option<&dyn DeliveryStore> {
+        None
+    }
+
+    /// If this store includes a history store, returns its status without calling it.
+    fn history_status(&self) -> Option<HistoryStatus> {
         None
     }
 

@@ -279,6 +279,15 @@ pub struct TombstonePage {
     pub next_cursor: Option<String>,
 }
 
+/// Says which database a history store is, and whose.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HistoryIdentity {
+    /// Unique to the database. Replicas and backups keep it.
+    pub database: String,
+    /// The id of the installation that uses it, once one does.
+    pub installation: Option<String>,
+}
+
 /// The store of finished records. It never reads a clock. Where a method takes `now`, it ignores rows whose
 /// `expires_at` is at or before that time; other methods return expired rows and content until they are deleted.
 ///
@@ -288,7 +297,12 @@ pub struct TombstonePage {
 pub trait HistoryStore: Send + Sync + 'static {
     /// Connects, and creates or migrates the schema if this process has not done so yet. Every other method does the
     /// same first, so a node can start while the store is down.
-    async fn probe(&self) -> Result<(), StoreError>;
+    async fn probe(&self) -> Result<HistoryIdentity, StoreError>;
+
+    /// Assigns the database to `installation`, unless its identity has changed to something else since it was `found`.
+    /// Returns whether it is now that installation's. If so, every call but a probe fails from then on if it reaches
+    /// another database, or if another installation has taken this one over.
+    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError>;
 
     /// Stores any number of entries with distinct ids. A higher revision replaces the row with its content and
     /// duplicate log. The same revision only clears [`Self::mark_restored`], and a lower one changes nothing. An upsert
@@ -325,6 +339,9 @@ pub trait HistoryStore: Send + Sync + 'static {
 
     /// Counts the unknown and parked deliveries of all owners. Called every few seconds.
     async fn attention_counts(&self, now: UnixMs) -> Result<AttentionCounts, StoreError>;
+
+    /// Stores the markers, which block later upserts, and leaves existing rows in place.
+    async fn block(&self, markers: &[ErasureMarker]) -> Result<(), StoreError>;
 
     /// Stores the markers and deletes the rows that they block, with their content, attachments and duplicate logs.
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<(), StoreError>;

@@ -41,7 +41,7 @@ impl CombinedStore {
         }
         for batch in moved.chunks(MAX_BATCH_ITEMS) {
             let duplicates: Vec<MovedDuplicate> = batch.iter().map(|(index, _)| requests[*index].clone()).collect();
-            let Ok(rows) = self.breaker.call(Need::Optional, self.history.record_duplicates(&duplicates)).await else {
+            let Ok(rows) = self.call_history(Need::Optional, self.history.record_duplicates(&duplicates)).await else {
                 self.report(HistoryEvent::AnsweredFromTombstone { count: batch.len() });
                 continue;
             };

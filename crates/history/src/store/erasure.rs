@@ -1,16 +1,15 @@
 //! Erases records from both stores.
 //!
-//! An interrupted erasure is resumed by searching, so each step closes the way back before it deletes what a search
-//! finds. First a moved tombstone becomes an ordinary one, which no restore accepts. Then the history store gets its
-//! marker, which no upsert passes. Last, a record that is in the live store is deleted. If that step is interrupted,
-//! the next attempt or the mover deletes it.
+//! An interrupted erasure is resumed by searching, so something that a search finds must stay until no copy can come
+//! back. First the history store gets a marker, which no upsert passes. Then the live store's record or moved tombstone
+//! becomes an ordinary tombstone, which no restore accepts. Only then is the row deleted.
 
 use std::collections::HashSet;
 
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::history::{ErasureMarker, LiveState};
 use belfry_core::ports::retention::RecordVersion;
-use belfry_domain::notification::NotificationRecord;
+use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{NotificationId, State};
 
 use super::CombinedStore;
@@ -32,7 +31,7 @@ impl CombinedStore {
         let states = self.live_states(&ids).await?;
         let rows = self.rows_by_id(&ids).await?;
         let now = self.clock.now();
-        let (mut kept_ids, mut versions, mut moved) = (HashSet::new(), Vec::new(), Vec::new());
+        let (mut kept_ids, mut versions) = (HashSet::new(), Vec::new());
         let mut markers: Vec<ErasureMarker> = Vec::new();
         for (version, state) in batch.iter().zip(&states) {
             let record = match (state, rows.get(&version.id)) {
@@ -42,26 +41,39 @@ impl CombinedStore {
             };
             let is_deleted = matches!(state, LiveState::Deleted(_));
             if is_deleted || (is_finished(record) && RecordVersion::from_record(record) == *version) {
-                let marker = erasure_marker(record, now);
-                moved.extend(matches!(state, LiveState::Moved(_)).then(|| marker.tombstone.clone()));
-                markers.push(marker);
+                markers.push(erasure_marker(record, now));
                 versions.push(*version);
             } else {
                 kept_ids.insert(version.id);
             }
         }
-        if !moved.is_empty() {
-            self.live.erase_moved(moved).await?;
-        }
         if !markers.is_empty() {
-            self.breaker.call(Need::Required, self.history.erase(&markers)).await?;
-            // The second call reports the records that the first one has kept, and covers those that moved meanwhile.
-            self.live.tombstone_records(versions.clone()).await?;
-            let results = self.live.erase_moved(markers.into_iter().map(|marker| marker.tombstone).collect()).await?;
-            kept_ids
-                .extend(versions.iter().zip(results).filter(|(_, is_gone)| !is_gone).map(|(version, _)| version.id));
+            kept_ids.extend(self.erase_everywhere(markers, versions).await?);
         }
         Ok(ids.iter().map(|id| !kept_ids.contains(id)).collect())
+    }
+
+    /// Returns the ids of the records that stay, because they changed or were restored meanwhile.
+    async fn erase_everywhere(
+        &self,
+        markers: Vec<ErasureMarker>,
+        versions: Vec<RecordVersion>,
+    ) -> Result<Vec<NotificationId>> {
+        self.call_history(Need::Required, self.history.block(&markers)).await?;
+        self.live.tombstone_records(versions).await?;
+        // This covers the moved records, and reports those that the previous call has kept.
+        let tombstones: Vec<Tombstone> = markers.iter().map(|marker| marker.tombstone.clone()).collect();
+        let results = self.live.erase_moved(tombstones).await?;
+        let (mut gone_markers, mut kept_ids) = (Vec::new(), Vec::new());
+        for (marker, is_gone) in markers.into_iter().zip(results) {
+            if is_gone {
+                gone_markers.push(marker);
+            } else {
+                kept_ids.push(marker.tombstone.id);
+            }
+        }
+        self.call_history(Need::Required, self.history.erase(&gone_markers)).await?;
+        Ok(kept_ids)
     }
 
     /// Deletes the live copies of records that the history store has an erasure marker for, if they are finished.

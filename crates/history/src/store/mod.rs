@@ -1,5 +1,6 @@
 //! The live store and the history store, presented as one.
 
+mod access;
 mod duplicates;
 mod erasure;
 mod reads;
@@ -7,6 +8,7 @@ mod search;
 mod traits;
 mod writes;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
@@ -19,8 +21,8 @@ use belfry_core::ports::support::SupportStore;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{NotificationId, UnixMs};
 
-use crate::Result;
 use crate::breaker::Breaker;
+use crate::{Pairing, Result};
 
 pub(crate) use self::reads::is_overdue;
 
@@ -41,6 +43,7 @@ pub type RecordHasher = Box<dyn Fn(&NotificationRecord) -> RecordHashes + Send +
 pub struct CombinedStoreDeps {
     pub live: Arc<dyn LiveStore>,
     pub history: Arc<dyn HistoryStore>,
+    pub pairing: Pairing,
     pub hash_record: RecordHasher,
     /// Whether expired records stay, and stay searchable, until they are archived.
     pub has_archive: bool,
@@ -58,6 +61,9 @@ pub struct CombinedStore {
     pub(crate) breaker: Breaker,
     pub(crate) has_archive: bool,
     pub(crate) clock: Arc<dyn Clock>,
+    pairing: Pairing,
+    /// Whether the history store is known to be the right one.
+    is_paired: AtomicBool,
     hash_record: RecordHasher,
     telemetry: Arc<dyn TelemetrySink>,
     /// The history store's latest counts, which are reported while it is unavailable.
@@ -68,23 +74,19 @@ impl CombinedStore {
     /// Creates the store without calling either one. A server must also run [`Self::monitor`].
     #[must_use]
     pub fn new(deps: CombinedStoreDeps) -> Arc<Self> {
-        let CombinedStoreDeps { live, history, hash_record, has_archive, clock, telemetry } = deps;
-        let breaker = Breaker::new(clock.clone());
-        let last_counts = Mutex::default();
-        Arc::new(Self { live, history, breaker, has_archive, clock, hash_record, telemetry, last_counts })
-    }
-
-    /// Prepares the history store, then detects the start and the end of each outage. Never returns.
-    pub async fn monitor(self: Arc<Self>) {
-        self.breaker.monitor(&*self.history, |event| self.report(event)).await;
-    }
-
-    /// Checks the history store once. Calls to it fail at once from a failed probe until a successful one.
-    ///
-    /// # Errors
-    /// The history store is unavailable, or its schema cannot be migrated.
-    pub async fn probe_history(&self) -> Result<()> {
-        self.breaker.probe(&*self.history).await
+        let CombinedStoreDeps { live, history, pairing, hash_record, has_archive, clock, telemetry } = deps;
+        Arc::new(Self {
+            live,
+            history,
+            breaker: Breaker::new(clock.clone()),
+            has_archive,
+            clock,
+            pairing,
+            is_paired: AtomicBool::new(false),
+            hash_record,
+            telemetry,
+            last_counts: Mutex::default(),
+        })
     }
 
     pub(crate) fn report(&self, event: HistoryEvent) {

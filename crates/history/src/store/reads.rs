@@ -17,7 +17,7 @@ impl CombinedStore {
     pub(crate) async fn rows_by_id(&self, ids: &[NotificationId]) -> Result<HashMap<NotificationId, HistoryRow>> {
         let mut rows = HashMap::new();
         for batch in ids.chunks(MAX_BATCH_ITEMS) {
-            let found = self.breaker.call(Need::Required, self.history.get(batch)).await?;
+            let found = self.call_history(Need::Required, self.history.get(batch)).await?;
             rows.extend(found.into_iter().flatten().map(|row| (row.record.notification.id, row)));
         }
         Ok(rows)
@@ -42,7 +42,7 @@ impl CombinedStore {
     ) -> Result<HashMap<DeliveryId, NotificationRecord>> {
         let mut records = HashMap::new();
         for batch in ids.chunks(MAX_BATCH_ITEMS) {
-            let found = self.breaker.call(need, self.history.get_by_delivery(batch)).await?;
+            let found = self.call_history(need, self.history.get_by_delivery(batch)).await?;
             let (found_ids, rows): (Vec<DeliveryId>, Vec<HistoryRow>) =
                 batch.iter().zip(found).filter_map(|(id, row)| Some((*id, row?))).unzip();
             for (id, (row, state)) in found_ids.into_iter().zip(self.with_live_states(rows).await?) {
@@ -84,7 +84,7 @@ impl CombinedStore {
     /// Returns the entry of a record that has moved, without content that has expired.
     pub(super) async fn moved_entry(&self, id: NotificationId) -> Result<Option<HistoryEntry>> {
         let Some(state @ LiveState::Moved(_)) = self.live_states(&[id]).await?.pop() else { return Ok(None) };
-        let entry = self.breaker.call(Need::Required, self.history.get_entries(&[id])).await?.pop().flatten();
+        let entry = self.call_history(Need::Required, self.history.get_entries(&[id])).await?.pop().flatten();
         Ok(entry.filter(|entry| self.is_moved_record(&entry.row, &state)).map(|entry| self.drop_expired_content(entry)))
     }
 
@@ -97,7 +97,7 @@ impl CombinedStore {
 
     /// Returns the overdue deliveries of moved records. Whoever then writes to one restores its record.
     pub(super) async fn moved_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
-        let rows = self.breaker.call(Need::Optional, self.history.list_receipt_overdue(now, limit)).await?;
+        let rows = self.call_history(Need::Optional, self.history.list_receipt_overdue(now, limit)).await?;
         let (mut deliveries, mut outdated_rows) = (Vec::new(), Vec::new());
         for (row, state) in self.with_live_states(rows).await? {
             match state {
@@ -111,14 +111,14 @@ impl CombinedStore {
             }
         }
         if !outdated_rows.is_empty() {
-            self.breaker.call(Need::Optional, self.history.mark_restored(&outdated_rows)).await?;
+            self.call_history(Need::Optional, self.history.mark_restored(&outdated_rows)).await?;
         }
         Ok(deliveries)
     }
 
     /// Adds the unknown and parked deliveries of moved records.
     pub(super) async fn add_moved_counts(&self, depths: &mut QueueDepths) {
-        let fresh_counts = self.breaker.call(Need::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
+        let fresh_counts = self.call_history(Need::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
         let mut counts = self.last_counts.lock().unwrap_or_else(PoisonError::into_inner);
         *counts = fresh_counts.unwrap_or(*counts);
         depths.unknown_count += counts.unknown_count;

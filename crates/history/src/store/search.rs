@@ -33,7 +33,7 @@ impl CombinedStore {
         }
         // The live store is searched first: a record that leaves it meanwhile is already in the history store.
         let live_page = self.live.search_with_positions(query.clone()).await?;
-        let history_page = self.breaker.call(Need::Required, self.history.search(&query, cutoff)).await?;
+        let history_page = self.call_history(Need::Required, self.history.search(&query, cutoff)).await?;
         // Below the higher cursor, one of the stores has not been searched yet.
         let floor = live_page.next_cursor.max(history_page.next_cursor);
         let is_in_page = |position: u64| floor.is_none_or(|floor| position >= floor);
@@ -85,10 +85,10 @@ impl CombinedStore {
             replaced_rows.iter().filter(|row| row.expires_at <= cutoff).map(HistoryRow::version).collect();
         // An erasure finds records by searching, so a row that no search shows must not stay.
         if !markers.is_empty() {
-            self.breaker.call(Need::Required, self.history.erase(&markers)).await?;
+            self.call_history(Need::Required, self.history.erase(&markers)).await?;
         }
         if !deleted_rows.is_empty() {
-            self.breaker.call(Need::Required, self.history.delete(&deleted_rows)).await?;
+            self.call_history(Need::Required, self.history.delete(&deleted_rows)).await?;
         }
         Ok(records)
     }
@@ -96,7 +96,7 @@ impl CombinedStore {
     pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
         let mut latest = self.live.latest_sms_to(address_hash).await?;
         let call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
-        let rows = self.breaker.call(Need::Required, call).await?;
+        let rows = self.call_history(Need::Required, call).await?;
         for (_, record) in self.current_records(rows).await? {
             let Some((owner, delivery)) = find_sms_to(record, address_hash) else { continue };
             match latest.iter_mut().find(|(known_owner, _)| *known_owner == owner) {

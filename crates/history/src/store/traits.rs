@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::history_status::HistoryStatus;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::caps::CapLimit;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
@@ -29,6 +30,10 @@ impl DeliveryStore for CombinedStore {
     fn live_store(&self) -> Option<&dyn DeliveryStore> {
         let live: &dyn DeliveryStore = &*self.live;
         Some(live)
+    }
+
+    fn history_status(&self) -> Option<HistoryStatus> {
+        Some(self.breaker.status())
     }
 
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {

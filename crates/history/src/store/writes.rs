@@ -54,7 +54,7 @@ impl CombinedStore {
         });
         if !restored_rows.is_empty() {
             // If this fails, an unknown or parked delivery is counted for a little longer.
-            self.breaker.call(Need::Optional, self.history.mark_restored(&restored_rows)).await.ok();
+            self.call_history(Need::Optional, self.history.mark_restored(&restored_rows)).await.ok();
         }
         Ok(results)
     }
@@ -78,7 +78,7 @@ impl CombinedStore {
             }
         }
         for batch in moved_ids.chunks(RESTORE_BATCH_SIZE) {
-            let entries = self.breaker.call(Need::Required, self.history.get_entries(batch)).await?;
+            let entries = self.call_history(Need::Required, self.history.get_entries(batch)).await?;
             let (mut versions, mut requests) = (Vec::new(), Vec::new());
             for entry in entries.into_iter().flatten() {
                 let version = entry.row.version();

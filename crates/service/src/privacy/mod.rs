@@ -7,6 +7,7 @@ mod export;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::history_status::HistoryFault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
@@ -154,9 +155,7 @@ impl PrivacyService {
         let deps = &self.intake.deps;
         if deps.deliveries.live_store().is_none() && HistoryUsage::load(&deps.vault, deps.clock.now()).await?.is_some()
         {
-            return Err(StoreError::Unavailable(
-                "records have moved to a history store, but history.url is not set".into(),
-            ));
+            return Err(HistoryFault::NotConfigured.error("an erasure or export would be incomplete"));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ mod deliveries;
 mod digests;
 mod documents;
 mod due;
+mod history_pairing;
 mod holds;
 mod installation;
 mod journal;

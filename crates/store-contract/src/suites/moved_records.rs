@@ -9,7 +9,7 @@ use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, WriteResult};
-use belfry_core::ports::history::UpsertResult;
+use belfry_core::ports::history::{HistoryStore as _, UpsertResult};
 use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
@@ -40,7 +40,7 @@ with_every_record_moved!(
     content_and_record_expire_separately,
     content_without_retention_is_never_copied,
     an_erased_record_cannot_be_stored_again,
-    a_search_completes_an_erasure_that_stopped_before_the_marker,
+    a_search_deletes_the_row_of_an_interrupted_erasure,
     a_journal_entry_finds_its_moved_record,
     an_erasure_leaves_no_expired_row_behind_a_reused_id,
     a_rebuild_keeps_the_record_that_reuses_an_erased_id,
@@ -245,7 +245,7 @@ async fn an_erased_record_cannot_be_stored_again(h: Harness) {
     assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
 }
 
-async fn a_search_completes_an_erasure_that_stopped_before_the_marker(h: Harness) {
+async fn a_search_deletes_the_row_of_an_interrupted_erasure(h: Harness) {
     let ids = [notification_id("k")];
     h.create(to_recipient(intent(&h, "k"), "anna")).await;
     h.claim_and_finish(1, State::Delivered).await;
@@ -345,6 +345,35 @@ async fn an_outage_affects_only_moved_records() {
     h.move_finished().await;
     assert_eq!(history.entries().len(), 2);
     assert!(matches!(h.accept(intent(&h, "moved")).await, AcceptResult::Duplicate(_)));
+}
+
+/// A restore that has read the row can put the record back at any time until its tombstone is an ordinary one. If the
+/// row were gone by then, a retry of the erasure would find nothing to erase.
+#[tokio::test]
+async fn an_interrupted_erasure_keeps_the_row_until_the_record_cannot_come_back() {
+    // The erasure's calls to the history store read the row, write the marker and delete the row.
+    for successful_calls in 0..3 {
+        let history = Arc::new(MemoryHistory::default());
+        let h = in_memory_with(&history);
+        h.create(to_recipient(intent(&h, "k"), "anna")).await;
+        let accepted = h.claim_and_finish(1, State::Accepted).await;
+        // Restores the record, and does not move it again.
+        h.records().apply(vec![next_revision(&accepted, State::Delivered)]).await.unwrap();
+        let version = RecordVersion::from_record(&h.load_record("k").await.unwrap());
+        let rows = history.entries();
+
+        history.fail_after(successful_calls);
+        assert!(h.records().tombstone_records(vec![version]).await.is_err());
+        assert_eq!(history.entries(), rows);
+        assert_eq!(is_live(&h, "k").await, successful_calls < 2);
+
+        history.set_available(true);
+        if !found_ids(&h, query_by_recipient("anna")).await.is_empty() {
+            assert_eq!(h.records().tombstone_records(vec![version]).await.unwrap(), [true]);
+        }
+        assert!(history.entries().is_empty() && !is_live(&h, "k").await);
+        assert_eq!(history.upsert(&rows).await.unwrap(), [UpsertResult::Erased]);
+    }
 }
 
 #[tokio::test]

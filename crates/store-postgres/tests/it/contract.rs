@@ -179,6 +179,9 @@ async fn restored_rows_need_no_attention_until_they_move_again(store: &dyn Histo
 async fn erasure_deletes_and_blocks(store: &dyn HistoryStore) {
     let (erased, kept) = (with_attachments(entry(1), &["shared", "own"]), with_attachments(entry(2), &["shared"]));
     put(store, &[erased.clone(), kept.clone()]).await;
+    store.block(&[marker(&erased), marker(&erased)]).await.unwrap();
+    assert_eq!(store.upsert(&[entry_with(1, |entry| entry.row.revision = 9)]).await.unwrap(), [UpsertResult::Erased]);
+    assert_eq!(load(store, 1).await.as_ref(), Some(&erased));
     store.erase(&[marker(&erased), marker(&entry(3)), marker(&erased)]).await.unwrap();
     store.erase(&[marker(&erased)]).await.unwrap();
 

@@ -7,6 +7,7 @@ mod concurrency;
 mod contract;
 mod contract_search;
 mod fixture;
+mod identity;
 mod outages;
 mod storage;
 mod tls;

@@ -35,7 +35,7 @@ async fn sslmode_means_what_it_does_in_libpq() {
     let connect = async |login: &str, mode: &str, ca_pem: Option<&String>| {
         let url = format!("postgres://{login}:{port}/postgres?hostaddr=127.0.0.1{mode}");
         let store = PostgresHistory::new(&PostgresOptions { ca_pem: ca_pem.cloned(), ..options(&url) }).unwrap();
-        store.probe().await.map_err(|error| error.to_string())
+        store.probe().await.map(drop).map_err(|error| error.to_string())
     };
     for (login, mode, ca_pem, expected_error) in [
         ("plain_only@db.test", "&sslmode=disable", None, None),

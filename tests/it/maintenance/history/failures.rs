@@ -1,4 +1,4 @@
-//! A Postgres that stops answering, and a live store that is restored from a backup.
+//! A Postgres that stops answering or is the wrong database, and a live store that is restored from a backup.
 
 use std::fs;
 use std::pin::pin;
@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::{Installation, TIMEOUT, email_to, id_of, path_of, record_exists};
 use crate::escalation::final_states;
+use crate::maintenance::run_cli_json;
 
 /// Starts a proxy to a local port. While the returned value is `true`, connections stay open and nothing is forwarded.
 fn start_pausable_proxy(runtime: &Runtime, target_port: u16) -> (u16, watch::Sender<bool>) {
@@ -70,6 +71,39 @@ fn sending_and_escalation_continue_while_postgres_hangs() {
     app.wait_until_all_moved();
     assert_eq!(final_states(server, id_of(&alert_answer)), ["fcm failed", "sms accepted"]);
     assert_eq!(app.full_answer("alert", &alert), alert_answer);
+}
+
+#[test]
+fn a_wrong_database_is_refused_until_it_is_adopted() {
+    let mut app = Installation::start();
+    app.turn_history_on("");
+    let moved = app.send("moved", &email_to("ann", ""));
+    app.wait_until_all_moved();
+
+    let empty_database = app.postgres.create_database();
+    let config = format!("[history]\nurl = '{}'\nmove_after = '0s'\n", app.postgres.url_of(&empty_database));
+    app.server.restart(&config);
+    let later = app.send("later", &email_to("bob", ""));
+    let detail = wait_until("`status` reports the wrong database", TIMEOUT, || {
+        let (_, readiness) = run_cli_json(&app.server, &["status"]);
+        let check = readiness["checks"].as_array()?.iter().find(|check| check["name"] == "history")?;
+        let detail = check["detail"].as_str()?;
+        (readiness["ready"] == true && detail.contains("wrong database")).then(|| detail.to_owned())
+    });
+    wait_until("the metric is set", TIMEOUT, || {
+        app.server.metrics().contains("belfry_history_wrong_database 1").then_some(())
+    });
+    let (status, problem) = app.server.call_with_retries("GET", &path_of(&moved), None, None);
+    assert!(status == 503 && problem["detail"].as_str().unwrap().contains("history.url"), "{problem}");
+    assert_eq!((app.status("POST", "/v1/exports", Some(&json!({"recipient": "ann"}))), app.erase("ann").0), (503, 503));
+    assert_eq!(app.redis_record_count(), 1, "nothing moves");
+
+    let code = detail.split('"').nth(1).unwrap();
+    app.server.restart(&format!("{config}adopt = '{code}'\n"));
+    app.wait_until_all_moved();
+    assert_eq!(app.server.get(&path_of(&later)), later);
+    assert_eq!(app.server.post("/v1/notifications", "moved", &email_to("ann", ""))["id"], moved["id"]);
+    assert_eq!(app.postgres.sql_in(&empty_database, "SELECT count(*) FROM belfry_records"), "1");
 }
 
 /// Returns a function that puts the server's data back as it is now.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::history::{HistoryStore, LiveRecordStore};
 use belfry_domain::State;
 use belfry_domain::notification::NotificationRecord;
 use belfry_history::memory::MemoryHistory;
-use belfry_history::{CombinedStore, CombinedStoreDeps, LiveStore, Mover, RecordHashes};
+use belfry_history::{CombinedStore, CombinedStoreDeps, LiveStore, Mover, Pairing, RecordHashes};
 use futures::FutureExt;
 
 use super::faulty_history::{FaultyHistory, OutageKind};
@@ -44,20 +45,26 @@ pub struct HistoryCluster {
     ledger: Arc<Mutex<Ledger>>,
 }
 
-fn combine(live: Arc<dyn LiveStore>, history: Arc<dyn HistoryStore>, runtime: Arc<NodeRuntime>) -> Arc<CombinedStore> {
+fn combine(
+    live: Arc<dyn LiveStore>,
+    documents: Arc<dyn DocumentStore>,
+    history: Arc<dyn HistoryStore>,
+    runtime: Arc<NodeRuntime>,
+) -> Arc<CombinedStore> {
     // Simulated requests have neither a recipient id nor a collapse key.
     let hash_record = Box::new(|record: &NotificationRecord| RecordHashes {
         recipient_hash: None,
         collapse_groups: record.deliveries.iter().map(|_| None).collect(),
     });
+    let pairing = Pairing::new(documents, runtime.clone(), &[7; 32], None);
     let (clock, telemetry) = (runtime.clone(), runtime);
-    CombinedStore::new(CombinedStoreDeps { live, history, hash_record, has_archive: false, clock, telemetry })
+    CombinedStore::new(CombinedStoreDeps { live, history, pairing, hash_record, has_archive: false, clock, telemetry })
 }
 
 impl HistoryCluster {
     pub(super) fn new_run(run_plan: RunPlan, plan: HistoryPlan) -> SimRun {
         let (mut run, rows) = (SimRun::new(run_plan), Arc::new(MemoryHistory::default()));
-        let observer = combine(run.store.clone(), rows.clone(), run.world.node_runtime(WORLD));
+        let observer = combine(run.store.clone(), run.store.clone(), rows.clone(), run.world.node_runtime(WORLD));
         let cluster = Self { plan, rows, observer, node_stores: Mutex::default(), ledger: Arc::default() };
         run.history = Some(Arc::new(cluster));
         run
@@ -81,7 +88,7 @@ impl HistoryCluster {
         let (node, world) = (live.node, run.world.clone());
         let history =
             FaultyHistory { node, inner: self.rows.clone(), world, bug: live.bug, ledger: self.ledger.clone() };
-        let store = combine(live, Arc::new(history), run.world.node_runtime(node));
+        let store = combine(live, run.store.clone(), Arc::new(history), run.world.node_runtime(node));
         self.node_stores.lock().unwrap().insert(node, store.clone());
         let accept_path = run.node_accept_path(node);
         let record_retention = accept_path.policy.record_retention;

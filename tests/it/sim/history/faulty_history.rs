@@ -6,8 +6,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{
-    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryPage, HistoryRow, HistoryStore, MovedDuplicate,
-    RowVersion, TombstonePage, UpsertResult,
+    AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
+    HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
@@ -93,8 +93,13 @@ impl FaultyHistory {
 
 #[async_trait]
 impl HistoryStore for FaultyHistory {
-    async fn probe(&self) -> Result<()> {
+    async fn probe(&self) -> Result<HistoryIdentity> {
         self.with_faults(self.inner.probe()).await
+    }
+
+    /// Has no faults of its own: it always follows a probe, and calls the server only at first use.
+    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
+        self.inner.bind(found, installation).await
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {
@@ -152,6 +157,13 @@ impl HistoryStore for FaultyHistory {
 
     async fn attention_counts(&self, now: UnixMs) -> Result<AttentionCounts> {
         self.with_faults(self.inner.attention_counts(now)).await
+    }
+
+    async fn block(&self, markers: &[ErasureMarker]) -> Result<()> {
+        if self.bug == Some(Bug::NoErasureMarker) {
+            return Ok(());
+        }
+        self.with_faults(self.inner.block(markers)).await
     }
 
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<()> {

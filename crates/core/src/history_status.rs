@@ -1,0 +1,66 @@
+//! Whether a node can use the history store, and the errors that it returns if it cannot.
+
+use crate::ports::StoreError;
+
+/// What a node last learned about the history store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HistoryStatus {
+    /// The first probe has not finished yet.
+    Unchecked,
+    Available,
+    /// A call has failed or is slow, and the probe has not finished yet.
+    Suspect,
+    /// Every call fails at once. `reason` is the text of a [`HistoryFault::error`].
+    Unusable {
+        reason: String,
+    },
+}
+
+/// Why moved records cannot be reached. Callers retry each like any other [`StoreError::Unavailable`]; only what is
+/// reported differs, because the live store works and sending continues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistoryFault {
+    Outage,
+    /// The database is not the one that the live store is paired with.
+    WrongDatabase,
+    NotConfigured,
+}
+
+impl HistoryFault {
+    const ALL: [Self; 3] = [Self::Outage, Self::WrongDatabase, Self::NotConfigured];
+
+    const fn summary(self) -> &'static str {
+        match self {
+            Self::Outage => "the history database is unavailable",
+            Self::WrongDatabase => "history.url names the wrong database",
+            Self::NotConfigured => "records have moved to a history database, but history.url is not set",
+        }
+    }
+
+    #[must_use]
+    pub fn error(self, detail: &str) -> StoreError {
+        StoreError::Unavailable(format!("{}: {detail}", self.summary()))
+    }
+
+    /// Returns the fault and the text of an error that [`Self::error`] made, and `None` for any other.
+    #[must_use]
+    pub fn from_error(error: &StoreError) -> Option<(Self, &str)> {
+        let StoreError::Unavailable(reason) = error else { return None };
+        let fault = Self::ALL.into_iter().find(|fault| reason.starts_with(fault.summary()))?;
+        Some((fault, reason.as_str()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_history_errors_have_a_fault() {
+        let fault_of = |error: StoreError| HistoryFault::from_error(&error).map(|(fault, _)| fault);
+        for fault in HistoryFault::ALL {
+            assert_eq!(fault_of(fault.error("detail")), Some(fault));
+        }
+        assert_eq!(fault_of(StoreError::Unavailable("connection refused".into())), None);
+    }
+}

@@ -1,0 +1,144 @@
+//! Makes sure that the history store is the one that the live store's records have moved to.
+//!
+//! A wrong database answers every call, so only ids can reveal it. The database has a random id, which the live store
+//! remembers, and it stores the id of its installation, which is derived from the installation secret. At first use,
+//! the database is written first and the live store second. Both writes are conditional, so nodes may race or crash.
+
+use std::sync::Arc;
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::history_status::HistoryFault;
+use belfry_core::history_usage::PairedDatabase;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::documents::DocumentStore;
+use belfry_core::ports::history::{HistoryIdentity, HistoryStore};
+use belfry_domain::{KeyKind, derive_key};
+
+use crate::Result;
+
+/// Starts every valid value of `history.adopt`.
+pub const ADOPTION_CODE_PREFIX: &str = "adopt_";
+
+#[derive(Clone, Copy)]
+enum Mismatch {
+    OtherInstallation,
+    OtherDatabase,
+    Abandoned,
+}
+
+pub struct Pairing {
+    vault: Arc<Vault>,
+    installation: String,
+    /// The value of `history.adopt`.
+    adoption_code: Option<String>,
+}
+
+impl Pairing {
+    #[must_use]
+    pub fn new(
+        documents: Arc<dyn DocumentStore>,
+        clock: Arc<dyn Clock>,
+        installation_secret: &[u8; 32],
+        adoption_code: Option<String>,
+    ) -> Self {
+        // The document is never rewritten and holds no secret, so it must not depend on keys that are rotated.
+        let vault = Vault::new(documents, clock, "", installation_secret);
+        let parts: [&[u8]; 2] = [b"history installation", installation_secret];
+        Self { vault, installation: derive_key(KeyKind::Document, &parts).to_string(), adoption_code }
+    }
+
+    /// Returns the database that the live store is paired with.
+    ///
+    /// # Errors
+    /// The live store is unavailable.
+    pub async fn load(&self) -> Result<Option<PairedDatabase>> {
+        PairedDatabase::load(&self.vault).await
+    }
+
+    /// Refuses the paired database from now on, and lets an empty one take its place.
+    ///
+    /// # Errors
+    /// The live store is unavailable.
+    pub async fn abandon(&self) -> Result<()> {
+        PairedDatabase::abandon(&self.vault).await
+    }
+
+    /// Checks the history store against the result of an earlier [`Self::load`], and pairs the stores at first use.
+    ///
+    /// # Errors
+    /// A store is unavailable, or [`HistoryFault::WrongDatabase`].
+    pub async fn pair(&self, paired: Option<PairedDatabase>, history: &dyn HistoryStore) -> Result<()> {
+        let identity = history.probe().await.map_err(to_outage)?;
+        self.check(paired.as_ref(), &identity)?;
+        if !history.bind(&identity, &self.installation).await.map_err(to_outage)? {
+            return Err(self.mismatch_error(Mismatch::OtherInstallation, paired.as_ref(), &identity));
+        }
+        let wanted = PairedDatabase { id: identity.database.clone(), is_abandoned: false };
+        if paired.as_ref() == Some(&wanted) {
+            return Ok(());
+        }
+        match wanted.replace(&self.vault, paired.as_ref()).await? {
+            Some(stored) if stored == wanted => Ok(()),
+            stored => Err(self.mismatch_error(Mismatch::OtherDatabase, stored.as_ref(), &identity)),
+        }
+    }
+
+    /// Checks whether [`Self::pair`] would accept the database, without writing anything.
+    ///
+    /// # Errors
+    /// [`HistoryFault::WrongDatabase`], with the cause and the fix.
+    pub fn check(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> Result<()> {
+        let is_foreign = identity.installation.as_ref().is_some_and(|owner| *owner != self.installation);
+        let mismatch = match paired {
+            _ if is_foreign => Mismatch::OtherInstallation,
+            Some(paired) if paired.id == identity.database && paired.is_abandoned => Mismatch::Abandoned,
+            Some(paired) if paired.id != identity.database && !paired.is_abandoned => Mismatch::OtherDatabase,
+            _ => return Ok(()),
+        };
+        if self.adoption_code == Some(self.expected_code(paired, identity)) {
+            return Ok(());
+        }
+        Err(self.mismatch_error(mismatch, paired, identity))
+    }
+
+    /// The code permits one change of one installation, so it is harmless if it stays in a configuration or is copied.
+    fn expected_code(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> String {
+        let previous_id = paired.map_or("", |paired| paired.id.as_str());
+        let parts = ["history adoption", self.installation.as_str(), previous_id, identity.database.as_str()];
+        format!("{ADOPTION_CODE_PREFIX}{}", derive_key(KeyKind::Document, &parts.map(str::as_bytes)))
+    }
+
+    fn mismatch_error(
+        &self,
+        mismatch: Mismatch,
+        paired: Option<&PairedDatabase>,
+        identity: &HistoryIdentity,
+    ) -> StoreError {
+        let (cause, exception) = match mismatch {
+            Mismatch::OtherInstallation => (
+                "it belongs to another installation",
+                "this store replaces one that was lost, and you will start with --after-restore",
+            ),
+            Mismatch::OtherDatabase => (
+                "it is not the one that this installation has moved its records to",
+                "that database is lost, or you are giving up its records",
+            ),
+            Mismatch::Abandoned => (
+                "it was abandoned, and may have records of people who were erased since",
+                "you will repeat those erasures",
+            ),
+        };
+        HistoryFault::WrongDatabase.error(&format!(
+            "{cause}. Correct history.url and restart. Only if {exception}, set history.adopt = \"{}\" instead; see \
+             docs/history.md#replace-a-lost-store",
+            self.expected_code(paired, identity)
+        ))
+    }
+}
+
+/// A database that cannot even identify itself is unavailable, whatever the error.
+fn to_outage(error: StoreError) -> StoreError {
+    let (StoreError::Unavailable(reason) | StoreError::Corrupt(reason)) = error;
+    HistoryFault::Outage.error(&reason)
+}

@@ -1,0 +1,63 @@
+//! Guards every call to the history store: it must be the right database, and it must be responding.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use belfry_core::history_status::HistoryFault;
+use belfry_core::history_usage::PairedDatabase;
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::StoreError;
+use futures::FutureExt as _;
+
+use super::CombinedStore;
+use crate::Result;
+use crate::breaker::Need;
+
+impl CombinedStore {
+    /// Runs a call to the history store. A call that comes before the first successful probe checks the pairing itself.
+    pub(crate) async fn call_history<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
+        let guarded_call = async move {
+            if !self.is_paired.load(Ordering::Acquire) {
+                // Boxed, so that this rare step does not enlarge the future of every call.
+                async { self.pair(self.pairing.load().await?).await }.boxed().await?;
+            }
+            call.await.map_err(|error| match error {
+                StoreError::Unavailable(reason) => HistoryFault::Outage.error(&reason),
+                error @ StoreError::Corrupt(_) => error,
+            })
+        };
+        self.breaker.call(need, guarded_call).await
+    }
+
+    async fn pair(&self, paired: Option<PairedDatabase>) -> Result<()> {
+        let result = self.pairing.pair(paired, &*self.history).await;
+        self.is_paired.store(result.is_ok(), Ordering::Release);
+        result
+    }
+
+    /// Checks the history store once. Calls to it fail at once from a failed probe until a successful one.
+    ///
+    /// # Errors
+    /// A store is unavailable, the schema cannot be migrated, or the history store is the wrong database.
+    pub async fn probe_history(&self) -> Result<()> {
+        let paired = self.pairing.load().await?;
+        self.breaker.probe(self.pair(paired)).await
+    }
+
+    /// Prepares the history store, then detects the start and the end of each outage. Never returns.
+    pub async fn monitor(self: Arc<Self>) {
+        loop {
+            let result = self.probe_history().await;
+            match result.as_ref().map_err(HistoryFault::from_error) {
+                Ok(()) => self.report(HistoryEvent::Probed { error: None }),
+                Err(Some((HistoryFault::WrongDatabase, reason))) => {
+                    self.report(HistoryEvent::WrongDatabase { reason: reason.to_owned() });
+                }
+                Err(Some((_, reason))) => self.report(HistoryEvent::Probed { error: Some(reason.to_owned()) }),
+                // An unavailable live store is reported by its other users.
+                Err(None) => {}
+            }
+            self.breaker.wait_for_next_probe(result.is_err()).await;
+        }
+    }
+}

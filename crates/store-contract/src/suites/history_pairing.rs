@@ -1,0 +1,116 @@
+//! A live store is used only with the history store that its records have moved to.
+
+use std::sync::Arc;
+
+use belfry_core::history_status::HistoryFault;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::AcceptResult;
+use belfry_core::ports::retention::RecordVersion;
+use belfry_domain::State;
+use belfry_history::memory::MemoryHistory;
+use belfry_history::{ADOPTION_CODE_PREFIX, Pairing};
+use belfry_store_sqlite::InlineStore;
+
+use crate::fixture::{acme, ended, intent, query_all};
+use crate::harness::{Harness, ManualClock};
+
+struct Installation {
+    live: Arc<InlineStore>,
+    secret: [u8; 32],
+}
+
+impl Installation {
+    fn new(secret: u8) -> Self {
+        Self { live: InlineStore::open(ManualClock::new()), secret: [secret; 32] }
+    }
+
+    fn pairing(&self, adoption_code: Option<&str>) -> Pairing {
+        Pairing::new(self.live.clone(), ManualClock::new(), &self.secret, adoption_code.map(str::to_owned))
+    }
+
+    async fn connect(&self, history: &MemoryHistory, adoption_code: Option<&str>) -> Result<(), StoreError> {
+        let pairing = self.pairing(adoption_code);
+        let paired = pairing.load().await?;
+        pairing.pair(paired, history).await
+    }
+}
+
+/// Asserts that the database was refused for this cause, and returns the adoption code in the message.
+#[track_caller]
+fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
+    let Err(error) = result else { panic!("the database was not refused") };
+    let (fault, reason) = HistoryFault::from_error(&error).unwrap();
+    assert!(fault == HistoryFault::WrongDatabase && reason.contains(cause), "{reason}");
+    reason.split('"').find(|part| part.starts_with(ADOPTION_CODE_PREFIX)).unwrap().to_owned()
+}
+
+#[tokio::test]
+async fn of_the_databases_that_nodes_race_to_use_first_only_one_is_paired() {
+    let (installation, first, second) =
+        (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
+    // Every node has read the live store before any has written to it.
+    installation.pairing(None).pair(None, &first).await.unwrap();
+    installation.pairing(None).pair(None, &first).await.unwrap();
+    expect_refusal(installation.pairing(None).pair(None, &second).await, "is not the one");
+    installation.connect(&first, None).await.unwrap();
+}
+
+#[tokio::test]
+async fn an_adoption_code_permits_one_change_of_one_installation() {
+    let (installation, lost, empty) = (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
+    installation.connect(&lost, None).await.unwrap();
+    let code = expect_refusal(installation.connect(&empty, None).await, "is not the one");
+    expect_refusal(installation.connect(&MemoryHistory::with_id("c"), Some(&code)).await, "is not the one");
+    installation.connect(&empty, Some(&code)).await.unwrap();
+    installation.connect(&empty, None).await.unwrap();
+    expect_refusal(installation.connect(&lost, Some(&code)).await, "is not the one");
+    expect_refusal(Installation::new(2).connect(&empty, Some(&code)).await, "another installation");
+}
+
+#[tokio::test]
+async fn a_backup_keeps_its_database_but_a_new_store_must_adopt_it() {
+    let (original, history) = (Installation::new(1), MemoryHistory::with_id("a"));
+    original.connect(&history, None).await.unwrap();
+    // A backup from before history was turned on has only the secret.
+    Installation::new(1).connect(&history, None).await.unwrap();
+
+    let replacement = Installation::new(2);
+    let code = expect_refusal(replacement.connect(&history, None).await, "another installation");
+    original.connect(&history, None).await.unwrap();
+    replacement.connect(&history, Some(&code)).await.unwrap();
+    expect_refusal(original.connect(&history, None).await, "another installation");
+}
+
+#[tokio::test]
+async fn an_abandoned_database_is_refused_and_an_empty_one_replaces_it() {
+    let (installation, history) = (Installation::new(1), MemoryHistory::with_id("a"));
+    installation.connect(&history, None).await.unwrap();
+    installation.pairing(None).abandon().await.unwrap();
+    expect_refusal(installation.connect(&history, None).await, "was abandoned");
+    installation.connect(&MemoryHistory::with_id("b"), None).await.unwrap();
+}
+
+#[tokio::test]
+async fn with_the_wrong_database_only_moved_records_are_affected_even_before_the_first_probe() {
+    let clock = ManualClock::new();
+    let (live, wrong) = (InlineStore::open(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
+    let right = Harness::with_history(live.clone(), Arc::new(MemoryHistory::with_id("a")), &clock);
+    right.create(intent(&right, "moved")).await;
+    right.claim_and_finish(1, State::Delivered).await;
+    let version = RecordVersion::from_record(&right.load_record("moved").await.unwrap());
+
+    let h = Harness::with_history(live, wrong.clone(), &clock);
+    let (store, parts) = (h.records(), h.history_parts().unwrap());
+    expect_refusal(store.read(&acme(), version.id).await, "is not the one");
+    expect_refusal(store.search(query_all(acme())).await, "is not the one");
+    expect_refusal(store.tombstone_records(vec![version]).await, "is not the one");
+    expect_refusal(parts.combined.expire_once().await, "is not the one");
+
+    let results = store.accept(vec![intent(&h, "moved"), intent(&h, "new")]).await.unwrap();
+    assert!(matches!(results[..], [AcceptResult::Tombstoned(_), AcceptResult::Created]));
+    let claim = h.claim_one(2).await;
+    h.settle_in_place(&claim, &ended(&h, &claim.delivery, State::Delivered)).await;
+    expect_refusal(parts.mover.move_once().await, "is not the one");
+    expect_refusal(parts.combined.rebuild_tombstones(|reason| panic!("{reason}")).await, "is not the one");
+    assert!(wrong.entries().is_empty() && right.load_record("moved").await.is_some());
+}

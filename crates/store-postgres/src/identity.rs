@@ -1,0 +1,67 @@
+//! Identifies the database, and keeps the store from using another one.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use belfry_core::ports::history::HistoryIdentity;
+use tokio_postgres::types::Type;
+
+use crate::error::{Error, Result};
+use crate::pool::{Param, Priority, Transaction};
+use crate::store::PostgresHistory;
+
+const SELECT_IDENTITY: &str = "SELECT database_id, installation FROM belfry_identity";
+const CREATE_IDENTITY: &str = "INSERT INTO belfry_identity DEFAULT VALUES ON CONFLICT DO NOTHING";
+const SET_INSTALLATION: &str =
+    "UPDATE belfry_identity SET installation = $3 WHERE database_id = $1 AND installation IS NOT DISTINCT FROM $2";
+
+async fn read_identity(transaction: &Transaction<'_>) -> Result<Option<HistoryIdentity>> {
+    let Some(row) = transaction.query(SELECT_IDENTITY, &[]).await?.pop() else { return Ok(None) };
+    Ok(Some(HistoryIdentity { database: row.try_get(0)?, installation: row.try_get(1)? }))
+}
+
+impl PostgresHistory {
+    fn lock_bound_identity(&self) -> MutexGuard<'_, Option<HistoryIdentity>> {
+        self.bound_identity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the database's identity, and gives it one if it has none.
+    pub(crate) async fn identify(&self) -> Result<HistoryIdentity> {
+        self.ensure_migrated().await?;
+        let transaction = self.pool.begin(Priority::Request).await?;
+        let mut identity = read_identity(&transaction).await?;
+        if identity.is_none() {
+            transaction.execute(CREATE_IDENTITY, &[]).await?;
+            identity = read_identity(&transaction).await?;
+        }
+        transaction.commit().await?;
+        identity.ok_or(Error::Corrupt("the database's identity"))
+    }
+
+    pub(crate) async fn bind_identity(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
+        let wanted = HistoryIdentity { database: found.database.clone(), installation: Some(installation.to_owned()) };
+        if *found != wanted {
+            self.ensure_migrated().await?;
+            let transaction = self.pool.begin(Priority::Request).await?;
+            let params: [Param<'_>; 3] =
+                [(&found.database, Type::TEXT), (&found.installation, Type::TEXT), (&installation, Type::TEXT)];
+            transaction.execute(SET_INSTALLATION, &params).await?;
+            let stored = read_identity(&transaction).await?;
+            transaction.commit().await?;
+            if stored.as_ref() != Some(&wanted) {
+                return Ok(false);
+            }
+        }
+        *self.lock_bound_identity() = Some(wanted);
+        Ok(true)
+    }
+
+    /// Runs in every transaction, because a new connection, a proxy or a restore can change the database behind a URL
+    /// without any call failing.
+    pub(crate) async fn ensure_same_identity(&self, transaction: &Transaction<'_>) -> Result<()> {
+        let expected = self.lock_bound_identity().clone();
+        if expected.is_some() && read_identity(transaction).await? != expected {
+            return Err(Error::IdentityChanged);
+        }
+        Ok(())
+    }
+}
