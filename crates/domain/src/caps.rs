@@ -125,7 +125,7 @@ impl Cap {
             },
             CapDimension::Address => ("address", subject.address_hash),
             CapDimension::Scope => ("scope", subject.scope?),
-            // The plus sign and the digits.
+            // The prefix is the leading plus sign and the first `digits` digits.
             CapDimension::Prefix { digits } => ("prefix", subject.phone_number?.get(..=usize::from(digits))?),
         };
         let parts =

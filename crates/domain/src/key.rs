@@ -285,7 +285,7 @@ prefixed_id!(
     "trg_"
 );
 prefixed_id!(
-    /// Identifies one recipient's way through a workflow: `run_` and 24 hex digits.
+    /// Identifies one recipient's run of a workflow: `run_` and 24 hex digits.
     RunId,
     "run_"
 );

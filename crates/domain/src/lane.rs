@@ -91,7 +91,7 @@ named_enum!(
 /// The queue for one provider and priority. A backlog in one lane never delays another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane {
-    /// The provider's name in the configuration, or `outbox`.
+    /// The provider's name in the configuration, or `outbox` for the built-in mock provider.
     pub provider: String,
     pub priority: Priority,
 }

@@ -11,7 +11,7 @@ use crate::time::UnixMs;
 /// The names of all [`PauseTarget`] variants.
 pub const PAUSE_KINDS: &[&str] = &["all", "channel", "provider", "class", "template", "group", "key", "workflow"];
 
-/// Starts the template name under which a workflow's pause is stored. No template's name has a colon.
+/// Prefix of the template name under which a workflow's pause is stored. Real template names cannot contain a colon.
 const STORED_WORKFLOW_PREFIX: &str = "workflow:";
 
 /// What a pause applies to.

@@ -23,11 +23,11 @@ use crate::settle::SharedState;
 use crate::{EngineState, attempt, consent};
 
 pub(super) struct AcceptOffers {
-    /// `None` if this node is not a worker.
+    /// This node's worker name, or `None` if it is not a worker.
     worker: Option<Arc<str>>,
-    /// Starts at a random value.
+    /// The nonce for the next claim offer. Starts at a random value.
     next_nonce: AtomicU64,
-    /// Bounded, because each claim holds a permit.
+    /// Granted claims whose attempts have not started. Bounded, because each claim holds a permit.
     granted_claims: Mutex<Vec<GrantedClaim>>,
     claim_granted: Notify,
 }

@@ -27,10 +27,10 @@ pub const MAX_DATA_BYTES: usize = 4_096;
 pub struct Brand {
     pub id: String,
     pub name: String,
-    /// The From of emails that do not set one.
+    /// The default From address for the brand's emails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Mailbox>,
-    /// The Reply-To of emails that do not set one.
+    /// The default Reply-To address for the brand's emails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply_to: Option<Mailbox>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -12,7 +12,7 @@ pub enum HistoryEvent {
     Moved { count: usize },
     /// Moved records were put back in the live store, to be changed.
     Restored { count: usize },
-    /// Duplicate requests got the short answer, because the history store did not respond.
+    /// Duplicate requests were answered from their tombstones alone, because the history store did not respond.
     AnsweredFromTombstone { count: usize },
     /// The live store has this many records. With `has_backlog`, the mover has not paused since the last measurement.
     Measured { live_records: u64, has_backlog: bool },

@@ -1,7 +1,7 @@
 //! Moves finished records from the live store (Redis or SQLite) to the history store (Postgres), and back.
 //!
 //! A record is copied to the history store first and replaced with a *moved* tombstone second, so it is always in at
-//! least one of them. The live store has the last word: a history row counts only while the live store has neither the
+//! least one of them. The live store is authoritative: a history row is valid only while the live store has neither the
 //! record nor an ordinary tombstone for it. An ordinary tombstone means that the record was erased or has expired.
 //!
 //! Only `belfry-history` calls these traits. Batches have at most

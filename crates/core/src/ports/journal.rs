@@ -15,7 +15,7 @@ use super::StoreError;
 /// After a node fetches changes, no other node gets the same ones for this long.
 pub const JOURNAL_LEASE: Duration = Duration::from_secs(5);
 
-/// Ends the name of a journal of `seen` receipts. Both stores repeat it in their queries.
+/// Suffix of the name of a journal of `seen` receipts. Both stores also hard-code it in their queries.
 const SEEN_JOURNAL_SUFFIX: &str = ":seen";
 
 /// A kind of event that a sink can receive.

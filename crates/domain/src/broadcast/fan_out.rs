@@ -43,7 +43,8 @@ impl Broadcast {
     #[must_use]
     pub fn rows_until_canary(&self) -> Option<u64> {
         let canary = self.plan.canary_rows.filter(|_| !self.canary_passed)?;
-        // Duplicates count; otherwise every crash and every retried upload would release another full canary.
+        // Duplicate rows count towards the canary. Otherwise every crash or retried upload would send another full set
+        // of canary rows.
         Some(canary.saturating_sub(self.counts.processed - self.counts.suppressed))
     }
 

@@ -30,17 +30,17 @@ impl FieldColumn {
     }
 }
 
-/// The columns that follow each convention, by their position in a row's data.
+/// The columns that use each number, date or boolean format, as indexes into a row's data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CellFormats {
-    /// `1.200` is 1200, and `1,200` is 1.2.
+    /// Columns with a decimal comma: `1.200` is 1200, and `1,200` is 1.2.
     pub decimal_comma: Vec<usize>,
-    /// `03/04/2027` is in April.
+    /// Columns whose dates start with the day: `03/04/2027` is in April.
     pub day_first: Vec<usize>,
-    /// `03/04/2027` is in March.
+    /// Columns whose dates start with the month: `03/04/2027` is in March.
     pub month_first: Vec<usize>,
-    /// `yes` and `no` are true and false.
+    /// Columns in which `yes` and `no` mean true and false.
     pub yes_no: Vec<usize>,
 }
 

@@ -191,7 +191,7 @@ pub struct RowProblem {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FanOutOwner {
     pub node: String,
-    /// Increases with every takeover.
+    /// Fencing token, which increases whenever a node takes over.
     pub fence: u64,
 }
 

@@ -12,7 +12,7 @@ pub use self::streak::{RefusalStreak, StreakCall, StreakVerdict};
 
 const MIN_RECHECK_DELAY: Duration = Duration::from_secs(1);
 const MAX_RECHECK_DELAY: Duration = Duration::from_secs(60);
-/// A circuit that no delivery has checked for this long has nothing waiting behind it.
+/// A circuit that no delivery has checked for this long is assumed to have no deliveries waiting for it.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Returns how long a delivery of this `age` waits before it checks such a circuit again. Each check costs a claim and

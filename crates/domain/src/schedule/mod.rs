@@ -86,7 +86,7 @@ impl Recurrence {
         std::iter::successors(self.next_after(at), |at| self.next_after(*at)).take(count).collect()
     }
 
-    /// Returns the slots due at `now`, starting from `first_unprocessed`, the first unprocessed slot.
+    /// Returns the slots due at `now`, starting from `first_unprocessed`.
     #[must_use]
     pub fn due_runs(&self, first_unprocessed: UnixMs, policy: MissedSlotPolicy, now: UnixMs) -> DueRuns {
         let lookback_start = now.minus(MAX_LOOKBACK);

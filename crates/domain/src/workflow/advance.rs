@@ -70,7 +70,7 @@ pub struct JoinBatch {
     pub max_items: u16,
 }
 
-/// What came of an action. A temporary error is not a result: the caller repeats the action later.
+/// The result of an action. A temporary error is not a result: the caller repeats the action later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionResult {
     /// The notification was accepted, now or earlier.
@@ -167,7 +167,7 @@ fn start_step<'w>(
         StepKind::Throttle(throttle) => {
             return Ok(Some(NextAction::Throttle(reserve_throttle(workflow, step, throttle, index, facts)?)));
         }
-        // A run is batched at most once.
+        // A run that continues a batch is not batched again.
         StepKind::Batch(_) if run.first_step > 0 => StepOutcome::Passed,
         StepKind::Batch(batch) => {
             return Ok(Some(NextAction::JoinBatch(join_batch(workflow, step, batch, run, facts, now)?)));

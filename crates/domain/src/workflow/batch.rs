@@ -8,14 +8,14 @@ use super::run::{Cause, RunEnd, RunError, RunState, RunStatus};
 use super::steps::{BatchStep, StepKind, Workflow};
 use crate::time::UnixMs;
 
-/// What becomes of one item of a closing batch.
+/// The decision for one item of a closing batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ItemDecision {
     Keep,
-    /// `drop_if` held.
+    /// The `drop_if` condition was true.
     Drop(Option<Cause>),
     Cancelled,
-    /// `drop_if` failed for this item. The others are not affected.
+    /// Evaluating `drop_if` failed for this item. The other items are not affected.
     Failed(RunError),
 }
 

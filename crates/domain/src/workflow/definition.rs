@@ -13,7 +13,7 @@ use crate::key::{Key, KeyKind, derive_key};
 pub struct Definition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The class of every `send` step that names none.
+    /// The default class for `send` steps.
     pub class: String,
     /// The time zone of recipients whose own is unknown. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -57,7 +57,8 @@ pub(super) fn evaluate(
         .flat_map(|position| SendFact::ALL.map(|fact| (position, fact)))
         .filter(|(position, fact)| facts[*position].values[*fact as usize] && mentions(condition, fact.name()))
         .collect();
-    // First each fact alone. If several each suffice, take them away one after another and report the last.
+    // First try removing each fact alone. If that never changes the result, remove the facts cumulatively and report
+    // the one that changes it.
     for restore in [true, false] {
         for &(position, fact) in &candidates {
             facts[position].values[fact as usize] = false;

@@ -1,4 +1,4 @@
-//! One sentence for each step of a run, which a support agent can read aloud.
+//! Human-readable explanations of a run for support staff, one sentence per step.
 
 use super::run::{Cause, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome};
 use super::steps::{Step, StepKind, Workflow};

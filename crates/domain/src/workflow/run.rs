@@ -23,7 +23,8 @@ pub struct RunState {
 pub enum RunStatus {
     /// The next step can start.
     Ready,
-    /// The next step's `if` held and is not evaluated again, because the step may already have had its effect.
+    /// The next step's `if` condition was true. It is not evaluated again, because the step may already have had its
+    /// effect.
     Decided,
     Sleeping {
         until: UnixMs,
@@ -41,15 +42,15 @@ pub enum RunStatus {
 /// Why a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunEnd {
-    /// It passed the last step.
+    /// The run finished its last step.
     Completed,
-    /// A `stop_if` held.
+    /// A `stop_if` condition was true.
     Stopped,
     Throttled,
     Cancelled,
     /// Its batch continues as the run [`RunId::from_batch`](super::RunId::from_batch).
     Merged,
-    /// The batch's `drop_if` held for it.
+    /// The batch's `drop_if` condition was true for this run.
     Dropped(Option<Cause>),
     /// The next step failed. The run is a dead letter until it is redriven.
     Failed(RunError),
@@ -84,7 +85,7 @@ pub struct StepRecord {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepOutcome {
-    /// The step's `if` did not hold.
+    /// The step's `if` condition was false.
     Skipped(Option<Cause>),
     /// The notification was accepted.
     Accepted(SendProgress),
@@ -97,7 +98,8 @@ pub enum StepOutcome {
         batch: BatchId,
         closes_at: UnixMs,
     },
-    /// A throttle had room, a `stop_if` did not hold, or a batch step was reached by a run that continues a batch.
+    /// A throttle was under its limit, a `stop_if` condition was false, or a run that continues a batch reached another
+    /// batch step.
     Passed,
     Throttled,
     Stopped(Option<Cause>),

@@ -34,7 +34,7 @@ pub enum Delay {
 /// How long a batch stays open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Window {
-    /// From its first item.
+    /// A fixed duration, counted from the batch's first item.
     Fixed(Duration),
     /// Until the next match in the recipient's zone.
     LocalTime(Cron),

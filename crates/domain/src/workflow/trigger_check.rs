@@ -1,4 +1,5 @@
-//! Checks a trigger's data against the steps, so that the caller hears of a mistake and no run fails for it later.
+//! Validates a trigger's data against the workflow's steps, so that the caller gets an error instead of runs failing
+//! later.
 
 use std::fmt;
 

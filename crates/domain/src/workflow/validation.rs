@@ -28,7 +28,7 @@ const MAX_NAME_LENGTH: usize = 64;
 const MAX_TEMPLATE_NAME_LENGTH: usize = 128;
 const MAX_DESCRIPTION_LENGTH: usize = 500;
 
-/// One mistake in a definition.
+/// A validation error in a workflow definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DefinitionError {
     /// The index and name of the step, unless the mistake is outside the steps.
@@ -87,7 +87,7 @@ pub fn check_workflow_name(name: &str) -> Result<(), String> {
     ))
 }
 
-/// A mistake within a step: the field and the problem.
+/// A validation error within a step: the field and the message.
 type FieldError = (&'static str, String);
 
 impl Workflow {

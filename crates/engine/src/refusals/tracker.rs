@@ -35,7 +35,7 @@ pub(crate) struct RefusalTracker {
 #[derive(Default)]
 struct ProviderRefusals {
     senders: BTreeMap<UpstreamService, SenderCircuit>,
-    /// By account.
+    /// Refusal streaks, by provider account.
     streaks: BTreeMap<UpstreamService, RefusalStreak>,
 }
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::dial::Connection;
 use super::errors::RedisErrorKind;
 
-/// Starts an id that names a marker script. The script's hash follows.
+/// Prefix of a server id that is based on a marker script. The script's hash follows.
 const MARKER_PREFIX: &str = "marker:";
 
 /// Tells the operator that markers are in use.
