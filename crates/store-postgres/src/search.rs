@@ -21,6 +21,10 @@ pub(crate) const fn period_of(accepted_at_ms: i64) -> i64 {
     accepted_at_ms.div_euclid(PERIOD_MS)
 }
 
+pub(crate) const fn second_of(accepted_at_ms: i64) -> i64 {
+    accepted_at_ms.div_euclid(1_000)
+}
+
 /// Returns the first and last accept times that the query allows.
 fn time_range(query: &SearchQuery) -> (i64, i64) {
     let last = query.accepted_until.map_or(i64::MAX, |until| until.0.saturating_sub(1));
@@ -34,8 +38,9 @@ async fn position_range(transaction: &Transaction<'_>, query: &SearchQuery) -> R
         return Ok((0, below_cursor));
     }
     let (first_ms, last_ms) = time_range(query);
-    let (first, last) = (period_of(first_ms), period_of(last_ms));
-    let row = transaction.query_one(sql::POSITIONS_OF_PERIODS, &[(&first, Type::INT8), (&last, Type::INT8)]).await?;
+    let bounds = [period_of(first_ms), period_of(last_ms), second_of(first_ms), second_of(last_ms)];
+    let params: [Param<'_>; 4] = std::array::from_fn(|index| (&bounds[index] as _, Type::INT8));
+    let row = transaction.query_one(sql::POSITIONS_OF_TIME_RANGE, &params).await?;
     let (lowest, highest): (Option<i64>, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
     Ok((lowest.unwrap_or(0), highest.unwrap_or(-1).min(below_cursor)))
 }

@@ -50,8 +50,14 @@ pub(crate) const ATTENTION_COUNTS: &str = "
            coalesce(sum(parked_count) FILTER (WHERE expires_at > $1), 0)
     FROM belfry_records WHERE unknown_count + parked_count > 0 AND NOT is_restored";
 
-pub(crate) const POSITIONS_OF_PERIODS: &str = "
-    SELECT min(min_position), max(max_position) FROM belfry_accept_periods WHERE period BETWEEN $1 AND $2";
+/// Takes the first and the last period, and the first and the last second.
+pub(crate) const POSITIONS_OF_TIME_RANGE: &str = "
+    SELECT min(min_position), max(max_position) FROM (
+        SELECT min_position, max_position FROM belfry_accept_periods WHERE period > $1 AND period < $2
+        UNION ALL
+        SELECT min_position, max_position FROM belfry_accept_seconds
+        WHERE period IN ($1, $2) AND second BETWEEN $3 AND $4
+    ) ranges";
 
 /// The candidates of a search without an indexed filter; see [`search`].
 pub(crate) const CANDIDATES_BY_OWNER: &str = "
@@ -121,6 +127,15 @@ pub(crate) const EXTEND_PERIODS: &str = "
         min_position = least(p.min_position, excluded.min_position),
         max_position = greatest(p.max_position, excluded.max_position),
         expires_at = greatest(p.expires_at, excluded.expires_at)";
+
+// Runs after `EXTEND_PERIODS`, whose locks keep other writers away from these rows.
+pub(crate) const EXTEND_SECONDS: &str = "
+    INSERT INTO belfry_accept_seconds AS s
+    SELECT period, second, min(position), max(position)
+    FROM unnest($1, $2, $3) AS r (period, position, second) GROUP BY period, second
+    ON CONFLICT (period, second) DO UPDATE SET
+        min_position = least(s.min_position, excluded.min_position),
+        max_position = greatest(s.max_position, excluded.max_position)";
 
 /// Returns the attachments that the deleted records used.
 pub(crate) const DELETE_RECORDS: &str = "

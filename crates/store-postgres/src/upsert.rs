@@ -100,7 +100,11 @@ impl<'a> RecordColumns<'a> {
         let periods: Vec<i64> = self.created_at.iter().copied().map(search::period_of).collect();
         let params: [Param<'_>; 3] =
             [(&periods, Type::INT8_ARRAY), (&self.positions, Type::INT8_ARRAY), (&self.expires_at, Type::INT8_ARRAY)];
-        transaction.execute(sql::EXTEND_PERIODS, &params).await.map(drop)
+        transaction.execute(sql::EXTEND_PERIODS, &params).await?;
+        let seconds: Vec<i64> = self.created_at.iter().copied().map(search::second_of).collect();
+        let params: [Param<'_>; 3] =
+            [(&periods, Type::INT8_ARRAY), (&self.positions, Type::INT8_ARRAY), (&seconds, Type::INT8_ARRAY)];
+        transaction.execute(sql::EXTEND_SECONDS, &params).await.map(drop)
     }
 }
 

@@ -89,3 +89,13 @@ CREATE TABLE belfry_accept_periods (
     max_position bigint NOT NULL,
     expires_at   bigint NOT NULL
 );
+
+-- The same for each second, because a busy period holds more records than one search examines. Only the first and the
+-- last period of a search are read from here.
+CREATE TABLE belfry_accept_seconds (
+    period       bigint NOT NULL REFERENCES belfry_accept_periods ON DELETE CASCADE,
+    second       bigint NOT NULL,
+    min_position bigint NOT NULL,
+    max_position bigint NOT NULL,
+    PRIMARY KEY (period, second)
+);

@@ -46,6 +46,7 @@ async fn tables() {
     deleted_records_leave_nothing_behind(&Database::create(&server)).await;
     a_held_record_keeps_only_its_own_day(&Database::create(&server)).await;
     a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
+    a_search_by_time_starts_at_its_last_second(&Database::create(&server)).await;
     a_damaged_row_fails_only_its_own_lookup(&Database::create(&server)).await;
     errors_do_not_quote_values(&Database::create(&server)).await;
     only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
@@ -71,6 +72,7 @@ async fn deleted_records_leave_nothing_behind(database: &Database<'_>) {
     expire(store, 16 * DAY, true).await;
     assert_eq!(database.partitions(), "");
     assert_eq!(database.sql("SELECT 1 FROM belfry_erasures UNION SELECT 1 FROM belfry_accept_periods"), "");
+    assert_eq!(database.sql("SELECT 1 FROM belfry_accept_seconds"), "");
 }
 
 async fn a_held_record_keeps_only_its_own_day(database: &Database<'_>) {
@@ -89,6 +91,23 @@ async fn a_search_scans_a_bounded_number_of_records(database: &Database<'_>) {
     // A time range does not scan the records that came later.
     let page = database.store.search(&SearchQuery { accepted_until: Some(at(5_000)), ..query }, at(0)).await.unwrap();
     assert_eq!((positions(&page.rows), page.next_cursor), (vec![1], None));
+}
+
+/// Ten records a second, so that the period holds more of them than one call scans.
+async fn a_search_by_time_starts_at_its_last_second(database: &Database<'_>) {
+    let accepted_at_tenth = |number: u64| {
+        entry_with(number, |entry| {
+            (entry.row.record.notification.created_at, entry.content) = (at(number as i64 * 100), None);
+        })
+    };
+    put(&database.store, &Vec::from_iter((1..=2_100).map(accepted_at_tenth))).await;
+    let query = SearchQuery {
+        accepted_from: Some(at(1_800)),
+        accepted_until: Some(at(2_200)),
+        ..SearchQuery::for_owner(owner("acme"))
+    };
+    let page = database.store.search(&query, at(DAY)).await.unwrap();
+    assert_eq!((positions(&page.rows), page.next_cursor), (vec![21, 20, 19, 18], None));
 }
 
 async fn a_damaged_row_fails_only_its_own_lookup(database: &Database<'_>) {
