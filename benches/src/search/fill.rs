@@ -61,8 +61,6 @@ pub(super) async fn copy_sample(postgres: &PostgresServer, per_day: usize, count
         tokio::try_join!(insert(start..middle), insert(middle..end))?;
         eprintln!("  {end} of {count} records copied, {:.0}/s", per_second(end, started));
     }
-    // Each copy has its sample's acceptance time, so a search by time must cover the copies' positions too.
-    postgres.query(&format!("UPDATE belfry_accept_periods SET min_position = {}", first_position - count)).await?;
     eprintln!("  vacuuming and analysing");
     for statement in ["DROP TABLE bench_sample", "VACUUM ANALYZE", "CHECKPOINT"] {
         postgres.query(statement).await?;
