@@ -1,0 +1,79 @@
+//! A request between preparing and accepting.
+
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_domain::notification::Fingerprint;
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::{Lane, NotificationId};
+
+use super::submission::Refusal;
+use crate::request::fields::FieldProblem;
+
+/// A request that has been parsed and planned, or refused, but not yet accepted.
+#[derive(Debug)]
+pub struct Candidate {
+    pub(super) id: NotificationId,
+    /// The stage at which a duplicate of this request is detected.
+    pub(super) entry_point: EntryPoint,
+    pub(super) fingerprint: Fingerprint,
+    /// The fingerprint that an earlier release gave the same intent, if it built a different request from it.
+    pub(super) legacy_fingerprint: Option<Fingerprint>,
+    /// The planned notification, or why it is refused. Taken out when it is passed to the store.
+    pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
+}
+
+impl Candidate {
+    /// Builds a candidate identified by its source data, so that a duplicate is recognized even if the way it is
+    /// derived has changed.
+    pub(crate) fn from_derived_intent(
+        id: NotificationId,
+        entry_point: EntryPoint,
+        fingerprint: Fingerprint,
+        planned: Result<NewNotification, Refusal>,
+    ) -> Self {
+        let planned = planned
+            .map(|notification| Some(Box::new(notification)))
+            .map_err(|refusal| Refusal { transient: true, ..refusal });
+        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned }
+    }
+
+    /// Also treats a stored intent with this fingerprint as the same request.
+    pub(crate) fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
+        Self { legacy_fingerprint, ..self }
+    }
+
+    /// Returns the problems for which the request is refused; empty if it is valid.
+    #[must_use]
+    pub fn problems(&self) -> &[FieldProblem] {
+        self.plan.as_ref().err().map_or(&[], |refusal| &refusal.errors)
+    }
+
+    /// Whether the request was refused only because a check timed out; see [`Refusal::is_timeout`].
+    pub(crate) fn is_timed_out(&self) -> bool {
+        self.plan.as_ref().is_err_and(Refusal::is_timeout)
+    }
+
+    /// Returns the lane of each planned delivery.
+    #[must_use]
+    pub fn lanes(&self) -> Vec<Lane> {
+        self.plan.iter().flatten().flat_map(|new| &new.deliveries).map(|delivery| delivery.lane.clone()).collect()
+    }
+
+    /// Adds a reason to refuse the request. The refusal is then permanent rather than time-dependent.
+    pub fn refuse(&mut self, problem: FieldProblem) {
+        let mut errors = vec![problem];
+        if let Err(refusal) = &mut self.plan {
+            errors.append(&mut refusal.errors);
+        }
+        self.plan = Err(Refusal { too_old: false, transient: false, errors });
+    }
+
+    /// Returns the planned notification, or why it is refused.
+    pub(crate) fn into_planned(self) -> Result<NewNotification, Refusal> {
+        match self.plan {
+            Ok(Some(notification)) => Ok(*notification),
+            // Only happens after the plan was passed to the store.
+            Ok(None) => Err(Refusal { too_old: false, transient: true, errors: Vec::new() }),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}

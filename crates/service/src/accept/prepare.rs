@@ -1,0 +1,160 @@
+//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it, without I/O.
+
+use std::time::Duration;
+
+use belfry_core::policy::Policy;
+use belfry_domain::notification::WorkflowOrigin;
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::{Notification, NotificationId, UnixMs};
+use belfry_templates::cells::Cells;
+
+use super::canonical::fingerprint;
+use super::plan::{Arrival, PlanContext, derive_notification_id, plan};
+use super::stored_recipients::RequestContext;
+use super::submission::{Refusal, ValidationContext, business_key, validate_in_any_region, validate_request};
+use super::{Candidate, Intake};
+use crate::request::caller::Caller;
+use crate::request::fields::FieldProblem;
+use crate::request::json::Node;
+
+impl Intake {
+    /// Parses, validates and plans one request. `ignored_member` names a JSON member that is not part of the request (a
+    /// batch item's `key`). Does no I/O, but can be slow for a large request.
+    #[must_use]
+    pub fn prepare(
+        &self,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let business_key = business_key(node);
+        let id = derive_notification_id(context.caller, &arrival.key, business_key);
+        let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
+        self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member)
+    }
+
+    /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
+    /// schedule's name and the slot. It is not accepted as new if the slot is older than the deduplication window.
+    #[must_use]
+    pub fn prepare_slot(
+        &self,
+        context: RequestContext<'_>,
+        schedule_name: &str,
+        slot: UnixMs,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let Caller { tenant, environment, .. } = context.caller;
+        let id = NotificationId::from_schedule_slot(tenant, environment, schedule_name, slot);
+        let arrival = Arrival { key: String::new(), via: EntryPoint::Schedule, traceparent: None };
+        let mut candidate = self.prepare_with_id((id, EntryPoint::Schedule), context, &arrival, node, None);
+        let is_too_old = match &candidate.plan {
+            Ok(Some(new)) => slot < new.notification.created_at.minus(deduplication_window(&new.notification)),
+            Ok(None) | Err(_) => false,
+        };
+        if is_too_old {
+            let detail =
+                "was due before the start of the deduplication window, so it is no longer known whether it was sent";
+            let errors = vec![FieldProblem::new("", detail)];
+            candidate.plan = Err(Refusal { too_old: true, transient: true, errors });
+        }
+        candidate
+    }
+
+    /// Prepares the notification of a workflow run's `send` step.
+    #[must_use]
+    pub fn prepare_step(
+        &self,
+        id: NotificationId,
+        origin: &WorkflowOrigin,
+        context: RequestContext<'_>,
+        traceparent: Option<&str>,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let via = EntryPoint::Workflow;
+        let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
+        let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None);
+        if let Ok(Some(new)) = &mut candidate.plan {
+            new.notification.workflow = Some(Box::new(origin.clone()));
+        }
+        candidate
+    }
+
+    /// Prepares a request under an id that was derived elsewhere.
+    pub(crate) fn prepare_with_id(
+        &self,
+        (id, entry_point): (NotificationId, EntryPoint),
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let policy = (self.deps.policy)();
+        let validation = self.validation_context(&policy, context, self.deps.clock.now());
+        self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member)
+    }
+
+    /// Prepares a row of a broadcast. `legacy_node` is the request that an earlier release built from the same row, if
+    /// it differs.
+    pub(crate) fn prepare_row(
+        &self,
+        id: NotificationId,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        (node, legacy_node): (&Node<'_>, Option<&Node<'_>>),
+        cells: Option<&Cells>,
+    ) -> Candidate {
+        let policy = (self.deps.policy)();
+        let validation =
+            ValidationContext { cells, ..self.validation_context(&policy, context, self.deps.clock.now()) };
+        Candidate {
+            legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.secret, legacy_node, None)),
+            ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None)
+        }
+    }
+
+    fn validate_and_plan(
+        &self,
+        (id, entry_point): (NotificationId, EntryPoint),
+        validation: ValidationContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let ValidationContext { policy, now, request_context: RequestContext { caller, .. }, .. } = validation;
+        let request_fingerprint = fingerprint(&self.secret, node, ignored_member);
+        let plan_context = PlanContext { policy, secret: &self.secret, caller, now };
+        let planned = validate_request(node, ignored_member, validation)
+            .map(|submission| Some(Box::new(plan(submission, id, arrival, request_fingerprint.clone(), plan_context))));
+        Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
+    }
+
+    pub(crate) fn validation_context<'a>(
+        &'a self,
+        policy: &'a Policy,
+        context: RequestContext<'a>,
+        now: UnixMs,
+    ) -> ValidationContext<'a> {
+        ValidationContext {
+            now,
+            policy,
+            content_check: &*self.deps.content_check,
+            request_context: context,
+            link_sealer: &self.link_sealer,
+            escalation: None,
+            cells: None,
+        }
+    }
+
+    /// Returns every problem with a request, without planning it.
+    #[must_use]
+    pub fn validate(&self, context: RequestContext<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
+        let (policy, now) = ((self.deps.policy)(), self.deps.clock.now());
+        let validation = self.validation_context(&policy, context, now);
+        validate_in_any_region(node, None, validation).err().map(|refusal| refusal.errors).unwrap_or_default()
+    }
+}
+
+fn deduplication_window(notification: &Notification) -> Duration {
+    notification.dedup_until.since(notification.created_at)
+}

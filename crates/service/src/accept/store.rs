@@ -1,0 +1,130 @@
+//! Stores a batch of candidates and returns the outcome of each.
+
+use std::collections::HashMap;
+use std::sync::Weak;
+
+use belfry_core::observe::AcceptTrace;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
+use belfry_domain::NotificationId;
+
+use super::duplicates::{IntentSummary, StoredIntent};
+use super::response::AcceptOutcome;
+use super::{Candidate, Intake};
+use crate::request::caller::Caller;
+
+impl Intake {
+    /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) requests independently, and
+    /// returns their outcomes in the same order.
+    ///
+    /// # Errors
+    /// [`StoreError`]: no request is known to have been accepted. Repeating the call completes it.
+    pub async fn accept(
+        &self,
+        caller: &Caller,
+        mut candidates: Vec<Candidate>,
+    ) -> Result<Vec<AcceptOutcome>, StoreError> {
+        self.bind_endpoints(caller, &mut candidates).await?;
+        let mut stored_intents = self.store_planned(&mut candidates).await?;
+        let mut is_first_by_id: HashMap<NotificationId, bool> =
+            stored_intents.iter().map(|(id, existing)| (*id, matches!(existing, StoredIntent::Created(_)))).collect();
+        let mut outcomes = Vec::with_capacity(candidates.len());
+        for candidate in candidates {
+            if let Err(refusal) = candidate.plan {
+                // A request that is invalid only now may have been valid, and accepted, earlier.
+                if !stored_intents.contains_key(&candidate.id) && refusal.transient {
+                    stored_intents.extend(
+                        self.find_stored_intent(caller, candidate.id).await?.map(|existing| (candidate.id, existing)),
+                    );
+                }
+                let is_duplicate = stored_intents
+                    .get(&candidate.id)
+                    .is_some_and(|existing| existing.matches_fingerprint(&candidate.fingerprint));
+                if !is_duplicate {
+                    outcomes.push(AcceptOutcome::Refused(refusal));
+                    continue;
+                }
+            }
+            let Some(existing) = stored_intents.get(&candidate.id) else { return Err(incomplete_reply_error()) };
+            // The first request with a new id is the intent itself; the rest are duplicates of it.
+            let is_first = is_first_by_id.insert(candidate.id, false).unwrap_or(false);
+            let legacy_fingerprint = candidate
+                .legacy_fingerprint
+                .filter(|legacy_fingerprint| existing.matches_fingerprint(legacy_fingerprint));
+            outcomes.push(self.build_accept_outcome(
+                candidate.id,
+                candidate.entry_point,
+                &legacy_fingerprint.unwrap_or(candidate.fingerprint),
+                existing,
+                is_first,
+            ));
+        }
+        Ok(outcomes)
+    }
+
+    /// Passes the planned notifications to the store, which counts duplicates. Returns, for each id, the store's result
+    /// for its first occurrence.
+    async fn store_planned(
+        &self,
+        candidates: &mut [Candidate],
+    ) -> Result<HashMap<NotificationId, StoredIntent>, StoreError> {
+        let take_planned = |candidate: &mut Candidate| {
+            Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
+        };
+        let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
+        if batch.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let events = self.apply_suppressions(&mut batch).await;
+        self.assign_digest_slots(&mut batch).await?;
+        let summaries: Vec<IntentSummary> =
+            batch.iter().zip(events).map(|(new, events)| IntentSummary::new(new, events)).collect();
+        let tracing =
+            self.deps.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
+        let store_results = self.store_batch(batch).await?;
+        if let Some((tracer, trace)) = tracing {
+            trace.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
+        }
+        if store_results.len() != summaries.len() {
+            return Err(incomplete_reply_error());
+        }
+        let results = summaries.into_iter().zip(store_results).map(|(summaries, store_results)| {
+            let id = summaries.id;
+            let stored_intent = match store_results {
+                AcceptResult::Created => {
+                    std::iter::once(&summaries.accepted_event())
+                        .chain(&summaries.events)
+                        .for_each(|event| self.deps.telemetry.record(event));
+                    StoredIntent::Created(summaries)
+                }
+                AcceptResult::Duplicate(record) => StoredIntent::Record(record),
+                AcceptResult::Tombstoned(tombstone) => {
+                    StoredIntent::Tombstone(tombstone, summaries.remembered_until.since(summaries.created_at))
+                }
+            };
+            (id, stored_intent)
+        });
+        let mut by_id = HashMap::new();
+        for (id, stored_intent) in results {
+            by_id.entry(id).or_insert(stored_intent);
+        }
+        Ok(by_id)
+    }
+
+    /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
+    async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        let store = &self.deps.deliveries;
+        let offered = match self.worker.get().and_then(Weak::upgrade) {
+            Some(worker) => worker.try_accept(store, batch),
+            None => Err(batch),
+        };
+        match offered {
+            Ok(pending_accept) => pending_accept.await,
+            Err(batch) => store.accept(batch).await,
+        }
+    }
+}
+
+fn incomplete_reply_error() -> StoreError {
+    StoreError::Corrupt("the store returned fewer results than the number of items submitted".into())
+}
