@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use belfry_core::ports::workflows::{
-    CommitResult, DueRecords, ListEntry, ListMembership, ListQuery, StoredRecord, TakeDueRequest, Transaction,
-    WorkQueue, WorkflowStore,
+    CommitResult, CounterChange, DueRecords, ListEntry, ListMembership, ListQuery, StoredRecord, TakeDueRequest,
+    Transaction, WorkQueue, WorkflowStore,
 };
 use belfry_domain::{Key, UnixMs};
 use futures::future::join_all;
@@ -34,7 +34,7 @@ impl CommitBatch {
     fn push(&mut self, index: usize, Transaction { writes, counters }: Transaction) {
         self.indices.push(index);
         self.write_count += writes.len();
-        self.args.extend([decimal_arg(writes.len() as u64), decimal_arg(counters.len() as u64)]);
+        self.args.extend([decimal_arg(writes.len() as u64), encode_counter_changes(&counters)]);
         for write in writes {
             let due = write.due.filter(|_| !write.body.is_empty());
             let (queue, due_at) =
@@ -42,10 +42,18 @@ impl CommitBatch {
             self.args.extend([write.key.as_bytes().to_vec(), write.expected_stamp, write.body, queue, due_at]);
             self.args.extend([encode_memberships(&write.leave_lists), encode_memberships(&write.join_lists)]);
         }
-        for change in counters {
-            self.args.extend([change.group.as_bytes().to_vec(), change.name.into_bytes(), signed_arg(change.delta)]);
-        }
     }
+}
+
+fn encode_counter_changes(changes: &[CounterChange]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for change in changes {
+        bytes.extend(change.group.as_bytes());
+        bytes.extend(change.delta.to_be_bytes());
+        bytes.extend((change.name.len() as u64).to_be_bytes());
+        bytes.extend(change.name.as_bytes());
+    }
+    bytes
 }
 
 fn encode_memberships(memberships: &[ListMembership]) -> Vec<u8> {

@@ -4,6 +4,7 @@
 mod batches;
 pub mod definitions;
 mod lists;
+mod pacing;
 mod ports;
 mod privacy;
 mod records;

@@ -2,9 +2,9 @@
 //! run it, and it may be dropped at any point.
 //!
 //! It has two independent loops. The urgent one serves small audiences at once. The bulk one serves large audiences at
-//! the rate at which their deliveries are sent, so that they delay neither small triggers nor other notifications.
+//! the pace that `pacing` sets, so that they delay neither small triggers nor other notifications.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::workflows::{StoredRecord, TakeDueRequest, WorkQueue};
 use belfry_domain::workflow::TriggerId;
-use belfry_domain::{Lane, UnixMs};
+use belfry_domain::{Lane, Priority, UnixMs};
 use belfry_service::background::with_store_timeout;
-use belfry_service::broadcasts::fan_out::backpressure::Backpressure;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::{Notify, watch};
 
 use crate::batches::Batch;
+use crate::pacing::Pacer;
 use crate::records::{Result, Tracked};
 use crate::runs::events::RunEvent;
 use crate::runs::record::Run;
@@ -36,14 +36,8 @@ const MAX_TRIGGERS_PER_POLL: u16 = 32;
 const MAX_RUNS_PER_STEP: u16 = 128;
 /// Number of runs that the large fan-outs of one poll may create between them, before other bulk work has its turn.
 const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
-/// Number of runs in a large trigger's first step, which reveals the lanes that it uses.
-const FIRST_STEP_RUNS: u16 = 8;
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
-/// How long bulk work waits for a full lane before it is left until its lease expires.
-const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
-/// Maximum number of triggers whose lanes are remembered.
-const MAX_PACED_TRIGGERS: usize = 1024;
 
 /// Runs both loops until `stopping` is true. They finish their current work first, which would otherwise wait for its
 /// lease to expire.
@@ -170,27 +164,33 @@ async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
         take_work(service, WorkQueue::Triggers, WorkQueue::Runs).await?;
     let fan_outs: Vec<_> =
         triggers.into_iter().map(|trigger| service.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
-    join_all(fan_outs).await;
-    resume_runs(service, runs, restored_at).await;
+    let mut lanes = join_all(fan_outs).await;
+    lanes.push(resume_runs(service, runs, restored_at).await);
+    if lanes.iter().flatten().any(|lane| lane.priority == Priority::High) {
+        service.deps.intake.urgent_traffic().record(service.records.clock.monotonic());
+    }
     close_batches(service, batches, restored_at).await;
     Ok(delay)
 }
 
 async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Duration> {
-    let Work { triggers, runs, batches, restored_at, delay } =
+    let Work { triggers, runs, mut batches, restored_at, delay } =
         take_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
     let (fan_outs, others): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
-    let maintenance: Vec<_> = others.into_iter().map(|trigger| service.maintain_trigger(trigger)).collect();
-    for result in join_all(maintenance).await {
-        report_failure(service, result);
+    maintain_triggers(service, pacer, others).await;
+    while !batches.is_empty() {
+        let limit = pacer.start_step(service).await;
+        let step_batches: Vec<_> = batches.drain(..batches.len().min(limit.into())).collect();
+        close_batches(service, step_batches, restored_at).await;
+        pacer.end_step(service);
     }
-    close_batches(service, batches, restored_at).await;
-    let share = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
+    let share = crate::pacing::knob(5, MAX_NEW_RUNS_PER_POLL.into()) as u16 / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
-        if let Some(limit) = pacer.wait_for_capacity(service, id).await? {
-            pacer.record(id, service.fan_out(trigger, limit.min(share.max(MAX_SMALL_AUDIENCE)), restored_at).await);
+        if let Some(limit) = pacer.start_runs(service, id).await? {
+            let lanes = service.fan_out(trigger, limit.min(share.max(MAX_SMALL_AUDIENCE)), restored_at).await;
+            pacer.end_runs(service, id, lanes);
         }
     }
     let mut runs_by_trigger: BTreeMap<TriggerId, Vec<Tracked<Run>>> = BTreeMap::new();
@@ -199,44 +199,25 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     }
     for (id, mut runs) in runs_by_trigger {
         while !runs.is_empty() {
-            let Some(limit) = pacer.wait_for_capacity(service, id).await? else { break };
+            let Some(limit) = pacer.start_runs(service, id).await? else { break };
             let step_runs: Vec<_> = runs.drain(..runs.len().min(limit.min(MAX_RUNS_PER_STEP).into())).collect();
-            pacer.record(id, resume_runs(service, step_runs, restored_at).await);
+            pacer.end_runs(service, id, resume_runs(service, step_runs, restored_at).await);
         }
     }
     Ok(delay)
 }
 
-/// Applies the backpressure of broadcasts to each large trigger, by the lanes that its runs have sent to.
-#[derive(Default)]
-struct Pacer {
-    backpressure: Backpressure,
-    lanes: BTreeMap<TriggerId, BTreeSet<Lane>>,
-}
-
-impl Pacer {
-    /// Returns how many of the trigger's runs may go on, or `None` if its lanes stay full.
-    async fn wait_for_capacity(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
-        let Some(lanes) = self.lanes.get(&trigger) else { return Ok(Some(FIRST_STEP_RUNS)) };
-        let (clock, deliveries) = (&*service.records.clock, &*service.deps.intake.deps().deliveries);
-        let deadline = clock.monotonic() + MAX_CAPACITY_WAIT;
-        loop {
-            match self.backpressure.available_capacity(clock, deliveries, lanes).await? {
-                Ok(capacity) => return Ok(Some(u16::try_from(capacity).unwrap_or(u16::MAX))),
-                Err(until) if until <= deadline => clock.sleep_until(until).await,
-                Err(_) => return Ok(None),
-            }
-        }
+/// Continues cancellations and expiries. Those of large triggers count as a step of bulk work.
+async fn maintain_triggers(service: &WorkflowService, pacer: &mut Pacer, triggers: Vec<Tracked<TriggerState>>) {
+    let is_paced = triggers.iter().any(|trigger| trigger.value.is_bulk);
+    if is_paced {
+        pacer.start_step(service).await;
     }
-
-    fn record(&mut self, trigger: TriggerId, new_deliveries: Vec<Lane>) {
-        if self.lanes.len() >= MAX_PACED_TRIGGERS && !self.lanes.contains_key(&trigger) {
-            self.lanes.clear();
-        }
-        let lanes = self.lanes.entry(trigger).or_default();
-        for lane in new_deliveries {
-            self.backpressure.record_added(&lane);
-            lanes.insert(lane);
-        }
+    let maintenance: Vec<_> = triggers.into_iter().map(|trigger| service.maintain_trigger(trigger)).collect();
+    for result in join_all(maintenance).await {
+        report_failure(service, result);
+    }
+    if is_paced {
+        pacer.end_step(service);
     }
 }

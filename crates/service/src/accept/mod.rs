@@ -20,6 +20,7 @@ pub mod send_window;
 pub mod stored_recipients;
 pub mod submission;
 pub mod templates;
+pub mod urgent_traffic;
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -54,6 +55,7 @@ use plan::{Arrival, PlanContext, derive_notification_id, plan};
 use response::{AcceptOutcome, Receipt, Remembered};
 use stored_recipients::RequestContext;
 use submission::{Refusal, ValidationContext, business_key, validate_in_any_region, validate_request};
+use urgent_traffic::UrgentTraffic;
 
 /// Returns the current policy, which a reload replaces as a whole.
 pub type PolicySource = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
@@ -84,6 +86,7 @@ pub struct Intake {
     workflows: OnceLock<Weak<dyn Workflows>>,
     /// Weak, because the worker's dependencies hold this intake.
     worker: OnceLock<Weak<dyn LocalWorker>>,
+    urgent_traffic: UrgentTraffic,
 }
 
 /// A request that has been parsed and planned, or refused, but not yet accepted.
@@ -222,6 +225,7 @@ impl Intake {
             stored_templates: None,
             workflows: OnceLock::new(),
             worker: OnceLock::new(),
+            urgent_traffic: UrgentTraffic::default(),
         }
     }
 
@@ -245,6 +249,11 @@ impl Intake {
     #[must_use]
     pub const fn deps(&self) -> &IntakeDeps {
         &self.deps
+    }
+
+    #[must_use]
+    pub const fn urgent_traffic(&self) -> &UrgentTraffic {
+        &self.urgent_traffic
     }
 
     /// Returns the component that creates and verifies links.
@@ -540,6 +549,7 @@ impl Intake {
 
     /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        self.urgent_traffic.observe(&*self.deps.clock, &batch);
         let store = &self.deps.deliveries;
         let offered = match self.worker.get().and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),

@@ -1,56 +1,126 @@
 -- Applies transactions in order, and returns DONE or CONFLICT for each.
--- ARGV[1]: the number of queues. Then, per transaction: the number of writes, the number of counter changes, the writes
--- and the counter changes.
+-- ARGV[1]: the number of queues. Then, per transaction: the number of writes, the counter changes, and the writes.
 -- A write: key, expected stamp, body (empty deletes), queue number or empty, due time, lists to leave, lists to join.
 -- Each of the last two is a concatenation of list keys, each followed by a position.
--- A counter change: group, name, delta.
-local WRITE_ARGS, COUNTER_ARGS, MEMBERSHIP_LEN = 7, 3, ${ID_LEN} + 4
-local queue_count = tonumber(ARGV[1])
+-- The counter changes are a concatenation too. Each is a group, a delta, the length of a name, and the name.
+local WRITE_ARGS, MEMBERSHIP_LEN, COUNTER_FORMAT = 7, ${ID_LEN} + 4, '>c${ID_LEN}i8I8c0'
+-- Even, so that pairs stay together, and well below the number of values that `unpack` can return.
+local MAX_COMMAND_ARGS = 1000
+local argv = ARGV
+local queue_count = tonumber(argv[1])
 
--- Returns whether the writes in ARGV[first..last] find the stamps that they expect, and whether they find their own.
-local function compare(first, last)
-  local is_as_expected, is_already_applied = true, true
-  for at = first, last, WRITE_ARGS do
-    local stamp = sub(call('HGET', records, ARGV[at]) or '', ${document.STAMP.range})
-    is_as_expected = is_as_expected and stamp == ARGV[at + 1]
-    is_already_applied = is_already_applied and stamp == sub(ARGV[at + 2], ${document.STAMP.range})
+-- Runs a command with any number of arguments, and returns the sum of its replies.
+local function call_all(command, key, args)
+  local total = 0
+  for from = 1, #args, MAX_COMMAND_ARGS do
+    total = total + call(command, key, unpack(args, from, math.min(from + MAX_COMMAND_ARGS - 1, #args)))
   end
-  return is_as_expected, is_already_applied
+  return total
 end
 
--- Removes a record from the one queue that it may be in, unless that is `kept`. The last queue is the busiest.
-local function dequeue(key, kept)
+-- Returns the positions in ARGV at which the transactions start, followed by the end, and each record's stored stamp.
+local function read_stamps()
+  local starts, keys, stamps, start = { 2 }, {}, {}, 2
+  while start <= #argv do
+    local first_write = start + 2
+    start = first_write + argv[start] * WRITE_ARGS
+    for at = first_write, start - 1, WRITE_ARGS do keys[#keys + 1] = argv[at] end
+    starts[#starts + 1] = start
+  end
+  for from = 1, #keys, MAX_COMMAND_ARGS do
+    local bodies = call('HMGET', records, unpack(keys, from, math.min(from + MAX_COMMAND_ARGS - 1, #keys)))
+    for nth = 1, #bodies do
+      local body = bodies[nth]
+      stamps[keys[from + nth - 1]] = body and sub(body, ${document.STAMP.range}) or ''
+    end
+  end
+  return starts, stamps
+end
+
+-- Appends one or two values to the list `lists[name]`.
+local function append(lists, name, first, second)
+  local list = lists[name]
+  if list then
+    local length = #list
+    list[length + 1], list[length + 2] = first, second
+  else
+    lists[name] = { first, second }
+  end
+end
+
+-- Removes records from every queue but `kept`, until `count` were found. The last queue is the busiest.
+local function dequeue(keys, count, kept)
   for number = queue_count - 1, 0, -1 do
-    if number ~= kept and call('ZREM', queue_key(number), key) == 1 then return end
+    if count == 0 then return end
+    if number ~= kept then count = count - call_all('ZREM', queue_key(number), keys) end
   end
 end
 
--- Returns the bucket and the member for the membership that starts at `from`.
-local function membership(memberships, from, key)
-  local member = sub(memberships, from, from + MEMBERSHIP_LEN - 1) .. key
-  return bucket_key(member), member
-end
-
--- Only a script's first write is refused when the server is out of memory, so no transaction is left half applied.
-local function write(key, expected, body, queue, due_at, leave, join)
-  if body == '' then call('HDEL', records, key) else call('HSET', records, key, body) end
-  local was_in_queue = queue ~= '' and call('ZADD', queue_key(queue), due_at, key) == 0
-  if expected ~= '' and not was_in_queue then dequeue(key, tonumber(queue)) end
-  for from = 1, #leave, MEMBERSHIP_LEN do call('ZREM', membership(leave, from, key)) end
-  for from = 1, #join, MEMBERSHIP_LEN do
-    local bucket, member = membership(join, from, key)
-    call('ZADD', bucket, '0', member)
+-- Moves the records of the writes at these positions in ARGV to their queues. A record is in at most one.
+local function write_queues(writes)
+  local new_entries, entries, keys = {}, {}, {}
+  for nth = 1, #writes do
+    local at = writes[nth]
+    local key, queue = argv[at], argv[at + 3]
+    if argv[at + 1] ~= '' then
+      append(keys, queue, key)
+      if queue ~= '' then append(entries, queue, argv[at + 4], key) end
+    elseif queue ~= '' then
+      append(new_entries, queue, argv[at + 4], key)
+    end
+  end
+  for queue, args in pairs(new_entries) do call_all('ZADD', queue_key(queue), args) end
+  for queue, queue_keys in pairs(keys) do
+    local moved_count = queue == '' and #queue_keys or call_all('ZADD', queue_key(queue), entries[queue])
+    dequeue(queue_keys, moved_count, tonumber(queue))
   end
 end
 
--- Most transactions of a call change the same few counters, so each is written once, at the end.
-local deltas = {}
-local function count(group, name, delta)
-  local by_name = deltas[group] or {}
-  deltas[group], by_name[name] = by_name, (by_name[name] or 0) + tonumber(delta)
+local function write_lists(writes)
+  local removals, additions = {}, {}
+  for nth = 1, #writes do
+    local at = writes[nth]
+    local key, leave, join = argv[at], argv[at + 5], argv[at + 6]
+    for from = 1, #leave, MEMBERSHIP_LEN do
+      local member = sub(leave, from, from + MEMBERSHIP_LEN - 1) .. key
+      append(removals, bucket_key(member), member)
+    end
+    for from = 1, #join, MEMBERSHIP_LEN do
+      local member = sub(join, from, from + MEMBERSHIP_LEN - 1) .. key
+      append(additions, bucket_key(member), '0', member)
+    end
+  end
+  for bucket, args in pairs(removals) do call_all('ZREM', bucket, args) end
+  for bucket, args in pairs(additions) do call_all('ZADD', bucket, args) end
 end
 
-local function write_counters()
+-- Applies writes to distinct records, with one command per Redis key. Only a script's first write is refused when the
+-- server is out of memory, so no transaction is left half applied, and a call that starts with a deletion succeeds.
+local function apply(writes)
+  local bodies, deleted = {}, {}
+  for nth = 1, #writes do
+    local key, body = argv[writes[nth]], argv[writes[nth] + 2]
+    if body == '' then deleted[#deleted + 1] = key else bodies[#bodies + 1], bodies[#bodies + 2] = key, body end
+  end
+  local starts_with_deletion = writes[1] and argv[writes[1] + 2] == ''
+  if starts_with_deletion then call_all('HDEL', records, deleted) end
+  call_all('HSET', records, bodies)
+  if not starts_with_deletion then call_all('HDEL', records, deleted) end
+  write_queues(writes)
+  write_lists(writes)
+end
+
+-- Most transactions of a call have the same counter changes. `counts` has the number of transactions for each.
+local function write_counters(counts)
+  local deltas = {}
+  for changes, count in pairs(counts) do
+    local from = 1
+    while from <= #changes do
+      local group, delta, name, next_from = struct.unpack(COUNTER_FORMAT, changes, from)
+      local by_name = deltas[group] or {}
+      deltas[group], by_name[name], from = by_name, (by_name[name] or 0) + delta * count, next_from
+    end
+  end
   for group, by_name in pairs(deltas) do
     local key = counters_key(group)
     for name, delta in pairs(by_name) do
@@ -59,18 +129,32 @@ local function write_counters()
   end
 end
 
-local results, start = {}, 2
-while start <= #ARGV do
-  local first_write = start + 2
-  local first_counter = first_write + tonumber(ARGV[start]) * WRITE_ARGS
-  local next_start = first_counter + tonumber(ARGV[start + 1]) * COUNTER_ARGS
-  local is_as_expected, is_already_applied = compare(first_write, first_counter - 1)
-  if is_as_expected then
-    for at = first_write, first_counter - 1, WRITE_ARGS do write(unpack(ARGV, at, at + WRITE_ARGS - 1)) end
-    for at = first_counter, next_start - 1, COUNTER_ARGS do count(unpack(ARGV, at, at + COUNTER_ARGS - 1)) end
+local starts, stamps = read_stamps()
+local results, counts, pending, is_pending = {}, {}, {}, {}
+for nth = 1, #starts - 1 do
+  local first, last = starts[nth] + 2, starts[nth + 1] - 1
+  local is_done = true
+  for at = first, last, WRITE_ARGS do is_done = is_done and stamps[argv[at]] == argv[at + 1] end
+  if is_done then
+    for at = first, last, WRITE_ARGS do
+      local key = argv[at]
+      if is_pending[key] then
+        apply(pending)
+        pending, is_pending = {}, {}
+      end
+      pending[#pending + 1], is_pending[key], stamps[key] = at, true, sub(argv[at + 2], ${document.STAMP.range})
+    end
+    local changes = argv[first - 1]
+    counts[changes] = (counts[changes] or 0) + 1
+  else
+    -- A transaction that finds its own stamps is a repeat of one that was applied.
+    is_done = true
+    for at = first, last, WRITE_ARGS do
+      is_done = is_done and stamps[argv[at]] == sub(argv[at + 2], ${document.STAMP.range})
+    end
   end
-  results[#results + 1] = (is_as_expected or is_already_applied) and ${reply.DONE} or ${reply.CONFLICT}
-  start = next_start
+  results[nth] = is_done and ${reply.DONE} or ${reply.CONFLICT}
 end
-write_counters()
+apply(pending)
+write_counters(counts)
 return results

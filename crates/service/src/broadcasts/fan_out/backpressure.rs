@@ -20,6 +20,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The rows allowed between two samples are spread over this many steps.
 const STEPS_PER_SAMPLE: u32 = 50;
+const STEP_INTERVAL: Duration = SAMPLE_INTERVAL.checked_div(STEPS_PER_SAMPLE).expect("there is at least one step");
 /// Rows allowed between two samples beyond the number sent, since the due deliveries may be blocked by something that
 /// does not affect this broadcast.
 const EXTRA_ROWS: u64 = 100;
@@ -76,21 +77,22 @@ impl Backpressure {
                 now
             }
         };
-        let capacity_at = |step| {
-            lanes
-                .iter()
-                .filter_map(|lane| Some(self.backlogs.get(lane)?.remaining_capacity(step)))
-                .min()
-                .unwrap_or(MAX_LANE_BACKLOG)
-        };
-        let step_start = |step: u32| sample_time + SAMPLE_INTERVAL / STEPS_PER_SAMPLE * (step - 1);
-        let step = (1..=STEPS_PER_SAMPLE).rfind(|step| step_start(*step) <= now).unwrap_or(1);
-        Ok(match capacity_at(step) {
-            0 => Err((step..=STEPS_PER_SAMPLE)
-                .find(|step| capacity_at(*step) > 0)
-                .map_or(sample_time + SAMPLE_INTERVAL, step_start)),
+        Ok(match self.capacity_at(now, lanes) {
+            0 => Err((0..STEPS_PER_SAMPLE)
+                .map(|step| sample_time + STEP_INTERVAL * step)
+                .find(|step_start| self.capacity_at(*step_start, lanes) > 0)
+                .unwrap_or(sample_time + SAMPLE_INTERVAL)),
             capacity => Ok(capacity),
         })
+    }
+
+    /// Returns how many more deliveries the latest sample allows by `time`.
+    #[must_use]
+    pub fn capacity_at(&self, time: MonotonicTime, lanes: &BTreeSet<Lane>) -> u64 {
+        let elapsed = time.saturating_sub(self.sampled_at.unwrap_or(time));
+        let step = (1..=STEPS_PER_SAMPLE).rfind(|step| STEP_INTERVAL * (step - 1) <= elapsed).unwrap_or(1);
+        let capacities = lanes.iter().filter_map(|lane| Some(self.backlogs.get(lane)?.remaining_capacity(step)));
+        capacities.min().unwrap_or(MAX_LANE_BACKLOG)
     }
 
     /// Records that one delivery was added to `lane`.

@@ -1,0 +1,140 @@
+//! Paces the work of large triggers. It goes only as fast as its lanes send, and while the node also accepts urgent
+//! messages, such as login codes, it takes small steps and pauses between them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_domain::Lane;
+use belfry_domain::workflow::TriggerId;
+use belfry_service::accept::urgent_traffic::UrgentTraffic;
+use belfry_service::broadcasts::fan_out::backpressure::Backpressure;
+
+use crate::WorkflowService;
+use crate::records::Result;
+
+/// Number of runs in a large trigger's first step, which reveals the lanes that it uses.
+const FIRST_STEP_RUNS: u16 = 8;
+/// How long bulk work waits for a full lane before it is left until its lease expires.
+const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
+/// Maximum number of triggers whose lanes are remembered.
+const MAX_PACED_TRIGGERS: usize = 1024;
+
+/// How long after an urgent message bulk work stays throttled.
+const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
+/// Maximum number of runs or batches in a throttled step.
+const THROTTLED_STEP_SIZE: u16 = 8;
+/// The pause after a throttled step, as a multiple of the time that the step took.
+const PAUSE_FACTOR: u32 = 4;
+/// Bounds the pause, which guarantees progress and keeps a poll within its lease.
+const MAX_PAUSE: Duration = Duration::from_millis(50);
+/// About how long an urgent message takes from its accept to its provider. A step that is due meanwhile waits, once.
+const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
+
+pub(crate) fn knob(index: usize, default: u64) -> u64 { // KNOB
+    static K: std::sync::Mutex<Option<(std::time::Instant, Vec<u64>)>> = std::sync::Mutex::new(None); // KNOB
+    let mut k = K.lock().unwrap(); // KNOB
+    if k.as_ref().is_none_or(|k| k.0.elapsed().as_millis() > 300) { // KNOB
+        let text = std::env::var("WF_KNOBS").ok().and_then(|p| std::fs::read_to_string(p).ok()).unwrap_or_default(); // KNOB
+        *k = Some((std::time::Instant::now(), text.split(',').filter_map(|v| v.parse().ok()).collect())); // KNOB
+    } // KNOB
+    k.as_ref().unwrap().1.get(index).copied().unwrap_or(default) // KNOB
+} // KNOB
+
+/// Returns the maximum number of runs or batches in a step of bulk work that starts at `now`.
+fn max_step_size(urgent: &UrgentTraffic, now: MonotonicTime) -> u16 {
+    if is_throttled(urgent, now) { knob(1, THROTTLED_STEP_SIZE.into()) as u16 } else { u16::MAX }
+}
+
+fn is_throttled(urgent: &UrgentTraffic, now: MonotonicTime) -> bool {
+    urgent.last_accepted_at().is_some_and(|at| now < at + Duration::from_millis(knob(0, THROTTLE_PERIOD.as_millis() as u64)))
+}
+
+impl WorkflowService {
+    /// Returns the maximum number of runs or batches in a step of bulk work that starts now.
+    pub(crate) fn max_bulk_step_size(&self) -> u16 {
+        max_step_size(self.deps.intake.urgent_traffic(), self.records.clock.monotonic())
+    }
+}
+
+/// Times the steps of bulk work, and pauses between them while they are throttled.
+#[derive(Default)]
+struct DutyCycle {
+    last_step_started_at: MonotonicTime,
+    last_step_ended_at: MonotonicTime,
+}
+
+impl DutyCycle {
+    fn last_step_time(&self) -> Duration {
+        self.last_step_ended_at.saturating_sub(self.last_step_started_at)
+    }
+
+    /// Waits until the next step may start.
+    async fn pause(&self, clock: &dyn Clock, urgent: &UrgentTraffic) {
+        if !is_throttled(urgent, clock.monotonic()) {
+            return;
+        }
+        clock.sleep_until(self.last_step_ended_at + (self.last_step_time() * knob(2, PAUSE_FACTOR.into()) as u32).min(MAX_PAUSE)).await;
+        if let Some(accepted_at) = urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + Duration::from_micros(knob(3, URGENT_SEND_TIME.as_micros() as u64))) {
+            clock.sleep_until(accepted_at + Duration::from_micros(knob(3, URGENT_SEND_TIME.as_micros() as u64))).await;
+        }
+    }
+}
+
+/// Decides when the next step of bulk work starts, and how large it is. It applies the backpressure of broadcasts to
+/// each large trigger, by the lanes that its runs have sent to.
+#[derive(Default)]
+pub(crate) struct Pacer {
+    backpressure: Backpressure,
+    lanes: BTreeMap<TriggerId, BTreeSet<Lane>>,
+    duty_cycle: DutyCycle,
+}
+
+impl Pacer {
+    /// Waits until a step that adds no deliveries may start, and returns its maximum size.
+    pub async fn start_step(&mut self, service: &WorkflowService) -> u16 {
+        let clock = &*service.records.clock;
+        self.duty_cycle.pause(clock, service.deps.intake.urgent_traffic()).await;
+        self.duty_cycle.last_step_started_at = clock.monotonic();
+        service.max_bulk_step_size()
+    }
+
+    pub fn end_step(&mut self, service: &WorkflowService) {
+        self.duty_cycle.last_step_ended_at = service.records.clock.monotonic();
+    }
+
+    /// Waits until a step of the trigger's runs may start. Returns how many may go on, or `None` if its lanes stay full.
+    pub async fn start_runs(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
+        let Some(capacity) = self.wait_for_capacity(service, trigger).await? else { return Ok(None) };
+        Ok(Some(capacity.min(self.start_step(service).await)))
+    }
+
+    /// Ends a step of the trigger's runs, which added deliveries to these lanes.
+    pub fn end_runs(&mut self, service: &WorkflowService, trigger: TriggerId, new_deliveries: Vec<Lane>) {
+        self.end_step(service);
+        if self.lanes.len() >= MAX_PACED_TRIGGERS && !self.lanes.contains_key(&trigger) {
+            self.lanes.clear();
+        }
+        let lanes = self.lanes.entry(trigger).or_default();
+        for lane in new_deliveries {
+            self.backpressure.record_added(&lane);
+            lanes.insert(lane);
+        }
+    }
+
+    async fn wait_for_capacity(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
+        let Some(lanes) = self.lanes.get(&trigger) else { return Ok(Some(FIRST_STEP_RUNS)) };
+        let (clock, deliveries) = (&*service.records.clock, &*service.deps.intake.deps().deliveries);
+        let deadline = clock.monotonic() + MAX_CAPACITY_WAIT;
+        while let Err(until) = self.backpressure.available_capacity(clock, deliveries, lanes).await? {
+            if until > deadline {
+                return Ok(None);
+            }
+            clock.sleep_until(until).await;
+        }
+        // A step may use the capacity that becomes available while it runs. Otherwise the steps after each sample of
+        // the lanes would be too small to have several pages in progress.
+        let expected_end = clock.monotonic() + self.duty_cycle.last_step_time() * knob(4, 1) as u32;
+        Ok(Some(u16::try_from(self.backpressure.capacity_at(expected_end, lanes)).unwrap_or(u16::MAX)))
+    }
+}
