@@ -24,6 +24,7 @@ mod store;
 pub mod stored_recipients;
 pub mod submission;
 pub mod templates;
+pub mod urgent_traffic;
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -46,6 +47,7 @@ pub use candidate::Candidate;
 use canonical::Secret;
 use content_check::ContentCheck;
 use links::LinkSealer;
+use urgent_traffic::UrgentTraffic;
 
 /// Returns the current policy, which a reload replaces as a whole.
 pub type PolicySource = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
@@ -76,6 +78,7 @@ pub struct Intake {
     workflows: OnceLock<Weak<dyn Workflows>>,
     /// Weak, because the worker's dependencies hold this intake.
     worker: OnceLock<Weak<dyn LocalWorker>>,
+    urgent_traffic: UrgentTraffic,
 }
 
 impl Intake {
@@ -91,6 +94,7 @@ impl Intake {
             stored_templates: None,
             workflows: OnceLock::new(),
             worker: OnceLock::new(),
+            urgent_traffic: UrgentTraffic::default(),
         }
     }
 
@@ -114,6 +118,11 @@ impl Intake {
     #[must_use]
     pub const fn deps(&self) -> &IntakeDeps {
         &self.deps
+    }
+
+    #[must_use]
+    pub const fn urgent_traffic(&self) -> &UrgentTraffic {
+        &self.urgent_traffic
     }
 
     /// Returns the component that creates and verifies links.

@@ -113,6 +113,7 @@ impl Intake {
 
     /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        self.urgent_traffic.observe(&*self.deps.clock, &batch);
         let store = &self.deps.deliveries;
         let offered = match self.worker.get().and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),
