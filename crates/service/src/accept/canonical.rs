@@ -58,6 +58,8 @@ pub fn to_canonical_json(node: &Node<'_>) -> String {
 fn write_value(json: RawJson<'_>, out: &mut String) {
     match json.kind() {
         JsonKind::Null | JsonKind::Bool | JsonKind::Number => out.push_str(json.as_str()),
+        // Valid JSON has no quote or control character in a string unless it is escaped.
+        JsonKind::Text if !json.as_str().contains('\\') => out.push_str(json.as_str()),
         JsonKind::Text => write_string(&json.text().unwrap_or_default(), out),
         JsonKind::List => {
             out.push('[');
@@ -113,6 +115,8 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
         return Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: BTreeMap::new() };
     }
     let members: Vec<_> = node.source().members().filter(|(key, _)| Some(&**key) != excluded_member).collect();
+    // Holds one part after another, and finally the whole request.
+    let mut text = String::with_capacity(node.raw.len());
     let mut parts = BTreeMap::new();
     let mut spare_part_count = MAX_PARTS.saturating_sub(members.len());
     for (key, member) in members.iter().take(MAX_PARTS) {
@@ -121,20 +125,22 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
         if (1..=spare_part_count + 1).contains(&nested_members.len()) && key.len() <= MAX_SPLIT_NAME_BYTES {
             spare_part_count -= nested_members.len() - 1;
             parts.extend(
-                nested_members.iter().map(|(name, part)| hash_part(secret, child_pointer(&pointer, name), *part)),
+                nested_members
+                    .iter()
+                    .map(|(name, part)| hash_part(secret, child_pointer(&pointer, name), *part, &mut text)),
             );
         } else {
-            parts.extend([hash_part(secret, pointer, *member)]);
+            parts.extend([hash_part(secret, pointer, *member, &mut text)]);
         }
     }
-    let mut canonical_json = String::with_capacity(node.raw.len());
-    write_object(members, &mut canonical_json);
-    Fingerprint { request_hash: hex(&secret.hash(&[canonical_json.as_bytes()])), field_hashes: parts }
+    text.clear();
+    write_object(members, &mut text);
+    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: parts }
 }
 
-fn hash_part(secret: &Secret, pointer: String, part: RawJson<'_>) -> (String, String) {
-    let mut text = String::with_capacity(part.as_str().len());
-    write_value(part, &mut text);
+fn hash_part(secret: &Secret, pointer: String, part: RawJson<'_>, text: &mut String) -> (String, String) {
+    text.clear();
+    write_value(part, text);
     let hash = secret.hash(&[pointer.as_bytes(), text.as_bytes()]);
     (pointer, hex(&hash[..4]))
 }

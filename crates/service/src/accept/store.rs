@@ -1,6 +1,5 @@
 //! Stores a batch of candidates and returns the outcome of each.
 
-use std::collections::HashMap;
 use std::sync::Weak;
 
 use belfry_core::observe::AcceptTrace;
@@ -12,6 +11,13 @@ use super::duplicates::{IntentSummary, StoredIntent};
 use super::response::AcceptOutcome;
 use super::{Candidate, Intake};
 use crate::request::caller::Caller;
+
+/// What the store holds under one id of a batch.
+struct BatchEntry {
+    id: NotificationId,
+    intent: StoredIntent,
+    is_answered: bool,
+}
 
 impl Intake {
     /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) requests independently, and
@@ -25,29 +31,32 @@ impl Intake {
         mut candidates: Vec<Candidate>,
     ) -> Result<Vec<AcceptOutcome>, StoreError> {
         self.bind_endpoints(caller, &mut candidates).await?;
+        // A batch is small enough to be searched linearly. The first entry for an id counts.
         let mut stored_intents = self.store_planned(&mut candidates).await?;
-        let mut is_first_by_id: HashMap<NotificationId, bool> =
-            stored_intents.iter().map(|(id, existing)| (*id, matches!(existing, StoredIntent::Created(_)))).collect();
+        let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
         let mut outcomes = Vec::with_capacity(candidates.len());
         for candidate in candidates {
+            let mut position = position_of(&stored_intents, candidate.id);
             if let Err(refusal) = candidate.plan {
                 // A request that is invalid only now may have been valid, and accepted, earlier.
-                if !stored_intents.contains_key(&candidate.id) && refusal.transient {
-                    stored_intents.extend(
-                        self.find_stored_intent(caller, candidate.id).await?.map(|existing| (candidate.id, existing)),
-                    );
+                if position.is_none()
+                    && refusal.transient
+                    && let Some(intent) = Box::pin(self.find_stored_intent(caller, candidate.id)).await?
+                {
+                    position = Some(stored_intents.len());
+                    stored_intents.push(BatchEntry { id: candidate.id, intent, is_answered: false });
                 }
-                let is_duplicate = stored_intents
-                    .get(&candidate.id)
-                    .is_some_and(|existing| existing.matches_fingerprint(&candidate.fingerprint));
-                if !is_duplicate {
+                if !position
+                    .is_some_and(|index| stored_intents[index].intent.matches_fingerprint(&candidate.fingerprint))
+                {
                     outcomes.push(AcceptOutcome::Refused(refusal));
                     continue;
                 }
             }
-            let Some(existing) = stored_intents.get(&candidate.id) else { return Err(incomplete_reply_error()) };
+            let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
             // The first request with a new id is the intent itself; the rest are duplicates of it.
-            let is_first = is_first_by_id.insert(candidate.id, false).unwrap_or(false);
+            let is_first = !std::mem::replace(&mut entry.is_answered, true);
+            let existing = &entry.intent;
             let legacy_fingerprint = candidate
                 .legacy_fingerprint
                 .filter(|legacy_fingerprint| existing.matches_fingerprint(legacy_fingerprint));
@@ -62,18 +71,14 @@ impl Intake {
         Ok(outcomes)
     }
 
-    /// Passes the planned notifications to the store, which counts duplicates. Returns, for each id, the store's result
-    /// for its first occurrence.
-    async fn store_planned(
-        &self,
-        candidates: &mut [Candidate],
-    ) -> Result<HashMap<NotificationId, StoredIntent>, StoreError> {
+    /// Passes the planned notifications to the store, which counts duplicates. Returns its result for each of them.
+    async fn store_planned(&self, candidates: &mut [Candidate]) -> Result<Vec<BatchEntry>, StoreError> {
         let take_planned = |candidate: &mut Candidate| {
             Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
         };
         let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
         if batch.is_empty() {
-            return Ok(HashMap::new());
+            return Ok(Vec::new());
         }
         let events = self.apply_suppressions(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
@@ -88,27 +93,23 @@ impl Intake {
         if store_results.len() != summaries.len() {
             return Err(incomplete_reply_error());
         }
-        let results = summaries.into_iter().zip(store_results).map(|(summaries, store_results)| {
-            let id = summaries.id;
-            let stored_intent = match store_results {
+        let entries = summaries.into_iter().zip(store_results).map(|(summary, store_result)| {
+            let id = summary.id;
+            let intent = match store_result {
                 AcceptResult::Created => {
-                    std::iter::once(&summaries.accepted_event())
-                        .chain(&summaries.events)
+                    std::iter::once(&summary.accepted_event())
+                        .chain(&summary.events)
                         .for_each(|event| self.deps.telemetry.record(event));
-                    StoredIntent::Created(summaries)
+                    StoredIntent::Created(summary)
                 }
                 AcceptResult::Duplicate(record) => StoredIntent::Record(record),
                 AcceptResult::Tombstoned(tombstone) => {
-                    StoredIntent::Tombstone(tombstone, summaries.remembered_until.since(summaries.created_at))
+                    StoredIntent::Tombstone(tombstone, summary.remembered_until.since(summary.created_at))
                 }
             };
-            (id, stored_intent)
+            BatchEntry { id, intent, is_answered: false }
         });
-        let mut by_id = HashMap::new();
-        for (id, stored_intent) in results {
-            by_id.entry(id).or_insert(stored_intent);
-        }
-        Ok(by_id)
+        Ok(entries.collect())
     }
 
     /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
