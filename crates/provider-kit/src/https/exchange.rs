@@ -126,6 +126,11 @@ async fn read_http2_body(mut body: RecvStream, max_bytes: usize) -> Option<Bytes
     Some(buffer.freeze())
 }
 
+/// Returns the target for an HTTP/1 request line: the path, which is `/` if the URL has none, and the query.
+fn origin_form(uri: &Uri) -> Uri {
+    uri.path_and_query().filter(|path| path.as_str() != "/").cloned().map_or_else(Uri::default, Uri::from)
+}
+
 async fn exchange_http1(
     connection: &HttpsConnection,
     sender: &mut Http1Sender,
@@ -137,8 +142,7 @@ async fn exchange_http1(
     if let Some(host) = host {
         parts.headers.insert(HOST, host);
     }
-    let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-    parts.uri = path.parse().unwrap_or_else(|_| Uri::from_static("/"));
+    parts.uri = origin_form(request.uri());
     let request = Request::from_parts(parts, Full::new(request.body().clone()));
     if timeout_at(deadline, sender.ready()).await.ok().is_none_or(|ready| ready.is_err()) {
         return Err(ExchangeError::NeverWritten);
@@ -171,4 +175,21 @@ async fn read_http1_body(mut body: Incoming, max_bytes: usize) -> Option<Bytes> 
         buffer.extend_from_slice(&chunk);
     }
     Some(buffer.freeze())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_request_target_keeps_the_query_of_a_url_without_a_path() {
+        for (url, target) in [
+            ("https://example.com", "/"),
+            ("https://example.com/", "/"),
+            ("https://example.com?token=a", "/?token=a"),
+            ("https://example.com//hooks?token=a#top", "//hooks?token=a"),
+        ] {
+            assert_eq!(origin_form(&url.parse().unwrap()).to_string(), target);
+        }
+    }
 }

@@ -21,7 +21,7 @@ use belfry_provider_kit::https::{
 };
 use belfry_provider_kit::setting::{ConfigError, config_error, zero_value_errors};
 use bytes::Bytes;
-use http::{Request, Uri};
+use http::{HeaderName, Request, Uri};
 use secrecy::ExposeSecret;
 
 use self::config::WebhookConfig;
@@ -29,6 +29,9 @@ use self::config::WebhookConfig;
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 /// Maximum number of hosts with pooled connections.
 const MAX_POOLED_HOSTS: usize = 256;
+const ID_HEADER: HeaderName = HeaderName::from_static("webhook-id");
+const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("webhook-timestamp");
+const SIGNATURE_HEADER: HeaderName = HeaderName::from_static("webhook-signature");
 const INTERNAL_NETWORK_REASON: &str = "the URL points to an internal network that is not listed in `allow_networks`";
 
 /// A `[providers.<name>]` entry of kind `webhook`.
@@ -121,12 +124,10 @@ impl WebhookProvider {
             format!("{}_{}", outgoing.delivery, outgoing.send)
         };
         let timestamp = (self.clock.now().0 / 1000).to_string();
-        let signing_input = format!("{webhook_id}.{timestamp}.{body}");
+        let signing_input = [webhook_id.as_str(), timestamp.as_str(), body.as_str()].join(".");
         let signatures = keys.iter().map(|key| key.sign(signing_input.as_bytes())).collect::<Vec<_>>().join(" ");
         let mut http_request = common::post_request(uri, "application/json", body.clone());
-        for (name, value) in
-            [("webhook-id", webhook_id), ("webhook-timestamp", timestamp), ("webhook-signature", signatures)]
-        {
+        for (name, value) in [(ID_HEADER, webhook_id), (TIMESTAMP_HEADER, timestamp), (SIGNATURE_HEADER, signatures)] {
             http_request
                 .headers_mut()
                 .insert(name, value.try_into().map_err(|_| Reason::new(ReasonCode::RenderFailed))?);
