@@ -1,0 +1,132 @@
+//! Stores a batch of candidates and returns the outcome of each.
+
+use std::sync::Weak;
+
+use belfry_core::observe::AcceptTrace;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
+use belfry_domain::NotificationId;
+
+use super::duplicates::{IntentSummary, StoredIntent};
+use super::response::AcceptOutcome;
+use super::{Candidate, Intake};
+use crate::request::caller::Caller;
+
+/// What the store holds under one id of a batch.
+struct BatchEntry {
+    id: NotificationId,
+    intent: StoredIntent,
+    is_answered: bool,
+}
+
+impl Intake {
+    /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) requests independently, and
+    /// returns their outcomes in the same order.
+    ///
+    /// # Errors
+    /// [`StoreError`]: no request is known to have been accepted. Repeating the call completes it.
+    pub async fn accept(
+        &self,
+        caller: &Caller,
+        mut candidates: Vec<Candidate>,
+    ) -> Result<Vec<AcceptOutcome>, StoreError> {
+        self.bind_endpoints(caller, &mut candidates).await?;
+        // A batch is small enough to be searched linearly. The first entry for an id counts.
+        let mut stored_intents = self.store_planned(&mut candidates).await?;
+        let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
+        let mut outcomes = Vec::with_capacity(candidates.len());
+        for candidate in candidates {
+            let mut position = position_of(&stored_intents, candidate.id);
+            if let Err(refusal) = candidate.plan {
+                // A request that is invalid only now may have been valid, and accepted, earlier.
+                if position.is_none()
+                    && refusal.transient
+                    && let Some(intent) = Box::pin(self.find_stored_intent(caller, candidate.id)).await?
+                {
+                    position = Some(stored_intents.len());
+                    stored_intents.push(BatchEntry { id: candidate.id, intent, is_answered: false });
+                }
+                if !position
+                    .is_some_and(|index| stored_intents[index].intent.matches_fingerprint(&candidate.fingerprint))
+                {
+                    outcomes.push(AcceptOutcome::Refused(refusal));
+                    continue;
+                }
+            }
+            let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
+            // The first request with a new id is the intent itself; the rest are duplicates of it.
+            let is_first = !std::mem::replace(&mut entry.is_answered, true);
+            let existing = &entry.intent;
+            let legacy_fingerprint = candidate
+                .legacy_fingerprint
+                .filter(|legacy_fingerprint| existing.matches_fingerprint(legacy_fingerprint));
+            outcomes.push(self.build_accept_outcome(
+                candidate.id,
+                candidate.entry_point,
+                &legacy_fingerprint.unwrap_or(candidate.fingerprint),
+                existing,
+                is_first,
+            ));
+        }
+        Ok(outcomes)
+    }
+
+    /// Passes the planned notifications to the store, which counts duplicates. Returns its result for each of them.
+    async fn store_planned(&self, candidates: &mut [Candidate]) -> Result<Vec<BatchEntry>, StoreError> {
+        let take_planned = |candidate: &mut Candidate| {
+            Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
+        };
+        let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
+        if batch.is_empty() {
+            return Ok(Vec::new());
+        }
+        let events = self.apply_suppressions(&mut batch).await;
+        self.assign_digest_slots(&mut batch).await?;
+        let summaries: Vec<IntentSummary> =
+            batch.iter().zip(events).map(|(new, events)| IntentSummary::new(new, events)).collect();
+        let tracing =
+            self.deps.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
+        let store_results = self.store_batch(batch).await?;
+        if let Some((tracer, trace)) = tracing {
+            trace.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
+        }
+        if store_results.len() != summaries.len() {
+            return Err(incomplete_reply_error());
+        }
+        let entries = summaries.into_iter().zip(store_results).map(|(summary, store_result)| {
+            let id = summary.id;
+            let intent = match store_result {
+                AcceptResult::Created => {
+                    std::iter::once(&summary.accepted_event())
+                        .chain(&summary.events)
+                        .for_each(|event| self.deps.telemetry.record(event));
+                    StoredIntent::Created(summary)
+                }
+                AcceptResult::Duplicate(record) => StoredIntent::Record(record),
+                AcceptResult::Tombstoned(tombstone) => {
+                    StoredIntent::Tombstone(tombstone, summary.remembered_until.since(summary.created_at))
+                }
+            };
+            BatchEntry { id, intent, is_answered: false }
+        });
+        Ok(entries.collect())
+    }
+
+    /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
+    async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        self.urgent_traffic.observe(&*self.deps.clock, &batch);
+        let store = &self.deps.deliveries;
+        let offered = match self.worker.get().and_then(Weak::upgrade) {
+            Some(worker) => worker.try_accept(store, batch),
+            None => Err(batch),
+        };
+        match offered {
+            Ok(pending_accept) => pending_accept.await,
+            Err(batch) => store.accept(batch).await,
+        }
+    }
+}
+
+fn incomplete_reply_error() -> StoreError {
+    StoreError::Corrupt("the store returned fewer results than the number of items submitted".into())
+}
