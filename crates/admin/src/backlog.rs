@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::{Admin, Result};
 
-/// Maximum number of waiting deliveries counted for one backlog; the next constant limits the time spent.
+/// Maximum number of waiting deliveries counted for one backlog. `COUNT_TIMEOUT` limits the time spent.
 const MAX_COUNTED_DELIVERIES: u64 = 5_000;
 const COUNT_TIMEOUT: Duration = Duration::from_millis(700);
 /// Maximum digest slots read across all tenants, and maximum shown for one tenant.

@@ -62,7 +62,7 @@ impl TrustedProxies {
 }
 
 struct Client {
-    /// Held while one of the client's attempts is checked.
+    /// A per-client lock, held while one of the client's sign-in attempts is checked.
     turn: Arc<Semaphore>,
     failed_at: Option<MonotonicTime>,
 }
@@ -93,7 +93,8 @@ impl Clients {
         self.0.entry(address).or_default()
     }
 
-    /// Returns the semaphore that lets a client have one attempt in a hashing queue, however many it sends at once.
+    /// Returns the client's semaphore, which admits only one of its attempts to the password-hashing queue at a time,
+    /// however many it sends at once.
     pub(super) fn turn(&mut self, address: ClientAddress, now: MonotonicTime) -> Arc<Semaphore> {
         Arc::clone(&self.entry(address, now).turn)
     }

@@ -21,12 +21,12 @@ use crate::{Admin, Result, lock};
 pub const MAX_SUMMARIES: usize = 50;
 /// Number of notifications whose content is in memory at once.
 const SUMMARIES_PER_STEP: usize = 10;
-/// No further step starts after this long.
+/// Time budget for one call: no further batch of notifications is loaded after this long.
 const SUMMARY_BUDGET: Duration = Duration::from_millis(500);
 const MAX_SUBJECT_CHARS: usize = 140;
 /// One audit entry covers a user's views of one list for this long.
 const VIEW_AUDIT_INTERVAL: Duration = Duration::from_secs(15 * 60);
-/// Where the push and inbox payloads have their title or, failing that, their text.
+/// JSON pointers to the title in push and inbox payloads, followed by those to the text as a fallback.
 const TITLE_POINTERS: [&str; 9] = [
     "/title",
     "/aps/alert/title",
@@ -115,7 +115,7 @@ impl Admin {
         }
         let stored_inputs = self.deps.deliveries.get_inputs(record.notification.id).await?;
         let inputs = stored_inputs.and_then(|json| serde_json::from_str::<RenderInputs>(&json).ok());
-        // Of a notification's messages, the email has the most useful subject.
+        // If a notification has several messages, the email has the most useful subject.
         let delivery = record.deliveries.iter().min_by_key(|delivery| delivery.channel != ChannelKind::Email);
         let (Some(inputs), Some(delivery)) = (inputs, delivery) else { return hidden(HiddenReason::Purged) };
         if inputs.code.is_some() {

@@ -122,7 +122,8 @@ impl History {
 mod tests {
     use super::*;
 
-    /// Returns the rate of a day in which only the last `busy_minutes` have counts, of one receipt a second.
+    /// Returns the accept rate for a day that is idle except for its last `busy_minutes`, which each have one `receipt`
+    /// notification a second.
     fn rate_after(busy_minutes: usize) -> f64 {
         let mut buckets = vec![Counters::default(); 24 * 60];
         for bucket in buckets.iter_mut().rev().take(busy_minutes) {

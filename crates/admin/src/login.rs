@@ -18,8 +18,8 @@ use crate::{Admin, Result, document_key, lock};
 pub const BROWSER_TOKEN_TTL: Duration = Duration::from_secs(365 * 86_400);
 /// The limit per client and user name, across all nodes.
 const CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 5, window: Duration::from_secs(60) };
-/// Beyond this limit for one user name from all unknown browsers together, the name is being guessed from many
-/// addresses, and [`STRICT_CLIENT_LIMIT`] applies to each.
+/// The limit on failed attempts for one user name, summed over all unknown browsers. Exceeding it suggests guessing
+/// from many addresses, so [`STRICT_CLIENT_LIMIT`] then applies to each of them.
 const NAME_LIMIT: AttemptLimit = AttemptLimit { count: 30, window: Duration::from_secs(3_600) };
 const STRICT_CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 1, window: Duration::from_secs(15 * 60) };
 
@@ -71,7 +71,7 @@ pub(super) enum HashQueue {
     Known,
     /// Unknown browsers at addresses that have not recently sent a wrong password.
     Unknown,
-    /// Unknown browsers at addresses that have.
+    /// Unknown browsers at addresses that have recently sent a wrong password.
     RecentlyFailed,
 }
 

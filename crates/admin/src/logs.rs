@@ -18,7 +18,8 @@ use crate::{Admin, Result, document_key, lock, with_timeout};
 const DENIAL_LOG_LIMIT: (u32, Duration) = (30, Duration::from_secs(3_600));
 /// Maximum number of users whose denials are counted separately. Further users share one count.
 const MAX_TRACKED_USERS: usize = 256;
-/// The same for API keys and for client addresses, each of which can be obtained in any number.
+/// Maximum number of API keys, and of client addresses, whose denials are counted separately. It is low because both
+/// can be obtained in any number.
 const MAX_TRACKED_OTHERS: usize = 8;
 
 /// The party whose request was denied.

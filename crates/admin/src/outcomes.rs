@@ -154,7 +154,8 @@ impl Admin {
         Ok(())
     }
 
-    /// Completes the counts by template. A message whose notification cannot be read counts as another template's.
+    /// Fills in the per-template counts by reading the sampled notifications. A message whose notification cannot be
+    /// read is counted under `OTHER_GROUPS`.
     async fn count_by_template(&self, OutcomeTally { mut outcomes, pending_templates }: OutcomeTally) -> Outcomes {
         let mut ids_by_tenant: BTreeMap<&str, BTreeSet<NotificationId>> = BTreeMap::new();
         for (tenant, id) in pending_templates.values().flat_map(|pending| &pending.sample) {
@@ -162,7 +163,7 @@ impl Admin {
         }
         let templates = self.find_templates(ids_by_tenant).await;
         for (outcome, pending) in &pending_templates {
-            // Each sampled message stands for an equal share of all of them.
+            // Only a sample was read, so split the total count evenly among the sampled messages.
             let mut uncounted = pending.count;
             for (index, (_, id)) in pending.sample.iter().enumerate() {
                 let share = uncounted / (pending.sample.len() - index) as u64;

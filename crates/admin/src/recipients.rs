@@ -18,7 +18,7 @@ const SCAN_BUDGET: Duration = Duration::from_millis(300);
 /// Number of an address's latest notifications whose recipients are returned.
 const NOTIFICATIONS_PER_ADDRESS: u16 = 20;
 
-/// What a user typed, with the hashes under which notifications to it are indexed.
+/// A user's search text, with the hashes under which notifications to that recipient or address are indexed.
 pub struct RecipientSearch {
     pub recipient: NamedRecipient,
     pub address_hashes: Vec<String>,
@@ -29,7 +29,7 @@ pub struct RecipientSearch {
 
 #[derive(Default)]
 pub struct FoundRecipients {
-    /// Ids with their profiles. A recipient without one is known only from notifications.
+    /// Recipient ids with their profiles. A recipient without a profile is known only from notifications.
     pub recipients: Vec<(String, Option<Profile>)>,
     pub next_cursor: Option<String>,
 }

@@ -54,7 +54,8 @@ impl Admin {
     /// Returns the other notifications that may have brought the same content to one of the record's addresses.
     pub async fn find_same_content(&self, record: &NotificationRecord) -> Result<SameContent> {
         let (notification, mut found) = (&record.notification, Vec::<OtherRequest>::new());
-        // Login codes differ from each other, although what is stored about them is the same.
+        // Skip login codes: their stored content is identical although the codes differ, so they would look like
+        // copies.
         let deliveries = Vec::from_iter(arrived_deliveries(record).filter(|_| !is_login_code(notification)));
         let mut is_complete = deliveries.len() <= MAX_ADDRESSES;
         for delivery in deliveries.into_iter().take(MAX_ADDRESSES) {
@@ -100,7 +101,8 @@ fn address_hash(delivery: &Delivery) -> &str {
 fn is_copy(notification: &Notification, delivery: &Delivery, other: &NotificationRecord) -> bool {
     let has_same_message = |other_delivery: &Delivery| {
         (!delivery.content_hash.is_empty() && other_delivery.content_hash == delivery.content_hash)
-            // The hashes of the same message differ if it has an unsubscribe link, which is unique.
+            // Also compare the requests: an unsubscribe link is unique, so it gives otherwise identical messages
+            // different hashes.
             || requests_same_content(notification, &other.notification)
     };
     other.notification.id != notification.id
@@ -112,8 +114,8 @@ fn is_copy(notification: &Notification, delivery: &Delivery, other: &Notificatio
         })
 }
 
-/// Compares the hashes of the requests' fields, which outlast the content. Fingerprints that do not cover the content
-/// prove nothing.
+/// Whether two requests had the same content, judged by their field hashes, which are still stored after the content is
+/// purged. Returns `false` if the hashes do not cover the content.
 fn requests_same_content(one: &Notification, other: &Notification) -> bool {
     let is_under =
         |pointer: &str, members: &[&str]| pointer.split('/').nth(1).is_some_and(|name| members.contains(&name));

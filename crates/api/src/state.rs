@@ -216,7 +216,8 @@ impl Api {
         })
     }
 
-    /// Blames the history store if a call to it has just been found to be slow.
+    /// Builds the error for a timed-out store call. It is attributed to the history store if a call to that store has
+    /// just been found to be slow.
     fn timeout_error(&self) -> StoreError {
         match self.deps.deliveries.history_status() {
             Some(HistoryStatus::Suspect) => HistoryFault::Outage.error("the call timed out"),

@@ -23,14 +23,14 @@ use serde_json::json;
 use crate::names::find_names;
 use crate::{AdminExtension, JsonResult};
 
-/// The fields that the API's search lacks: a filter, the newest notification when a live tail last asked, and the rows
-/// to read again.
+/// Request fields in addition to those of the API's search: `provider` is a filter, `head` is the newest notification
+/// id from the live tail's previous poll, and `refresh` lists the rows to reload.
 const ACTIVITY_FIELDS: &[&str] = &["provider", "head", "refresh"];
 
 struct ActivityRequest {
     query: SearchQuery,
     other_address_hashes: Vec<String>,
-    /// Whether a filter could find a person, which requires the support permission.
+    /// Whether the request has a filter that could identify a person, which requires the support permission.
     has_support_filter: bool,
     known_head: Option<String>,
     refresh_ids: Vec<NotificationId>,
@@ -93,7 +93,8 @@ pub(crate) async fn list(
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let unfiltered = || SearchQuery::for_owner(auth.caller.owner());
-    // Read before the page, so that a notification that arrives in between changes the next head.
+    // Read the newest id before searching, so that a notification that arrives in between changes `head` at the next
+    // poll and is not missed.
     let newest = api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered() })).await?;
     let head = newest.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
     let is_unchanged = request.known_head.as_ref() == Some(&head) && !can_start_to_match(&request.query);

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};
 
-/// Number of a tenant's oldest keys among which one that a user created is looked for.
+/// Number of a tenant's oldest API keys that are checked to see whether a user has created one.
 const CHECKED_KEYS: u16 = 20;
 
 pub(crate) async fn read_outcomes(
@@ -40,7 +40,7 @@ pub(crate) async fn read_first_steps(
     );
     let (notifications, keys, has_template, has_brand, users) = api.call_store("read", reads).await?;
     let policy = (deps.policy)();
-    // The inbox needs no account with a provider.
+    // The in-app inbox needs no external provider, so it does not count as a configured provider.
     let mut routes =
         policy.routes.iter().filter(|(channel, _)| **channel != ChannelKind::Inbox).flat_map(|(_, all)| all);
     let has_provider = routes.any(|route| route.provider != OUTBOX_PROVIDER && route.provider != UNSERVED_PROVIDER);

@@ -126,7 +126,7 @@ async fn with_audit<T: Send>(
 
 fn client_address(admin: &Admin, request: &Request) -> ClientAddress {
     let Some(PeerAddress(peer)) = request.extensions().get::<PeerAddress>() else { return ClientAddress::UNKNOWN };
-    // Decoded lossily, so that a client cannot hide the proxy's entry behind invalid bytes of its own.
+    // Decode lossily: rejecting a header with invalid bytes would let a client hide the entry that the proxy appended.
     let lines =
         request.headers().get_all("x-forwarded-for").iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
     admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(lines).join(","))

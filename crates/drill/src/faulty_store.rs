@@ -123,7 +123,8 @@ impl DeliveryStore for FaultyStore {
             return Ok(self.write_behind(batch));
         }
         let result = self.inner.accept(batch).await;
-        // The response gets through even if the node's worker has reached a later fault point meanwhile.
+        // Block only if the fault is set for this point, so that the response still gets through if the node's worker
+        // has reached a later fault point meanwhile.
         self.lifecycle.checkpoint_if_pending(FaultPoint::Committed).await;
         result
     }
@@ -188,7 +189,7 @@ impl DeliveryStore for FaultyStore {
 
     async fn list_active_claims(&self, limit: u32) -> Result<Vec<ActiveClaim>> {
         if self.disabled_guard == Some(Guard::LeaseExpiry) {
-            // No node ever looks for claims that another node abandoned.
+            // With this guard disabled, no node ever finds the claims that another node abandoned.
             return Ok(Vec::new());
         }
         self.call_while_running(self.inner.list_active_claims(limit)).await

@@ -266,8 +266,9 @@ impl ScenarioRunner<'_> {
         deliveries.next().ok_or(DrillError::FaultNotReached("no notification was accepted"))
     }
 
-    /// Submits a notification and waits until the first node has claimed its delivery and stopped. The node claims it at
-    /// accept, unless it is to stop right after the claim: it would then never respond to the caller.
+    /// Submits a notification and waits until the first node has claimed its delivery and stopped. Normally the node
+    /// claims the delivery while accepting it. If the fault stops the node right after the claim, the engine is started
+    /// afterwards instead, because the caller would otherwise get no response.
     async fn run_worker_until_fault(&mut self) -> Result<(), DrillError> {
         if self.scenario.fault == Fault::KilledBeforeCall {
             self.submit(false, 0).await;

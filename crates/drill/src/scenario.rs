@@ -152,7 +152,8 @@ pub const SCENARIOS: [DrillScenario; 33] = [
     scenario(Hop::Worker, Fault::KilledInCall, RecordThenSend, Guard::AttemptedMark),
     scenario(Hop::Worker, Fault::KilledBeforeSettle, SendThenRecord, Guard::StableKey),
     scenario(Hop::Worker, Fault::KilledBeforeSettle, RecordThenSend, Guard::ExpiredLeaseIsUnknown),
-    // No at-most-once variant: the delivery is already marked attempted by then, so no other worker may send it.
+    // The next scenario has no at-most-once variant: such a delivery is already marked attempted by then, so no other
+    // worker may send it.
     scenario(Hop::Worker, Fault::SuspendedBeforeCall, SendThenRecord, Guard::LeaseGate),
     scenario(Hop::Worker, Fault::SuspendedThenReports, SendThenRecord, Guard::Fence),
     scenario(Hop::Worker, Fault::SuspendedThenReports, RecordThenSend, Guard::Fence),

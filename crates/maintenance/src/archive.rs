@@ -49,7 +49,7 @@ impl Archiver {
                 if error.is_none() {
                     error = catch_panic(&*self.telemetry, self.archive(&mut sink, &records)).await.err();
                 }
-                // Content is purged on time even if the archive fails.
+                // Keep looping after an archive failure, so that content is still purged on time.
                 let records = if error.is_none() { purge_counts.records } else { 0 };
                 if records + purge_counts.contents + purge_counts.tombstones < u32::from(BATCH_SIZE) {
                     break;
@@ -85,7 +85,7 @@ impl Archiver {
         records: &[NotificationRecord],
     ) -> Result<(), TransportError> {
         let mut remaining_records: Vec<&NotificationRecord> = records.iter().collect();
-        // A sink may accept only a limited number at a time.
+        // Publish repeatedly, because a sink may accept only a limited number of events per call.
         while !remaining_records.is_empty() {
             let (events, mut confirmed_indices) =
                 (Vec::from_iter(remaining_records.iter().map(|record| self.to_event(record))), Vec::new());

@@ -71,7 +71,7 @@ pub enum DerivedOutcome {
 /// The oldest events about ended runs that a sink has yet to receive.
 #[derive(Default)]
 pub struct RunEventBatch {
-    /// Each with the key under which it is removed.
+    /// The events, each with the key by which it is removed after publishing.
     pub events: Vec<(Key, OutboundEvent)>,
     /// Total number of waiting events.
     pub lag: u64,

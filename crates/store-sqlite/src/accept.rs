@@ -214,7 +214,8 @@ impl SqliteCore {
         let lane_id = self.intern_lane(&delivery.lane)?;
         let mut columns = DeliveryColumns::from_delivery(delivery);
         if is_claimed {
-            // As in any claim, only columns change. The body and the journal show the delivery as it was created.
+            // As for any claim, only the row's columns change. Its JSON body and the journal still show the delivery as
+            // it was created.
             (columns.state, columns.due_at) = (StateName::Sending, None);
         }
         self.conn.prepare_cached(sql::ADD_DELIVERY)?.execute(params![

@@ -109,7 +109,8 @@ impl SqliteCore {
         lease: Option<Duration>,
         leased_records: &mut Vec<NotificationRecord>,
     ) -> Result<u32> {
-        // Failed and parked records whose deduplication window has closed are now treated like any other record.
+        // End the extended retention of failed and parked records whose deduplication window has closed, so that they
+        // expire like any other record.
         for seq in self.select_expired(sql::EXPIRED_RECORD_HOLDS, request)? {
             self.conn.prepare_cached(sql::RELEASE_RECORD_HOLD)?.execute([seq])?;
         }

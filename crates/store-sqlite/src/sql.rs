@@ -19,7 +19,8 @@ statements! {
     NOTIFICATION_BY_ID = "SELECT seq FROM notifications WHERE id = ?1";
     INCREMENT_DUPLICATE_COUNT = "UPDATE notifications SET repeats = repeats + 1 WHERE seq = ?1";
     TOMBSTONE_BY_ID = "SELECT fingerprint, state, remembered_until FROM tombstones WHERE id = ?1";
-    // The key is NULL, and so follows the highest stored one, unless a record with a higher key has moved away.
+    // `seq` is normally NULL, so SQLite assigns the highest stored one plus one. If a record with a higher `seq` has
+    // moved to the history store, `seq_floor` plus one is used instead.
     ADD_NOTIFICATION = "INSERT INTO notifications (seq, id, owner, class, state, reference, grp, remembered_until,
         keep_content_ms, ended_at, hold_until, content_due, recipient, body, event, trace)
         VALUES ((SELECT value + 1 FROM meta WHERE key = 'seq_floor'
@@ -188,7 +189,7 @@ statements! {
     RESTORE_NOTIFICATION = "INSERT INTO notifications (seq, id, owner, class, state, reference, grp, remembered_until,
         keep_content_ms, repeats, ended_at, hold_until, content_due, recipient, body, event, trace)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
-    // Every claim raises the rev as well as the fence, so no earlier fence is higher than the rev.
+    // The fence is restored from `rev`: every claim increments both, so no earlier fence is higher than `rev`.
     RESTORE_DELIVERY = "INSERT INTO deliveries (seq, id, siblings, collapse, lane, tenant, address, lease_ms, state,
         alone, due_at, rev, fence, spent, ended_at, receipt_until, body, provider_ref)
         VALUES (?1, ?2, ?3, (SELECT id FROM collapse_groups WHERE grp = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?12,
@@ -400,7 +401,8 @@ statements! {
     SLOT_ITEMS = "SELECT item FROM gathered WHERE grp = ?1 AND until = ?2 LIMIT ?3";
 }
 
-/// Scans an index of all notifications, so it is only for progress reports while history keeps them few.
+/// Scans an index of all notifications, so use it only for progress reports when a history store keeps their number
+/// low.
 pub const COUNT_NOTIFICATIONS: &str = "SELECT count(*) FROM notifications";
 
 /// Run when the database is opened. The previous process's claims are known to be dead, because its lock was released.

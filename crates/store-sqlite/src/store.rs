@@ -67,8 +67,8 @@ pub trait SqliteExecutor: Send + Sync + 'static {
 /// The embedded store, generic over its executor.
 pub struct EmbeddedStore<S> {
     pub(super) executor: S,
-    /// Shares of each send rate limit. Held in memory, because only one process has the file open, so no holder of a
-    /// share outlives this process.
+    /// The nodes' shares of each send rate limit. Held in memory, because only one process has the file open, so no
+    /// share needs to outlive this process.
     shares: Mutex<BTreeMap<String, PaceShares>>,
 }
 

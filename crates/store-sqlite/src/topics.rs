@@ -122,8 +122,8 @@ impl<S: SqliteExecutor> TopicStore for EmbeddedStore<S> {
 }
 
 impl<S: SqliteExecutor> EmbeddedStore<S> {
-    /// Removes all of a recipient's subscriptions, one batch per transaction. The caller's next write to disk makes
-    /// this durable.
+    /// Removes all of a recipient's subscriptions, one batch per transaction. Does not wait for the disk: the removal
+    /// becomes durable with the caller's next synced write.
     pub(super) async fn unsubscribe_from_all(&self, owner: &Owner, recipient: &str) -> StoreResult<()> {
         loop {
             let (owner, recipient) = (owner.clone(), recipient.to_owned());

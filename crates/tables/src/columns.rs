@@ -67,7 +67,7 @@ pub struct Field {
     pub name: &'static str,
     /// Other names, best first, in the form that [`column_name::comparison_key`] returns.
     pub synonyms: &'static [&'static str],
-    /// Whether a row that names this field is the header. Rows above the header are titles.
+    /// Whether a row that contains this field's name is taken to be the header. Rows above the header are titles.
     pub marks_header: bool,
 }
 

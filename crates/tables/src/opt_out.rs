@@ -29,11 +29,11 @@ const SUBSCRIBED_STATUSES: &[&str] = &["subscribed", "optedin", "angemeldet"];
 /// How a column says that a contact has opted out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Notation {
-    /// True if so. Exports leave the cell empty otherwise.
+    /// A boolean that is true if the contact has opted out. Exports leave the cell empty otherwise.
     Flag,
-    /// False if so.
+    /// A boolean that is false if the contact has opted out.
     Consent,
-    /// The time at which it happened.
+    /// The time at which the contact opted out.
     Time,
     /// A word such as `unsubscribed`.
     Status,
@@ -59,7 +59,8 @@ fn has_name(key: &str, stems: &[&str], is_ending: impl Fn(&str) -> bool) -> bool
     unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_ending)))
 }
 
-/// Whether the end of a name says at most what was opted out of, unlike in `Unsubscribe link`.
+/// Whether the end of a column name is empty or only says what was opted out of, such as `email`. False for the `link`
+/// in `Unsubscribe link`.
 fn is_scope(ending: &str) -> bool {
     matches!(ending, "" | "all" | "email" | "sms") || ending.starts_with("from") || ending.starts_with("of")
 }
@@ -72,7 +73,7 @@ pub struct OptOutColumn {
 }
 
 impl OptOutColumn {
-    /// Finds them among the columns that hold no field and that no mapping drops.
+    /// Finds the opt-out columns among those that are not mapped to a field and not ignored.
     #[must_use]
     pub fn find_all(header: &Header, options: &Options) -> Vec<Self> {
         let columns = header.columns.iter().enumerate();

@@ -100,7 +100,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
             warn!(target: INTAKE_TARGET, fact = "codes_unlocked", by, "a recipient's code verification attempts were reset")
         }
         TelemetryEvent::SmtpIn(inner_event) => crate::smtp_in::log_event(*inner_event),
-        // Logged by the tracker of that state, when it changes.
+        // Logged by the module that tracks the event's state, when that state changes.
         TelemetryEvent::Flow(..) | TelemetryEvent::Maintenance(_) | TelemetryEvent::Workflow(_) => {}
         TelemetryEvent::Redrive { id, state, actor: by } => crate::flows::log_redrive(id, state, by.as_deref()),
         TelemetryEvent::StoreRecovered => {

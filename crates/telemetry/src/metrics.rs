@@ -113,7 +113,7 @@ impl Metrics {
             TelemetryEvent::ClaimedAtAccept { count } => {
                 families.claimed_at_accept.inc_by(*count as u64);
             }
-            // Counted only on the dashboard: there are too many templates for a label.
+            // Counted only on the dashboard: template names would create too many label values.
             TelemetryEvent::TemplateUsed { .. } => {}
             TelemetryEvent::DigestCreated { notification: _, class, item_count: items, part: _ } => {
                 self.count_digest(class, *items)

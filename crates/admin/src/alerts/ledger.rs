@@ -84,8 +84,8 @@ pub struct AlertNotice {
 pub struct Observation<'a> {
     pub now: UnixMs,
     pub incidents: &'a [Incident],
-    /// How long the node has had uninterrupted access to the ledger. Time in which no node could record an incident
-    /// does not count as time without it.
+    /// How long the node has had uninterrupted access to the ledger. An incident cannot be recorded while the ledger is
+    /// unreachable, so that time must not be taken as proof that it has ended.
     pub observed_for: Duration,
 }
 

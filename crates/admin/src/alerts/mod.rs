@@ -166,7 +166,8 @@ impl Alerts {
     }
 
     /// Handles a check that could not reach the store, when nodes cannot coordinate. The first-ranked node reports the
-    /// outage at once; each other node does so only after it has lasted long enough that those ahead of it may be dead.
+    /// outage at once; every other node first waits one takeover delay for each node ranked ahead of it, in case those
+    /// are dead.
     fn on_store_failure(&self, plan: &AlertPlan, state: &mut NodeAlertState, reason: &StoreError) -> Option<Incident> {
         let now = self.clock.monotonic();
         state.store_available_since = None;
@@ -191,8 +192,9 @@ impl Alerts {
         let depths = store.deliveries.queue_depths().await?;
         incidents.extend(plan.backlog_incidents(&depths, &*store.is_paused, self.clock.now()));
         let observed_for = state.store_available_since.map_or(Duration::ZERO, |since| self.clock.monotonic() - since);
-        // An unshared store's previous owner is certainly gone. Just after an outage, another node's silence proves
-        // nothing.
+        // Decide when a silent node counts as dead. If the store is not shared, any other node in the ledger is an
+        // earlier process and certainly gone. Just after a store outage, the other nodes may not have had time to
+        // report yet.
         let max_silence = match plan.max_check_interval() * MAX_MISSED_CHECKS {
             _ if !store.is_shared => Duration::ZERO,
             _ if observed_for < plan.max_check_interval() => Duration::MAX,

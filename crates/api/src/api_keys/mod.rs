@@ -203,7 +203,7 @@ pub async fn list(
         text.parse::<u16>().ok().filter(|limit| (1..=MAX_KEY_PAGE_SIZE).contains(limit))
     });
     params.finish()?;
-    // A caller that does not ask for pages would not follow a cursor.
+    // Without `cursor` or `limit`, return all keys: such a caller would not fetch further pages.
     let is_paged = cursor.is_some() || limit.is_some();
     let tenant = (!auth.key.is_operator).then_some(auth.key.tenant.as_str());
     let mut keys = Vec::new();

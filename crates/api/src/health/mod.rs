@@ -95,7 +95,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     let ready = store_ok && !draining;
     let verbose =
         uri.query().is_some_and(|query| query.split('&').any(|pair| pair.split('=').next() == Some("verbose")));
-    // A hold after a restore is only reported; it does not affect readiness.
+    // Deliveries on hold after a restore from backup are only reported; they do not affect readiness.
     let restore_time = if verbose && store_ok { current_hold_time(&api).await } else { None };
     let restore_check = restore_time.map(|_| Check {
         name: "restore",

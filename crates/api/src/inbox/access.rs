@@ -16,7 +16,7 @@ use crate::state::SharedApi;
 /// Access to the inbox named in the path, granted by the recipient's own token or by an API key with permission `P`.
 pub(super) struct InboxAccess<P> {
     pub recipient_ref: RecipientRef,
-    /// When a stream has to end.
+    /// When access expires. An open event stream must be closed at this time.
     pub expires_at: UnixMs,
     permission: PhantomData<P>,
 }

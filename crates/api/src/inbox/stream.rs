@@ -47,7 +47,7 @@ impl InboxWatchers {
         by_inbox.retain(|_, stamp_sender| !stamp_sender.is_closed());
         let open_stream_count: usize = by_inbox.values().map(watch::Sender::receiver_count).sum();
         let stamp_sender = by_inbox.entry(inbox).or_default();
-        // Once half of the slots are used, the rest are reserved for inboxes that have no stream.
+        // Once half of the node's stream limit is used, the rest is reserved for inboxes that have no stream yet.
         let per_inbox_limit = if open_stream_count < max_streams / 2 { MAX_STREAMS_PER_INBOX } else { 1 };
         (open_stream_count < max_streams && stamp_sender.receiver_count() < per_inbox_limit)
             .then(|| stamp_sender.subscribe())

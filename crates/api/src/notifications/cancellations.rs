@@ -21,7 +21,7 @@ use crate::state::{Api, SharedApi};
 
 /// Maximum notifications per call. The caller continues with a cursor.
 const PAGE_SIZE: u16 = 100;
-/// Starts a cursor that continues among a workflow's triggers, which are cancelled before its notifications.
+/// Prefix of a cursor that points into a workflow's triggers, which are cancelled before its notifications.
 const TRIGGER_CURSOR_PREFIX: &str = "triggers.";
 const REQUEST_FIELDS: &[&str] = &["filter", "dry_run", "why", "cursor"];
 /// Human-readable explanation of why a corrected run needs new idempotency keys. Programs should use the accompanying
@@ -90,7 +90,7 @@ pub enum CorrectedRunCode {
 struct BulkCancelRequest {
     query: SearchQuery,
     other_address_hashes: Vec<String>,
-    /// The workflow whose triggers are yet to be cancelled, and the position among them.
+    /// The workflow whose triggers are yet to be cancelled, and the cursor to continue from.
     triggers: Option<(String, Option<Cursor>)>,
     dry_run: bool,
     reason: String,
@@ -124,7 +124,7 @@ pub async fn cancel_many(
 ) -> Result<Json<CancellationPage>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let cancellation = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
-    // Runs go first, because they would send more notifications.
+    // Cancel workflow runs first, because they would otherwise send more notifications.
     let mut cancelled_triggers = Vec::new();
     if let Some((workflow, after)) = &cancellation.triggers {
         let (owner, dry_run) = (&cancellation.query.owner, cancellation.dry_run);

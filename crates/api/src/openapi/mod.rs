@@ -138,7 +138,8 @@ pub fn finalize(document: &mut OpenApi) {
     for (name, description) in RATE_LIMIT_HEADERS {
         components.headers.insert(name.to_owned(), RefOr::T(text_header(description)));
     }
-    // A receipt has every member of a tombstone, so it matches both alternatives.
+    // Use `anyOf`: the response for a stored record has every member of the response for a tombstone, so it matches
+    // both alternatives, which `oneOf` forbids.
     if let Some(RefOr::T(schema)) = components.schemas.get_mut("Taken")
         && let Schema::OneOf(one_of) = schema.clone()
     {

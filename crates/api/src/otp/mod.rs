@@ -142,7 +142,7 @@ pub async fn send(
             api.deps.deliveries.read(&caller.owner(), derive_notification_id(caller, &arrival.key, None)),
         )
         .await;
-    // A duplicate is answered even if its record is in a history store that is down.
+    // For a duplicate request, ignore a failed read: the record may have moved to a history store that is down.
     let record =
         if replayed && api.deps.deliveries.live_store().is_some() { record.unwrap_or_default() } else { record? };
     let expires_at = record.map(|record| rfc3339(record.notification.expires_at));

@@ -274,7 +274,8 @@ async fn update(
     Ok(Json(view))
 }
 
-/// Stores what `combine` makes of the current and the requested preferences. Also returns whether none were stored.
+/// Merges the current and the requested preferences with `combine` and stores the result. Also returns whether the
+/// recipient had no stored preferences before.
 async fn save(
     api: &Api,
     auth: &KeyOrToken<CanSend, OwnPreferences>,

@@ -1,4 +1,4 @@
-//! The cursor of an export, which pages through the person's records, topics and workflow runs side by side.
+//! The cursor of an export, which pages through the person's records, topics and workflow runs in parallel.
 
 use belfry_service::privacy::ExportCursor;
 use belfry_workflows::ExportPosition as WorkflowPosition;
@@ -7,7 +7,7 @@ use super::workflows::{decode_position, encode_position};
 use crate::request::query::{decode_cursor, encode_cursor};
 use crate::topics::request::{decode_name_cursor, encode_name_cursor};
 
-/// Where each of the lists continues; `None` once it has ended.
+/// The position in each list; `None` once that list is exhausted.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ExportPosition {
     pub records: Option<ExportCursor>,
@@ -23,8 +23,8 @@ impl ExportPosition {
         workflows: Some(WorkflowPosition::Runs(None)),
     };
 
-    /// Returns `QUERY.AFTER` if records remain, `~TOPIC` if topics remain and `!POSITION` if runs or triggers remain;
-    /// `None` if nothing does.
+    /// Encodes the cursor by concatenating `QUERY.AFTER` if records remain, `~TOPIC` if topics remain and `!POSITION`
+    /// if runs or triggers remain. Returns `None` if nothing remains.
     pub(super) fn to_cursor(&self) -> Option<String> {
         let mut cursor = String::new();
         if let Some(ExportCursor(index, after)) = self.records {

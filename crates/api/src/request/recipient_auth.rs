@@ -41,7 +41,8 @@ pub struct KeyOrToken<P, S> {
     pub owner: Owner,
     /// The public id of the API key, or `None` for a recipient's token.
     pub key_id: Option<String>,
-    /// When a stream has to end. Also applies to API keys, because a key may have been revoked meanwhile.
+    /// When an open event stream must be closed. Also applies to API keys, because a key may have been revoked
+    /// meanwhile.
     pub expires_at: UnixMs,
     requirements: PhantomData<(P, S)>,
 }
@@ -68,7 +69,8 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
             let detail = format!("The token was not created with `{}` in `can`.", S::SCOPE.name());
             return Err(Problem::new(Code::Forbidden, detail));
         }
-        // An inbox stays readable where its messages are. Settings stored in another region would have no effect.
+        // Check the region for every scope except the inbox. An inbox stays readable in the region that holds its
+        // messages, whereas settings stored outside the recipient's home region would have no effect.
         if S::SCOPE != TokenScope::Inbox
             && let Some(home) = (api.deps.policy)().regions.intent_home(&grant.owner.tenant, Some(recipient))
         {

@@ -216,7 +216,7 @@ pub async fn publish(
     Ok(Json(PublishedTemplate { name, version, previous, warnings }))
 }
 
-/// Compares a saved version with what is sent now.
+/// Returns warnings from comparing a saved version with the template that is currently sent.
 async fn find_warnings(
     api: &Api,
     owner: &Owner,

@@ -1,4 +1,4 @@
-//! Endpoints that try a version out: as a preview, and as a test email.
+//! Endpoints to preview a template version and to send it as a test email.
 
 use axum::Json;
 use axum::extract::{Request, State};
@@ -37,7 +37,7 @@ use crate::state::{Api, SharedApi};
 
 const PREVIEW_MEMBERS: &[&str] = &["version", "files", "channel", "locale", "time_zone", "data", "brand"];
 const TEST_MEMBERS: &[&str] = &["to", "version", "files", "locale", "data", "brand"];
-/// The class of a test email whose template names none that is configured.
+/// The class used for a test email if its template specifies no class, or one that is not configured.
 const DEFAULT_TEST_CLASS: &str = "transactional";
 
 pub(super) fn routes() -> OpenApiRouter<SharedApi> {
@@ -45,7 +45,7 @@ pub(super) fn routes() -> OpenApiRouter<SharedApi> {
 }
 
 enum BrandChoice {
-    /// `None` for the default brand.
+    /// A stored brand, by id; `None` selects the default brand.
     Stored(Option<String>),
     Unsaved(Box<Brand>),
 }
@@ -87,7 +87,7 @@ fn read_options(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Previ
     PreviewOptions { locale, time_zone, data: data.and_then(|data| RawValue::from_string(data.to_owned()).ok()) }
 }
 
-/// Fills in the data from the version's sample for the locale that will be rendered.
+/// If the request has no data, uses the version's sample data for the locale that will be rendered.
 fn with_sample(options: PreviewOptions, draft: &Draft, name: &str) -> PreviewOptions {
     let sample = || {
         let locale = draft.catalog.freeze(name, options.locale.as_deref()).ok()?.locale;
@@ -190,7 +190,7 @@ pub async fn send_test(
     let PreviewOptions { locale, data, .. } = with_sample(options, &draft, &name);
     let policy = (api.deps.policy)();
     let class = draft.version.class.as_deref().filter(|class| policy.classes.contains_key(*class));
-    // The version is part of the request, so that a key cannot be reused for another draft.
+    // Include the version in the metadata, so that reusing an idempotency key for another draft is a conflict.
     let fields = json!({
         "class": class.unwrap_or(DEFAULT_TEST_CLASS), "template": name, "brand": brand, "channels": ["email"],
         "to": {"email": to, "locale": locale}, "metadata": {"test_of": draft.version.version},

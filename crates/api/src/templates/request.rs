@@ -1,4 +1,4 @@
-//! Parses template requests, and finds or compiles the version that a request means.
+//! Parses template requests, and finds or compiles the version that a request refers to.
 
 use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::request::Parts;
@@ -56,7 +56,8 @@ pub(super) fn read_files(object: &ObjectReader<'_, '_>, problems: &mut Problems)
     Some(files)
 }
 
-/// The `expected` member, in which null means that there was no version.
+/// The `expected` member: the version that the caller believes is current, for optimistic locking. `null` means that
+/// the caller expects no version to exist.
 pub(super) enum Expected {
     Anything,
     Version(Option<String>),

@@ -149,7 +149,8 @@ async fn read(
     let endpoint = require_endpoint(&api, &auth.caller, &id).await?;
     let failure =
         api.call_store("endpoint", api.services.webhook_endpoints.last_failure(&auth.caller.owner(), &id)).await?;
-    // The response body is restricted, because error pages may quote the URL and the request.
+    // Showing the receiver's response body requires the `send` permission, because error pages may quote the URL and
+    // the request.
     let may_see_response = auth.key.permissions.contains(&KeyPermission::Send);
     let last_failure = failure
         .map(|failure| LastFailure { response: failure.response.filter(|_| may_see_response), ..failure }.into());

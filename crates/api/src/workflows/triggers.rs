@@ -118,7 +118,8 @@ async fn accept(api: &Api, caller: &Caller, target: TriggerTarget<'_>, request: 
     into_response(outcome)
 }
 
-/// Redirects only a new trigger. A retry of one that was accepted before its tenant moved must stay a duplicate.
+/// Returns 421 if the tenant belongs to another region, unless the trigger is already stored here: a retry of a trigger
+/// that was accepted before its tenant moved must stay a duplicate.
 async fn check_region(api: &Api, caller: &Caller, id: TriggerId) -> Result<(), Problem> {
     let Some(home) = (api.deps.policy)().regions.tenant_home(&caller.tenant) else { return Ok(()) };
     let stored = api.call_store("get_trigger", api.deps.workflows.trigger_status(&caller.owner(), id)).await?;

@@ -54,7 +54,7 @@ async fn a_row_accepted_before_its_synonyms_were_known_is_a_duplicate() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let file = "id,email,Language,Time Zone\n1,mia@example.org,sv,Europe/Stockholm\n";
-    // This mapping ignores the column synonyms, so it builds the same request as a release that predates them.
+    // This mapping overrides the column synonyms, so the rows match those built by a release that had no synonyms.
     upload_bytes(&app, &format!("{path}/audience?map=Language=Language,TimeZone=Time+Zone"), CSV, file).await;
     assert_eq!(run_and_count_rows(&app, &path).await, json!([1, 0, 0]));
     upload(&app, &path, CSV, file).await;

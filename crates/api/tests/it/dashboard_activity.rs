@@ -46,7 +46,8 @@ async fn filters_combine_and_only_support_roles_search_for_people() {
     assert_eq!(page["data"][0]["recipient"], "a…");
     assert!(!page.to_string().contains("ann@") && !page.to_string().contains("Sale"), "{page}");
     for (provider, expected_count) in [(&page["data"][0]["deliveries"][0]["provider"], 2), (&json!("other"), 0)] {
-        // A delivery can fail over, so the tail searches although nothing has arrived.
+        // A delivery's provider can change through failover, so the live tail must search even though no new
+        // notification has arrived.
         let filters = json!({"class": "receipt", "provider": provider, "head": page["head"]});
         assert_eq!(ids(&viewer.post(ACTIVITY, filters).await["data"]).len(), expected_count, "{provider}");
     }

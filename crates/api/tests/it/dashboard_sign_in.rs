@@ -18,7 +18,7 @@ async fn sign_in_from(app: &TestApp, host: u8, password: &str) -> u16 {
         let request = app.anonymous_request(Method::POST, "/admin/login");
         let request = request.header("x-forwarded-for", &format!("198.51.100.1, 192.0.2.{host}"));
         let status = request.json(&json!({"name": "ada", "password": password})).send().await.status.as_u16();
-        // On a starved machine, hashing can outlast its timeout.
+        // On an overloaded machine, password hashing can time out.
         if status != 503 {
             return status;
         }

@@ -32,7 +32,8 @@ async fn publish(app: TestApp, name: &str, text: &str) -> (TestApp, String) {
     (app, saved["version"].as_str().unwrap().to_owned())
 }
 
-/// Asserts that there are `count` notifications, and that each froze `version` and the brand.
+/// Asserts that there are `count` notifications, and that each was pinned to template `version` and the brand when it
+/// was accepted.
 async fn assert_frozen(app: &TestApp, count: usize, version: &str) {
     let list = app.get("/v1/notifications").await.json();
     assert_eq!(list["data"].as_array().unwrap().len(), count, "{list}");

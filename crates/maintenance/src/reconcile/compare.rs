@@ -1,4 +1,5 @@
-//! Scans all owners' records, newest first, and matches each with its effects. Effects left unmatched have no intent.
+//! Scans all owners' records, newest first, and matches each with its effects. An effect (a message that a provider
+//! accepted) that is left unmatched has no known intent.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -99,7 +100,8 @@ impl Comparison {
                 progress(((owner_index as f64 + fraction) * 100.0) as usize / scope.owners.len());
             }
         }
-        // An effect's intent may have been accepted months earlier, as a scheduled send.
+        // Also scan older records: the intent behind an effect may have been accepted months earlier, as a scheduled
+        // send.
         for owner in &scope.owners {
             let mut request = IntentPageRequest {
                 owner: owner.clone(),

@@ -27,7 +27,7 @@ pub struct Effect {
     pub needs_key: bool,
 }
 
-/// Hashes of an address, enough to tell the copies of one email apart.
+/// Hashes of a full address and of its masked form, enough to tell the To, Cc and Bcc copies of one email apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddressDigest {
     full_hash: u64,
@@ -107,7 +107,7 @@ impl EffectIndex {
         let mut effects_by_send = vec![Vec::new(); sends.len()];
         for (send, effects_by_send) in sends.iter().zip(&mut effects_by_send) {
             for id in &send.provider_ids {
-                // A relay reuses its ids, so the key must match too.
+                // A relay reuses its queue ids, so the message key must match too.
                 let is_match = |candidate: &mut Effect| {
                     candidate.ids.contains(id) && candidate.key.is_none_or(|key| send.keys.contains(&key))
                 };
@@ -118,7 +118,8 @@ impl EffectIndex {
         for key in sends.iter().flat_map(|each_send| &each_send.keys) {
             for index in self.by_key.remove(key).unwrap_or_default() {
                 let Some(effect) = self.entries[index].take() else { continue };
-                // To, Cc and Bcc share one Message-ID, so choose the first of the most likely sends.
+                // To, Cc and Bcc copies share one Message-ID, so assign the effect to the most likely send, or the
+                // first if several are equally likely.
                 let likelihood = |send_index: &usize| {
                     let (send, matched_effects) = (&sends[*send_index], &effects_by_send[*send_index]);
                     let same_address = effect.address_digest.is_some()

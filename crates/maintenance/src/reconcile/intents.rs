@@ -76,7 +76,7 @@ impl Intent {
     pub fn from_record(record: &NotificationRecord, now: UnixMs, deduplicates: &dyn Fn(&str) -> bool) -> Self {
         let notification = &record.notification;
         let sends = record.deliveries.iter().flat_map(|delivery| {
-            // A timeline cannot describe more sends than this.
+            // Consider only the last 64 sends, because a timeline cannot describe more.
             (delivery.send.saturating_sub(63).max(1)..=delivery.send)
                 .map(move |send| SendSummary::from_delivery(notification, delivery, send, now, deduplicates))
         });
@@ -96,7 +96,8 @@ impl SendSummary {
         let is_email = delivery.channel == ChannelKind::Email;
         let mut keys = vec![delivery.id.send_key(send)];
         if is_email {
-            // In a rolling upgrade or after a rollback, an older node sends with version 1 whatever the record says.
+            // In a rolling upgrade or after a rollback, an older node uses version 1 of the Message-ID key, whichever
+            // version the record specifies.
             keys.extend([notification.message_key(send), notification.id.message_key_v1(send)]);
             keys.dedup();
         }
@@ -151,7 +152,8 @@ impl SendSummary {
             }
             let (outcome, duration) = match &entry.event {
                 TimelineEvent::Attempt { outcome, duration, .. } => (Some(*outcome), *duration),
-                // Its lease expiry was already counted as an unknown outcome.
+                // A late report from a worker that lost its lease. Only a success counts here, because the lease expiry
+                // was already counted as an unknown outcome.
                 TimelineEvent::StaleReport { outcome: OutcomeKind::Accepted, .. } => {
                     (Some(OutcomeKind::Accepted), Duration::ZERO)
                 }

@@ -76,7 +76,8 @@ pub struct Finding {
     pub kind: FindingKind,
     pub at: Timestamp,
     pub provider: String,
-    /// Tenant and environment, separated by a slash. This and the next two fields are set only if there is an intent.
+    /// Tenant and environment, separated by a slash. Like the next two fields, it is set only if the finding has a
+    /// matching notification.
     pub owner: Option<String>,
     pub notification: Option<NotificationId>,
     pub delivery: Option<DeliveryId>,
@@ -124,7 +125,7 @@ pub struct ReconcileReport {
     /// The notifications accepted in the time range, counted by state.
     #[serde(rename = "states")]
     pub counts_by_state: BTreeMap<StateName, u64>,
-    /// Number of sends compared. The next field counts how many of them were checked against a log.
+    /// Number of sends compared. `log_checked_send_count` is how many of them were checked against a log.
     #[serde(rename = "sends")]
     pub send_count: u64,
     #[serde(rename = "in_logs")]

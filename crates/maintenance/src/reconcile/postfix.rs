@@ -119,7 +119,8 @@ impl PostfixQueue {
         };
         for index in 0..self.entries.len() {
             let hops_from = |start| std::iter::successors(Some(start), |hop| next_hop(&self.entries, *hop));
-            // Queue ids are reused, so the hops may end in a cycle. Its latest entry then stands for the message.
+            // Queue ids are reused, so following the forwarding chain may lead into a cycle. The cycle's latest entry
+            // then represents the message.
             let mut visited = HashSet::new();
             let end_index = hops_from(index).take_while(|hop| visited.insert(*hop)).last().unwrap_or(index);
             let final_index =
@@ -169,7 +170,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns the effects of one message that each queue in `hops` forwards to the one paired with it.
+    /// Builds a log in which one message is forwarded along `hops`, each a pair of source and destination queue ids,
+    /// and returns its effects.
     fn effects_of(hops: impl IntoIterator<Item = (usize, usize)>) -> Vec<Effect> {
         let (mut queue, key) = (PostfixQueue::default(), derive_key(KeyKind::Delivery, &[b"message"]));
         for (id, next_id) in hops {

@@ -55,8 +55,8 @@ pub struct ReconcileStore {
 }
 
 impl ReconcileStore {
-    /// Returns what to compare. Everything is sent with an API key, revoked or not, or from a source, so those yield
-    /// all owners.
+    /// Returns what to compare. Every notification comes from an API key (revoked or not) or an event source, so
+    /// listing those finds all owners.
     pub async fn scope(&self) -> Result<ReconcileScope> {
         let (key_owners, policy, now) = (self.api_keys.list_owners().await?, (self.policy)(), self.clock.now());
         Ok(ReconcileScope {

@@ -95,7 +95,7 @@ fn validate_notification(
     let no_recipients = StoredRecipients::default();
     let uses_template = object.has("template");
     for problem in intake.validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, &request) {
-        // Values that rows supply are not known yet.
+        // Ignore errors in values that the rows will supply, since those are not known yet.
         let depends_on_row = problem.pointer.starts_with("/to")
             || (uses_template && ["/data", "/template"].iter().any(|prefix| problem.pointer.starts_with(prefix)));
         if !depends_on_row {

@@ -195,7 +195,8 @@ impl RowService {
         let (send_at, zone) = resolve_time(row);
         let arrival = Arrival { key: row.id.clone(), via: EntryPoint::Broadcast, traceparent: None };
         let request = content.build_request(row, send_at);
-        // A request may exceed the nesting limit only once it is assembled. Validation then rejects the row.
+        // Each part was valid JSON, but the assembled request may exceed the nesting limit. It then becomes `null`,
+        // which validation rejects.
         let node = parse(request.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null });
         let layout = broadcast.layout.as_ref();
         // If this is not the first upload, an earlier release without column synonyms may have accepted the same row.

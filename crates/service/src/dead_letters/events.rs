@@ -166,8 +166,8 @@ impl DeadLetterService {
         let payload = self.get_dead_event_payload(owner, dead_event.id).await?;
         let event = payload.map(|DeadEventPayload { attributes, body, enqueued_at, .. }| ReceivedMessage {
             position: dead_event.position.clone(),
-            // An event without any timestamp would never be rejected as too old to deduplicate, and its other routes
-            // would send again after their window.
+            // Fall back to the time it became a dead letter. An event without any timestamp would never be rejected as
+            // too old to deduplicate, so its other routes would send again after their deduplication window.
             enqueued_at: enqueued_at.or(Some(dead_event.dead_lettered_at)),
             attributes,
             body: body.into_bytes(),

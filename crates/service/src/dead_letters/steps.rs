@@ -186,7 +186,8 @@ impl DeadLetterService {
                     .into_iter()
                     .zip(group)
             {
-                // Another redrive took the dead letter while this one was evaluating it.
+                // A skipped dead letter that no longer exists was handled by another redrive while this one was
+                // evaluating it.
                 let is_gone = entry_counts.skipped > 0 && self.get(&owner, *id).await?.is_none();
                 counts.add(&if is_gone {
                     RedriveCounts { already_handled: 1, ..RedriveCounts::default() }

@@ -51,7 +51,8 @@ async fn search_and_merge(store: &dyn DeliveryStore, queries: Vec<SearchQuery>) 
     let mut records = Vec::new();
     for (query, mut page) in queries.into_iter().zip(pages) {
         if page.next_cursor != next_cursor {
-            // This page goes beyond the cursor. Leave out what the next page will return.
+            // This page extends past the merged cursor. Drop the records that the next page will return, so that none
+            // is listed twice.
             let next_page = store.search(SearchQuery { after: next_cursor, ..query }).await?;
             let next_page: HashSet<_> = next_page.records.iter().map(|record| record.notification.id).collect();
             page.records.retain(|record| !next_page.contains(&record.notification.id));

@@ -115,8 +115,8 @@ impl DigestService {
         for _ in 0..MAX_PARTS_PER_PASS {
             let scan = self.scan_slot(due_slot).await?;
             self.intake.deps.digests.leave_digest_slot(slot, scan.ids_to_remove).await?;
-            // A slot that filled up before its end time waits for the item that just joined; otherwise its digest would
-            // be split.
+            // A slot that filled up before its end time waits for items that have joined but are not stored yet;
+            // otherwise its digest would be split.
             let should_wait = scan.has_pending_accepts && self.intake.deps.clock.now() < slot.ends_at;
             if scan.items.is_empty() || should_wait {
                 return Ok(if scan.has_claimed_items || scan.has_pending_accepts {
@@ -183,7 +183,8 @@ impl DigestService {
                 if deliveries.live_store().is_none() {
                     return Ok::<_, StoreError>((id, None));
                 }
-                // An item that has ended may have moved. If it cannot be read, it counts as one that never arrived.
+                // An item that has ended may have moved to the history store. If it cannot be read there, treat it as
+                // never accepted.
                 let moved_record = deliveries.read_by_delivery(&due_slot.owner, id).await.unwrap_or_default();
                 let has_ended = |record: &NotificationRecord| record.deliveries.iter().all(Delivery::has_ended);
                 return Ok((id, moved_record.filter(has_ended).map(|record| (record, None))));
@@ -252,7 +253,8 @@ impl DigestService {
             }
             // Another worker stored the digest first, so its member list applies.
             Some(AcceptResult::Duplicate(record)) => Ok(record.notification.digest_items.into_iter().collect()),
-            // The digest may have moved to a history store that did not answer in time.
+            // The digest already exists, but only its tombstone was returned: the record may have moved to a history
+            // store that did not answer in time.
             Some(AcceptResult::Tombstoned(_)) => {
                 let owner = Owner::from_notification(&notification);
                 Ok(self.load_digest_members(&owner, notification.id).await?.unwrap_or_default())
@@ -467,7 +469,8 @@ fn digest_inputs(newest: &DigestItem, items: &[DigestItem]) -> Option<(RenderInp
     let (name, _) = to.slots(delivery.channel).into_iter().find(|(name, _)| *name == delivery.slot)?;
     merged_inputs.to = Destinations { cc: Vec::new(), bcc: Vec::new(), devices: device.into_iter().collect(), ..to };
     let mut slots = merged_inputs.to.slots(delivery.channel).into_iter();
-    // A device given in the request is numbered by its position there, so its slot name may have changed.
+    // An address slot for a device given in the request is named after its position in the list, so that name may
+    // differ now that only one device is left.
     let (name, address) = slots.find(|(slot_name, _)| *slot_name == name || slot_name.starts_with("device/"))?;
     Some((merged_inputs, AddressSlot { channel: delivery.channel, name, address }))
 }

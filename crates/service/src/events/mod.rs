@@ -102,7 +102,7 @@ impl EventOutcome {
 /// What an event would create if it were accepted now.
 #[derive(Default)]
 pub(super) struct EventPreview {
-    /// Each with the event's own time.
+    /// The notifications, each with the event's own timestamp.
     pub notifications: Vec<(NewNotification, Option<UnixMs>)>,
     pub has_trigger: bool,
     /// Whether the event is older than the expiry of a triggered workflow's class.
@@ -246,7 +246,7 @@ impl EventService {
         rules: &SourceRules,
         routed_event: &RoutedEvent,
     ) -> Result<Candidate> {
-        // This text is part of an event that was just parsed, and is nested no deeper.
+        // Parsing cannot fail: this text is part of an event that was just parsed, and is nested no deeper.
         let fingerprint_of = |json_text: &str| match json::parse(json_text.as_bytes()) {
             Ok(node) => Ok(fingerprint(self.intake.secret(), &node, None)),
             Err(_) => Err(StoreError::Corrupt("invalid event JSON".into())),

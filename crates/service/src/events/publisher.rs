@@ -49,9 +49,9 @@ enum StoredEvent {
 #[derive(Default)]
 struct Batch {
     events: Vec<OutboundEvent>,
-    /// One for each of `events`.
+    /// For each of `events`, where it is stored until it is published.
     pending: Vec<StoredEvent>,
-    /// What needs no publishing, or no more.
+    /// Stored events that can be removed, because they are already published or need not be.
     finished: Vec<StoredEvent>,
     lag: u64,
     lost_count: u64,
@@ -88,7 +88,7 @@ impl Publisher {
         for kind in &self.kinds {
             self.read_journal(*kind, is_retry, &mut batch).await?;
         }
-        // Reading these needs every shard, and must not hold up the other events.
+        // Reading workflow run events needs every shard, so a failure here must not hold up the other events.
         let run_events_result = self.read_run_events(&mut batch).await;
         let Batch { events, pending, mut finished, lag, lost_count } = batch;
         self.emit(FlowEvent::Stats(BrokerStats { lag: Some(lag), warning: None }));
@@ -120,7 +120,8 @@ impl Publisher {
         let Some(name) = kind.journal_name(&self.sink_name) else { return Ok(()) };
         let JournalBatch { entries: mut changes, lag } = self.journal.fetch_changes(&name, &self.node).await?;
         batch.lag += lag;
-        // If not all changes get through, rotate them so that it is not always the same ones that do.
+        // After a failure, or if there are too many changes for one batch, start at a varying offset so that no change
+        // is starved.
         if is_retry || changes.len() > MAX_PUBLISH_BATCH {
             let offset = self.clock.monotonic().subsec_micros() as usize % changes.len().max(1);
             changes.rotate_left(offset);

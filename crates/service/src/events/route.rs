@@ -188,7 +188,7 @@ impl StructuredEvent<'_> {
     fn evaluate_ids(&self, expression: &str) -> Result<Vec<Json>, String> {
         let is_pointer = expression.starts_with('/') && !expression.contains('{');
         match is_pointer.then(|| resolve_pointer(&self.node, expression)).flatten().map(|node| &node.value) {
-            // What is not an id becomes `null`, which the trigger reports by its index.
+            // An item that is not an id becomes `null`, which trigger validation reports with its index.
             Some(Value::List(items)) => Ok(items.iter().map(|item| json!(text_at(item, ""))).collect()),
             _ => Ok(self.evaluate(expression)?.into_iter().map(Json::from).collect()),
         }

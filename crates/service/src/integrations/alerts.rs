@@ -126,7 +126,7 @@ impl AlertGroup {
             traceparent: None,
             request_fields,
             content: content_for_all_channels(&title, &text, if firing_count > 0 { "failure" } else { "success" }),
-            // The key alone identifies the message.
+            // The idempotency key alone identifies the message, so the fingerprint is empty.
             fingerprint_json: "{}".into(),
             rejection_reason: None,
             to: target.entries.iter().filter(is_selected).map(|entry| entry.destination.clone().into()).collect(),

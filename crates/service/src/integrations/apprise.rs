@@ -91,7 +91,8 @@ impl AppriseRequest {
         let invalid_value_error = || field_problem("", "must be a JSON object with valid strings and numbers");
         match value.kind() {
             JsonKind::Text => self.add_value(name, value.text().ok_or_else(invalid_value_error)?.into_owned()),
-            // No email may have this many files, and other channels do not use them.
+            // Ignore files beyond the limit: an email with that many is rejected anyway, and other channels do not use
+            // them.
             JsonKind::Object if name.starts_with("attach") && self.files.len() < MAX_VALUES => {
                 let is_used = |key: &str| ["base64", "filename", "mimetype"].contains(&key);
                 let used_members = value.members().filter(|(key, _)| is_used(key));
@@ -219,7 +220,8 @@ impl AppriseRequest {
             }
             content
         };
-        // Stored fingerprints cover the HTML with its tags stripped, whatever text is sent.
+        // Compute the fingerprint from the HTML with its tags stripped, to match stored fingerprints, even if a better
+        // text version is sent.
         let stripped_text = if format == "html" { html_to_text(body) } else { body.to_owned() };
         let mut content = build_content(&stripped_text);
         content.insert("attachments".into(), Value::Array(files));

@@ -23,7 +23,8 @@ pub(super) fn is_within_limits(raw: &[u8]) -> bool {
 fn charge_message(raw: &[u8], remaining_depth: usize, remaining_bytes: &mut usize) -> Option<()> {
     let (mut rest, mut boundaries, mut digest_boundaries) = (raw, Vec::new(), Vec::new());
     while !rest.is_empty() {
-        // Except for a message's own header, this starts with the part's delimiter.
+        // Split off the next header block. Except for the message's own header, it starts with the part's delimiter
+        // line.
         let (header, after_header) = rest.split_at(header_len(rest));
         *remaining_bytes = remaining_bytes.checked_sub(header.len())?;
         add_declared_boundaries(header, &mut boundaries);
@@ -75,8 +76,8 @@ fn header_len(part: &[u8]) -> usize {
     len
 }
 
-/// Adds the beginning of each boundary that a header declares, as far as it is written plainly. An empty one matches
-/// every `--`.
+/// Adds each boundary that a header declares, or the prefix of it that can be read without decoding. An empty prefix
+/// matches every `--`.
 fn add_declared_boundaries<'a>(header: &'a [u8], boundaries: &mut Vec<&'a [u8]>) {
     const NAME: &[u8] = b"boundary";
     for (position, window) in header.windows(NAME.len()).enumerate() {

@@ -28,8 +28,8 @@ use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::{address, json};
 
-/// Maximum length of an SMS, in characters: two segments. The limits below are Discord's limit for chat, what fits in a
-/// push in any script, and the length of a subject line.
+/// Maximum length of an SMS, in characters: two segments. `MAX_CHAT_CHARS` follows Discord's limit, `MAX_PUSH_CHARS` is
+/// what fits in a push in any writing system, and `MAX_TITLE_CHARS` is the length of a subject line.
 const MAX_SMS_CHARS: usize = 300;
 const MAX_CHAT_CHARS: usize = 1_900;
 const MAX_PUSH_CHARS: usize = 600;

@@ -199,8 +199,8 @@ impl OtpService {
         let (response, obsolete_ids) = self.intake.deps.vault.update(document_key.into(), check).await?;
         if let CodeCheckResponse::First(check_result) = response {
             self.intake.deps.telemetry.record(&TelemetryEvent::CodeChecked { reason: check_result.verdict });
-            // A login must not wait long for this, or fail because of it. At worst, a code that is no longer valid is
-            // sent.
+            // Cancelling obsolete codes is best effort: a login must not wait long for it or fail because of it. At
+            // worst, a code that is no longer valid is sent.
             tokio::select! {
                 biased;
                 _ = self.cancel_obsolete_codes(caller, obsolete_ids, check_result.verdict) => {}

@@ -63,7 +63,7 @@ impl CodeRequest {
         let mut data = serialize_members(data_members());
         // The purpose goes into the metadata because support staff need it to look up the tries and the lock.
         let [recipient, purpose] = [&scope.recipient, &scope.purpose].map(|text| Json::from(text.as_str()));
-        // Not reserved like the code: callers may already pass their own `purpose` to their templates.
+        // Unlike the code, `purpose` is not a reserved variable: callers may already pass their own to their templates.
         if !has_own_purpose {
             data += &format!(r#","purpose":{purpose}"#);
         }

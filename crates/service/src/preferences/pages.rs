@@ -291,7 +291,8 @@ impl PreferencePageService {
         submitted_choices.retain(|(category, group, on)| {
             let shown_choice = choices.categories.iter().find(|choice| choice.category == *category);
             let status = shown_choice.and_then(|choice| choice.by_channel.get(group));
-            // A category that is off only through an unsubscribe from everything must still be stored explicitly.
+            // If a category is off only because the address unsubscribed from everything, its choice must still be
+            // stored explicitly.
             let is_explicit = !(unsubscribed_from_all && address_group == Some(*group));
             !(is_explicit && status == Some(&if *on { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
         });

@@ -62,8 +62,8 @@ impl ErasureReport {
     }
 }
 
-/// The stages in order: first whatever would create more notifications, last whatever an in-flight call could still
-/// write to.
+/// The stages of an erasure, in order. Data that could create more notifications is erased first, and data that an
+/// in-flight provider call could still write to is erased last.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum ErasureStage {
     #[default]

@@ -1,6 +1,6 @@
-//! Applies receipts for an email after it was accepted. Only the signed mark that Belfry put in the email identifies
-//! the delivery and the address. An address in a report merely selects among the report's entries, and is never the one
-//! that gets suppressed.
+//! Applies receipts for an email after it was accepted. Only the signed `X-Belfry-Mark` header that Belfry put in the
+//! email identifies the delivery and the address. An address in a report merely selects among the report's entries, and
+//! is never the one that gets suppressed.
 
 use std::time::Duration;
 
@@ -94,7 +94,8 @@ impl ReceiptService {
             send: mark.send,
             report: DeliveryReport { provider_ref: provider_ref.clone(), status, reason },
         };
-        // An "accepted" report adds information only if the provider call's response is outstanding or was lost.
+        // A receipt implies that the provider accepted the email. Record that only if the provider call's response is
+        // outstanding or was lost.
         let has_response =
             !delivery.maybe_sent && matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced);
         let accepted_event = (!has_response).then(|| report_event(ReportStatus::Accepted, Reason::new(ReasonCode::Ok)));
@@ -189,14 +190,16 @@ impl ReceiptService {
         let is_own_address = |entry: &&RecipientStatus| {
             let hash =
                 entry.recipient.as_ref().map(|recipient| address::hash(&self.secret, ChannelKind::Email, &recipient.0));
-            // The complainant's address is omitted or falsified to protect them.
+            // A complaint matches whatever its address, because reports omit or falsify the complainant's address to
+            // protect them.
             entry.status == MailStatus::Complained || hash.is_none_or(|hash| hash == delivery.address_hash)
         };
         if let Some(own_status) = receipt.statuses.iter().find(is_own_address) {
             return Some(own_status.status.clone());
         }
         match &receipt.statuses.first().filter(|_| receipt.is_returned_mail)?.status {
-            // The original address may well exist, and may forward to other addresses too.
+            // The bounce is about a forwarding target, so do not report the original address as nonexistent: it may
+            // well exist, and may forward to other addresses too.
             MailStatus::Bounced(reason) | MailStatus::DomainNotFound(reason)
                 if reason.code == ReasonCode::NoSuchRecipient =>
             {

@@ -176,7 +176,8 @@ impl OptOutService {
         }
     }
 
-    /// Indexes an earlier release's records ahead of time, so that a STOP need not wait for that.
+    /// Adds the records that an earlier release stored to the phone number index in advance, so that a STOP need not
+    /// wait for that.
     async fn update_phone_index(&self) -> Result<()> {
         let policy = (self.receipts.policy)();
         if policy.channel_providers(ChannelKind::Sms).all(|route| route.provider == OUTBOX_PROVIDER) {
@@ -218,8 +219,9 @@ impl OptOutService {
         }
     }
 
-    /// Suppresses the number only for the owners that have messaged it: the others must not learn of the STOP, and find
-    /// out through the provider's rejection. One owner's failure does not stop the others' writes.
+    /// Suppresses the number only for the owners that have messaged it. Other owners must not learn of the STOP; they
+    /// find out only if they send to the number and the provider rejects it. One owner's failure does not stop the
+    /// others' writes.
     async fn apply_stop(&self, address_hash: &str, senders: &[String]) -> Result<()> {
         if senders.is_empty() {
             return Ok(());
@@ -228,7 +230,8 @@ impl OptOutService {
         let (latest_deliveries, mut result) =
             match (deliveries.latest_sms_to(address_hash).await, deliveries.live_store()) {
                 (Ok(latest_deliveries), _) => (latest_deliveries, Ok(())),
-                // Owners with a recent message do not wait for the history store. The error causes a retry.
+                // The lookup failed, perhaps in the history store. Apply the STOP now for the owners found in the live
+                // store, and return the error so that the rest is retried.
                 (Err(error), Some(live_store)) => (live_store.latest_sms_to(address_hash).await?, Err(error)),
                 (Err(error), None) => return Err(error),
             };

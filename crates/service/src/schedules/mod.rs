@@ -216,8 +216,8 @@ impl ScheduleService {
             (Some(false) | None, existing) => existing,
         };
         let has_same_times = previous.is_some_and(|previous| previous.cron == cron && previous.time_zone == *time_zone);
-        // A due run survives a change to the notification. A future run is recomputed, since one that is too far ahead
-        // comes from a clock that was wrong.
+        // Keep a run that is already due if the times have not changed. Always recompute a future run, since a wrong
+        // clock may have set it too far ahead.
         let due_run = previous
             .and_then(|previous| previous.next_slot)
             .filter(|next_run_at| has_same_times && *next_run_at <= now);

@@ -135,7 +135,7 @@ impl WebhookEndpointService {
             via: EntryPoint::Http,
             traceparent: None,
         };
-        // Sent without a brand, so that a withdrawn sender cannot suppress the warning.
+        // Sent without a brand, so that the warning still goes out if the brand's sender is no longer allowed.
         let candidate = self.intake.prepare(
             RequestContext {
                 caller: &caller,

@@ -22,11 +22,12 @@ use crate::store::{EmbeddedStore, SqliteExecutor};
 use crate::writer::AckMode::{Committed, OnDisk};
 use crate::{schema, sql};
 
-/// The `meta` key of the highest notification key that must not be used again. A key is the record's search position,
+/// The `meta` key of the highest notification `seq` that must not be reused. A `seq` is the record's search position,
 /// which it keeps in the history store. [`sql::ADD_NOTIFICATION`] reads it.
 const SEQ_FLOOR_KEY: &str = "seq_floor";
 
-/// Higher positions come from another kind of live store, and would leave too few keys for deliveries.
+/// The highest search position that can be used as a notification's `seq`. Higher ones come from another kind of live
+/// store, and would leave too little of the key range for deliveries.
 const MAX_POSITION: u64 = (i64::MAX / schema::DELIVERY_SLOTS / 2).cast_unsigned();
 
 #[async_trait]
@@ -38,7 +39,8 @@ impl<S: SqliteExecutor> LiveRecordStore for EmbeddedStore<S> {
         }
         // Parse the records on a reader, because all writes wait for the writer.
         let records = self.executor.read(move |reads, _| reads.export(&seqs)).await?;
-        // The history store must never get a revision that a power cut takes back.
+        // Wait for the disk first, so that the history store never gets a revision that a power failure could undo
+        // here.
         self.wait_until_durable().await?;
         Ok(MovableBatch { records, has_more })
     }

@@ -1,5 +1,6 @@
-//! Finds the records that are ready to move. Once a mover has asked, every write that finishes a delivery queues its
-//! record. A scan in key order, which restarts with each session, adds the records that finished in any other way.
+//! Finds the records that are ready to move to the history store. After the first request for such records, every write
+//! that finishes a delivery queues its record. A scan in key order, which restarts each time the database is opened,
+//! adds the records that finished in any other way.
 
 use belfry_core::ports::history::MovableRequest;
 use belfry_domain::delivery::StateName;
@@ -57,7 +58,7 @@ impl SqliteCore {
                 return Ok((leased, true));
             }
             if self.reads().finished_revision(seq)?.is_none() {
-                // A later write queues an unfinished record again.
+                // The record is no longer finished, so dequeue it. The write that finishes it will queue it again.
                 self.conn.prepare_cached(sql::UNQUEUE_MOVE)?.execute([seq])?;
                 continue;
             }
@@ -96,7 +97,7 @@ impl SqliteCore {
         }
         if let Some((last_seq, ..)) = rows.last() {
             self.put_meta_int(SCAN_SEQ_KEY, *last_seq)?;
-            // The scan would miss a new record with a key that it has passed.
+            // Prevent reuse of the keys scanned so far: the scan would miss a new record that got one of them.
             self.raise_seq_floor(*last_seq)?;
         }
         Ok(rows.len() == usize::from(SCAN_CHUNK))

@@ -38,8 +38,8 @@ impl SqliteCore {
         Ok(true)
     }
 
-    /// Returns the notification's key. That is its old position, unless the database has been replaced with a backup
-    /// or another store's since, and another record has that key.
+    /// Inserts the notification's row and returns its key. That is its old search position, unless another record now
+    /// has that key because the database was replaced with a backup or with another store's data.
     fn restore_notification(&mut self, request: &RestoreRequest) -> Result<i64> {
         let WholeRecord { position, record, .. } = &request.whole;
         let notification = &record.notification;

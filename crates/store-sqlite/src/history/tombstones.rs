@@ -1,4 +1,5 @@
-//! A moved tombstone is an ordinary one with a row in `moved_revisions`, which a trigger deletes with it.
+//! Tombstones of records that have moved to the history store. Each is an ordinary tombstone plus a row in
+//! `moved_revisions`, which a trigger deletes together with the tombstone.
 
 use belfry_core::ports::history::{LiveState, MovedTombstone, RebuiltTombstone};
 use belfry_domain::notification::Tombstone;
@@ -23,7 +24,8 @@ impl SqliteCore {
         if self.reads().finished_revision(seq)? != Some(moved.revision) {
             return Ok(false);
         }
-        // The moved content still refers to its template. Rounded up, so that the template's row is rarely rewritten.
+        // Retain the template, because the moved content still refers to it. The time is rounded up to a whole day, so
+        // that the template's row is rarely rewritten.
         let needed_until = (moved.tombstone.dedup_until.0 / DAY_MS + 1).saturating_mul(DAY_MS);
         self.conn.prepare_cached(sql::KEEP_TEMPLATE_OF)?.execute([seq, needed_until])?;
         self.delete_record(seq)?;
@@ -77,7 +79,7 @@ impl SqliteCore {
     }
 
     fn put_tombstone(&self, tombstone: &Tombstone, moved_revision: Option<u64>) -> Result<()> {
-        // Replacing a row does not run the trigger.
+        // Delete explicitly: replacing the row would not run the trigger that clears `moved_revisions`.
         self.delete_tombstone(tombstone.id)?;
         let (id, fingerprint) = (notification_key(&tombstone.id), FingerprintColumn(tombstone.fingerprint.clone()));
         let row = params![id, fingerprint, tombstone.state.name(), tombstone.dedup_until.0];

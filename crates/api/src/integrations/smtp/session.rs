@@ -46,7 +46,7 @@ struct Session {
     /// The API key. It is authenticated again for each email, so that a revoked key does not keep working on pooled
     /// connections.
     api_key: Option<SecretString>,
-    /// Whose share of the body budget the emails use.
+    /// The sender against whose share of the body memory budget this connection's emails are counted.
     sender: BodySender,
     failed_login_count: u8,
     command_count: usize,

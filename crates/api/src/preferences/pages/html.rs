@@ -39,7 +39,7 @@ footer{margin-top:1.75rem;color:var(--quiet);font-size:.85rem;white-space:pre-li
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Whose page it is. All text is plain text.
+/// The branding of a page: sender name, logo, colour and footer. All values are plain text, not HTML.
 #[derive(Clone, Copy, Default)]
 pub struct PageLook<'a> {
     sender: Option<&'a str>,

@@ -119,8 +119,8 @@ pub fn localized_title(
     fallback.cloned().unwrap_or_else(|| class_name.replace(['_', '-'], " "))
 }
 
-/// Returns a class's display title for an `Accept-Language` header. The first language listed may be one that only the
-/// titles have, and the pages lack.
+/// Returns a class's display title for an `Accept-Language` header. The header's first language is tried first, even if
+/// the pages themselves are not translated into it.
 #[must_use]
 pub fn negotiated_title(titles: &BTreeMap<String, String>, class_name: &str, accept_language: &str) -> String {
     let first_tag = accept_language.split([',', ';']).next().map(str::trim).filter(|tag| is_language_tag(tag));

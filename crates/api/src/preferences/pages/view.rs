@@ -61,7 +61,8 @@ impl<'a> RecipientPage<'a> {
             PageKind::Link => (token.to_owned(), format!("{token}/preferences")),
             PageKind::Preferences => (format!("../{token}"), "preferences".to_owned()),
         };
-        // Unsubscribing must not depend on the brand, so the page is plain if that cannot be read.
+        // Unsubscribing must not depend on the brand, so the page is shown without branding if the brand cannot be
+        // read.
         let (owner, brand_id) = (link.owner(), link.brand.as_deref().unwrap_or(DEFAULT_BRAND));
         let brand = api.call_store_raw("brand", api.deps.intake.brands().get(&owner, brand_id)).await.ok().flatten();
         Ok(Self { api, link, translations, brand, link_href, preferences_href })

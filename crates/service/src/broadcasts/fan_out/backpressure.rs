@@ -21,8 +21,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// The rows allowed between two samples are spread over this many steps.
 const STEPS_PER_SAMPLE: u32 = 50;
 const STEP_INTERVAL: Duration = SAMPLE_INTERVAL.checked_div(STEPS_PER_SAMPLE).expect("there is at least one step");
-/// Rows allowed between two samples beyond the number sent, since the due deliveries may be blocked by something that
-/// does not affect this broadcast.
+/// Number of rows allowed between two samples in addition to the number of deliveries sent. Without it, a backlog that
+/// is blocked by something unrelated would stall this broadcast.
 const EXTRA_ROWS: u64 = 100;
 
 /// The backlog of one lane.

@@ -100,7 +100,8 @@ impl ColumnProfile {
             (self.garbled_cells, GARBLED_TEXT_WARNING),
             (self.rounded_numbers, ROUNDED_NUMBER_WARNING),
         ];
-        // A workbook's numbers have a decimal point, whatever its text cells have.
+        // A workbook's numeric cells always use a decimal point, so a decimal comma is inferred only for delimited
+        // text.
         let inferred_mark =
             self.decimal_mark.convention().filter(|mark| separator.is_some() || *mark == DecimalMark::Point);
         let decimal_mark = options.decimal_mark.or(inferred_mark).unwrap_or_else(|| {

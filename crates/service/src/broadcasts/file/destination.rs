@@ -51,7 +51,7 @@ pub(super) struct RowBuilder {
     country: Option<Country>,
     shared_id_detector: SharedIdDetector,
     pub warnings: Warnings,
-    /// Kept apart, so that other warnings cannot crowd them out.
+    /// Stored separately, so that opt-out warnings are not dropped when the limit on other warnings is reached.
     pub opt_out_warnings: Warnings,
 }
 
@@ -87,8 +87,9 @@ impl RowBuilder {
         let identity = addresses
             .find_map(|(cell, member)| Some((cell.field, member.as_ref().ok()?.normalized_address.as_deref()?)));
         if let Some((cell, Err(detail))) = preferred_address {
-            // Without its recipient, a row would bypass that person's preferences. And an id derived from another
-            // address would change once the cell is corrected, so that the row would be sent again.
+            // Reject the row if it depends on the invalid cell. Without its recipient id, it would bypass that person's
+            // preferences. If its id were derived from another address instead, the id would change once the cell is
+            // corrected, and the row would be sent again.
             if cell.field == "recipient" || cells.id.is_none() || (identity.is_none() && !cells.has_devices) {
                 return Err(row_problem(cell.column, detail));
             }

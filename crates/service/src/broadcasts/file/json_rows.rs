@@ -66,7 +66,7 @@ impl JsonRows {
         let row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or_default()));
         let (id, to) = builder.build(&row_cells(header, &row))?;
         if !self.opt_out_columns.is_empty() {
-            // `row` has no text for `true` and `false`.
+            // `row` has empty cells for JSON booleans, so build a second row that has `true` and `false` as text.
             let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
             warn_of_opt_outs(header, &self.opt_out_columns, &raw_row, &mut builder.opt_out_warnings);
         }
@@ -138,7 +138,7 @@ fn add_to_members<'n>(members: Members<'n, '_>, cells: &mut RowCells<'n>) -> Res
             cells.fields.push(FieldCell { field: name, column: name, text });
             continue;
         }
-        // Anything else is valid only as a list of devices.
+        // Any other JSON value is valid only if it is a list of devices.
         let single_member_json = format!("{{\"{}\":{}}}", JsonEscaped(name), value.raw);
         let mut problems = Problems::default();
         let parsed_recipient = read_to(parse(single_member_json.as_bytes()).ok().as_ref(), &mut problems);

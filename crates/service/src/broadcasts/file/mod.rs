@@ -29,8 +29,8 @@ pub use warnings::AudienceWarning;
 /// Maximum length of a row, in bytes.
 pub const MAX_ROW_BYTES: usize = 32 * 1024;
 
-/// The columns that identify a row and its recipient. Synonyms of `id` name the row itself: a customer number may be
-/// shared by several contacts, who would then be taken for duplicates.
+/// The columns that identify a row and its recipient. The synonyms of `id` are limited to names that identify a single
+/// row. A customer number is not one: several contacts may share it, and would be treated as duplicates.
 pub static SCHEMA: Schema = Schema {
     fields: &[
         Field { name: "id", synonyms: &["recordid", "contactid", "subscriberid", "rowid"], marks_header: true },

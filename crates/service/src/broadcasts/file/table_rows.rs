@@ -84,7 +84,7 @@ pub(super) fn row_cells<'a>(header: &'a Header, row: &'a Row) -> RowCells<'a> {
         let field = if is_phone { "phone" } else { field };
         let name = if column.has_exact_field_name() || header.is_bare_list { field } else { column.name.as_str() };
         match field {
-            // Exports leave their own id column empty for some contacts.
+            // Contact exports leave their own id column empty for some contacts. Derive an id for those rows.
             "id" if text.is_empty() && !column.has_exact_field_name() => {}
             "id" => cells.id = Some((name, text)),
             _ => cells.fields.push(FieldCell { field, column: name, text }),

@@ -100,7 +100,7 @@ fn a_row_without_an_id_is_identified_by_its_address() {
     let id_with =
         |ids: RowIdDeriver, file: &str| read_file_with(Options::default(), ids, file).unwrap().0.remove(0).unwrap().id;
     let id = id_with(row_ids(1, "sale", &[]), "email,phone\nmia@example.org,+46701234567\n");
-    // A change to this value would send a file that is uploaded again a second time.
+    // If this value changed, re-uploading a file would send its rows a second time.
     let broadcast = BroadcastId::from_idempotency_key("acme", "live", "", "sale").to_string();
     let parts = ["audience row", broadcast.as_str(), "email", "mia@example.org"].map(str::as_bytes);
     assert_eq!(id, belfry_domain::hex(&Secret::new(&[1; 32]).hash(&parts)[..16]));

@@ -22,7 +22,8 @@ pub(super) struct EmailContent {
     /// `subject`, `text`, `html`, `attachments` and `alternatives`.
     pub fields: Map<String, Value>,
     pub fingerprint_json: String,
-    /// Set if the email has a fingerprint, and so may be a duplicate, but cannot be sent.
+    /// Why the email cannot be sent. The error is deferred because the email may be a duplicate of a stored one, which
+    /// its fingerprint will show.
     pub rejection: Option<&'static str>,
 }
 

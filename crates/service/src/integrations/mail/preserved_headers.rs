@@ -38,7 +38,7 @@ pub(super) fn collect(message: &Message<'_>, rules: &SmtpRules) -> Map<String, V
         } else {
             headers.insert(name.to_owned(), value.into());
         }
-        // One header over a limit is enough for validation to report the excess.
+        // Stop at the first header over a limit; that is enough for validation to reject the email.
         if headers.len() > MAX_HEADERS || raw_headers.len() > MAX_RAW_HEADERS {
             break;
         }
