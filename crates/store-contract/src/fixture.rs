@@ -190,7 +190,8 @@ pub fn query_all(owner: Owner) -> SearchQuery {
     SearchQuery::for_owner(owner)
 }
 
-/// Wrappers of the store operations. With a history store, each write is followed by a move.
+/// Wrappers of the store operations. If the harness has a history store, finished records are moved to it after each
+/// write.
 impl Harness {
     pub async fn accept(&self, intent: NewNotification) -> AcceptResult {
         let mut results = self.accept_batch(vec![intent]).await;
@@ -243,7 +244,7 @@ impl Harness {
         single_result(self.settle_batch(vec![SettleRequest::new(next.clone(), claim.token)]).await)
     }
 
-    /// Settles without moving the record afterwards.
+    /// Settles a claim without then moving the record to the history store.
     pub async fn settle_in_place(&self, claim: &Claim, next: &Delivery) -> WriteResult {
         single_result(self.records().settle(vec![SettleRequest::new(next.clone(), claim.token)]).await.unwrap())
     }

@@ -70,7 +70,7 @@ impl Clock for ManualClock {
     }
 }
 
-/// The traits that a history store adds to.
+/// The store traits whose results include records that have moved to a history store.
 pub trait RecordStores: DeliveryStore + RetentionStore + SupportStore + JournalStore {}
 
 impl<S: DeliveryStore + RetentionStore + SupportStore + JournalStore> RecordStores for S {}

@@ -27,7 +27,7 @@ pub fn restore_request(whole: &WholeRecord) -> RestoreRequest {
 }
 
 impl Harness {
-    /// Takes every record that has been unchanged for `move_after_ms`, lowest position first.
+    /// Leases every finished record that has been unchanged for `move_after_ms`, lowest search position first.
     pub async fn take_all_movable(&self, move_after_ms: i64) -> Vec<WholeRecord> {
         let [move_after, lease] = [move_after_ms, MOVE_LEASE_MS].map(|ms| Duration::from_millis(ms.cast_unsigned()));
         let request = MovableRequest { now: self.now(), move_after, lease, limit: 100 };
@@ -45,7 +45,8 @@ impl Harness {
     /// Moves every finished record, and returns them lowest position first.
     pub async fn move_all_finished(&self) -> Vec<WholeRecord> {
         let mut moved_records: Vec<WholeRecord> = Vec::new();
-        // A store may look only so far past records that are taken and not yet replaced.
+        // Repeat, because a store may limit how far it scans past records that are leased but not yet replaced with
+        // tombstones.
         loop {
             let records = self.take_all_movable(0).await;
             if records.is_empty() {

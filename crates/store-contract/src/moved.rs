@@ -21,7 +21,7 @@ use crate::harness::{AllStores, BackendAccess, Harness, ManualClock, RecordStore
 /// The retention of records that move, unless a test calls [`Harness::with_retention`].
 pub const RECORD_RETENTION: Duration = Duration::from_secs(5 * 86_400);
 
-/// Follows the harness's clock, and never ends a sleep, so that no call times out.
+/// A clock that shows the harness's time but whose sleeps never end, so that no call times out.
 struct NoTimeouts(Arc<ManualClock>);
 
 #[async_trait]
@@ -51,7 +51,7 @@ pub enum Archive {
     Off,
 }
 
-/// What can still be read of a notification, in the order in which it expires.
+/// How much of a notification can still be read. The variants are in the order in which the data expires.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Remains {
     Content,
@@ -66,7 +66,7 @@ pub struct HistoryParts {
     pub mover: Mover,
     archive: ArchiveView,
     live: Arc<dyn LiveStore>,
-    /// Every notification that was created, as the last purge left it.
+    /// Every notification that was created, with what remained of it after the last purge.
     notifications: Mutex<BTreeMap<NotificationId, (Owner, Remains)>>,
 }
 
@@ -83,7 +83,8 @@ impl Harness {
         harness
     }
 
-    /// Tells a history store, if there is one, what a live store learns from each purge.
+    /// Sets the retention and archive mode of the history store, if there is one. A live store needs no such call,
+    /// because each purge request includes them.
     #[must_use]
     pub fn with_retention(mut self, retention: Duration, archive: Archive) -> Self {
         if let Some(old) = self.history_parts() {

@@ -160,7 +160,7 @@ pub const fn workflow_key(partition: u8, number: u16) -> Key {
     Key::from_bytes([0, partition, 0, 0, 0, 0, 0, 0, 0, 0, high, low])
 }
 
-/// A workflow record's body, whose stamp differs by version. Version 0 stands for no record.
+/// Builds a workflow record's body. Each version has a different version stamp, and version 0 stands for no record.
 pub fn workflow_body(version: u8) -> Vec<u8> {
     vec![version; if version == 0 { 0 } else { 40 }]
 }

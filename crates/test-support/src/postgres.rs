@@ -59,8 +59,8 @@ fn run(command: &mut Command) {
     assert!(output.status.success(), "{command:?} failed: {output:?}");
 }
 
-/// Creates the folder `data` for a new server. The first one is kept as an archive beside the test binaries, because
-/// `initdb` costs five times as much as unpacking it.
+/// Creates the folder `data` for a new server. The first such folder is cached as an archive beside the test binaries,
+/// because `initdb` costs five times as much as unpacking it.
 fn create_data_folder(parent: &Path) {
     let initdb = program("initdb");
     let version = initdb.ancestors().nth(2).and_then(Path::file_name).unwrap().to_string_lossy();

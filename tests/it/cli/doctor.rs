@@ -193,7 +193,7 @@ fn history_is_checked_and_redis_memory_is_projected() {
     let () = redis.query(&["CONFIG", "SET", "maxmemory", "16mb"]);
     // A node stores its counters every few seconds. Averaged over an hour, 40 requests need 17 MB without history.
     let expected = [("memory", "finding", "Memory may run out in about"), ("history", "finding", "url is not set")];
-    // It drops counts that it fails to store, so traffic continues.
+    // A node drops counts that it fails to store, so keep sending until `doctor` sees enough.
     wait_for_checks(dir.path(), without_history, &expected, || send(4));
     server.stop();
     let expected = [("memory", "ok", "with history ("), ("history", "ok", "Postgres is reachable")];

@@ -64,6 +64,6 @@ fn the_root_npm_manifest_describes_the_typescript_client_and_has_no_build() {
     for field in ["name", "version", "license", "engines", "dependencies"] {
         assert_eq!(root[field], client[field], "{field}");
     }
-    // Either can make npm install development dependencies before it packs a git repository.
+    // A `scripts` or `workspaces` field can make npm install development dependencies before it packs a git repository.
     assert_eq!([root.get("scripts"), root.get("workspaces")], [None, None]);
 }

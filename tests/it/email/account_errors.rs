@@ -194,7 +194,7 @@ fn a_bad_list_does_not_delay_a_login_code() {
     relays.wait_for_readiness_check("circuit");
     let code_notification = expect_final_state(&relays.server, &relays.send("code", "ann", None), "accepted");
     assert!(!code_notification.to_string().contains("deferred"), "{code_notification}");
-    // The success shows that the account works, so the rest of the list fails as usual.
+    // The successful email shows that the account works, so the remaining refused emails fail as usual.
     assert_eq!(relays.count_in_final_state(&ids, "failed"), 12);
 }
 

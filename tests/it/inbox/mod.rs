@@ -98,7 +98,8 @@ fn a_stream_resumes_on_another_node_where_it_stopped() {
 #[test]
 fn a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
     on_two_nodes(CONFIG, |node_a, node_b| {
-        // A node usually sends what it accepts, so both must accept for their writes to compete.
+        // A node usually sends the deliveries that it accepts, so both nodes must accept some for their inbox writes to
+        // conflict.
         let ids = std::thread::scope(|scope| {
             let senders = [(&node_a, 0..75), (&node_b, 75..150)].map(|(node, indexes)| {
                 scope.spawn(move || Vec::from_iter(indexes.map(|index| send_to_inbox(node, &index.to_string()))))

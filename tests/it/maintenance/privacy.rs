@@ -226,7 +226,8 @@ fn an_erasure_waits_for_an_in_flight_call_and_prevents_retries() {
     );
     let in_flight_request = twilio_stub.next_request();
     let run_erasure_step = || server.post("/v1/erasures", "k", &json!({"addresses": [ANNIKA_PHONE]}));
-    // Each pass over the records takes a step for each spelling of the number, and counts the call anew.
+    // Each pass over the records takes one erasure step per spelling of the phone number, and counts the in-flight call
+    // again.
     let progress_reports: Vec<_> = (0..16).map(|_| run_erasure_step()).collect();
     assert!(
         progress_reports.iter().all(|progress| progress["done"] == false)

@@ -241,7 +241,7 @@ fn every_intent_has_one_final_state_and_is_listed_under_it() {
                 final_notification["deliveries"][0]["reason"].as_str().unwrap().ends_with('.'),
                 "{final_notification}"
             );
-            // The query that the dashboard's list makes.
+            // Use the same query as the dashboard's list.
             let page = server.get(&format!("/v1/notifications?state={state}"));
             assert!(expect_array(&page["data"]).iter().any(|notification| notification["id"] == id), "{state}");
             ids.push(id);

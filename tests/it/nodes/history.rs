@@ -221,7 +221,7 @@ fn killing_nodes_redis_and_postgres_loses_no_record_and_brings_back_no_erased_on
     audit(&api, &sink, &changes, last_round.end);
     assert_eq!(servers.moved_count(), kept_count, "Postgres has a row for an erased record, or two for one record");
 
-    // These nodes claim at accept whenever they have no backlog.
+    // These nodes claim a delivery while accepting it whenever they have no backlog.
     let mut next_index = last_round.end;
     wait_until("a delivery is claimed at accept", TIMEOUT, || {
         api.submit(next_index..next_index + 1);

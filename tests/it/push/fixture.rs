@@ -57,7 +57,8 @@ impl PushFixture {
     }
 
     pub fn restart(&mut self) {
-        // The new process generates its own provider token, and APNs rejects one within 20 minutes of the last.
+        // The new process generates its own provider token, and APNs rejects a new token within 20 minutes of the
+        // previous one.
         self.apns.advance_clock(std::time::Duration::from_secs(20 * 60));
         self.server.restart(&format!(
             "{}{}",

@@ -33,8 +33,8 @@ impl ServicesFixture {
             .map(|service| service.ca_pem.as_str())
             .collect();
         let files = [("vapid.pem", pem.as_str()), ("web.pem", &ca_certificates)];
-        // The first line belongs to the `[engine]` section that precedes this text. Scripted stalls go to whichever
-        // request comes next, so one delivery may get them all and must be allowed that many resends.
+        // The first line belongs to the `[engine]` section that precedes this text. Scripted stalls apply to whichever
+        // request comes next, so one delivery may get them all; `resend_limit` allows for that.
         let sections = format!(
             "shutdown_grace = \"10ms\"\n[channels.web_push]\nproviders = [\"web\"]\n\
              [classes.transactional]\nresend_limit = 30\n\

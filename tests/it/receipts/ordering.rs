@@ -36,8 +36,8 @@ fn a_bounce_before_the_smtp_reply_is_held_and_46_copies_of_it_make_one_transitio
             [1, 1],
             "{bounced_delivery}"
         );
-        // Copies within one millisecond make an identical write, and the store reports success to each, as it does for
-        // a retry after a lost reply.
+        // Duplicate receipts within one millisecond make identical writes, and the store reports success for each, as
+        // it does for a retry after a lost reply. So only the sum of the two counts is predictable.
         let [applied_count, duplicate_count] = ["applied", "repeat"].map(|fate| receipt_count(&fixture.server, fate));
         assert_eq!(applied_count + duplicate_count, 46);
         let suppression = &fixture.server.get("/v1/suppressions")["data"][0];
@@ -181,7 +181,8 @@ fn a_forged_bounce_cannot_suppress_another_address() {
     let [(bob_id, bob_email), (eve_id, eve_email)] = ["bob", "eve"]
         .map(|name| fixture.submit_until_accepted(&email_request("receipt", &format!("{name}@example.com"))));
     let (eve_mark, bob_mark) = (mark_header(&eve_email), mark_header(&bob_email));
-    // Forged marks: Bob's delivery id with Eve's signature, and another send number with Bob's signature.
+    // Forged `X-Belfry-Mark` values: Bob's delivery id with Eve's signature, and another send number with Bob's
+    // signature.
     for forged_mark in
         [format!("{}{}", &bob_mark[..24], &eve_mark[24..]), bob_mark.replace("-1-", "-2-"), String::new()]
     {

@@ -47,7 +47,7 @@ fn assert_emails_wait(account_error: &Outcome, expected_open_reason: CircuitOpen
             match delivery.state {
                 State::Accepted => total_accepted += 1,
                 State::Failed => failure_count += 1,
-                // Only a crash or a lost lease leads to these.
+                // These states are allowed only after a crash or a lost lease.
                 State::Unknown | State::Parked { reason: ParkReason::Poison } if delivery.expired_leases > 0 => {}
                 _ => panic!("seed {seed}: {delivery:?}"),
             }

@@ -1,4 +1,5 @@
-//! The engine's side of claim at accept: when it applies, and what failed accepts and crashes do to its claims.
+//! Tests of claiming a delivery while it is accepted: when the engine does so, and how failed accepts and crashes
+//! affect those claims.
 
 use std::mem::discriminant;
 use std::time::Duration;
@@ -69,7 +70,7 @@ fn claiming_at_accept_stops_during_a_backlog_and_resumes_after_it() {
             SimRun::new(RunPlan { provider_latency: Duration::from_millis(200), ..plan(seed, 1, intents.clone()) });
         let finished = run.run_to_completion();
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");
-        // At most the five permits of the provider for the burst, and one for the last intent.
+        // At most five claims for the burst, which is the provider's concurrency limit, and one for the last intent.
         assert!((1..=6).contains(&claimed_at_accept_count(&run)), "seed {seed}");
         let behind_id = stored_delivery(&run, "behind").id;
         let observed = run.world.observations();
@@ -98,7 +99,7 @@ fn nothing_is_claimed_at_accept_until_an_open_circuit_has_fully_closed() {
     });
     assert!(run.run_to_completion());
     assert_eq!(claimed_at_accept_count(&run), 2, "only the first and the last");
-    // One claim and one settle: it was not claimed only to be deferred.
+    // Revision 2 means one claim and one settle, so the delivery was not claimed just to be deferred.
     let waited = stored_delivery(&run, "open");
     assert_eq!((waited.state, waited.rev), (State::Accepted, 2));
 }
@@ -187,7 +188,7 @@ fn an_unmarked_at_most_once_delivery_is_sent_after_a_crash() {
     assert!(checked_count > 0, "no crash fell between the claim and the mark");
 }
 
-/// A claim made at accept is never a solo claim, even if it is the node's only one.
+/// A claim made at accept never counts as running the delivery in isolation, even if it is the node's only claim.
 #[test]
 fn parking_takes_as_many_crashes_as_for_a_queued_delivery() {
     for always_queues in [false, true] {

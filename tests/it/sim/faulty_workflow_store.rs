@@ -131,7 +131,8 @@ impl FaultyStore {
         Ok(CommitResult::Done)
     }
 
-    /// Injected bug: a join, which writes a run and then its batch, expects the batch to be whatever it is now.
+    /// Injected bug: a transaction that adds a run to a batch takes the batch's current version as the expected one,
+    /// which defeats the compare-and-swap.
     async fn expect_current_batch(&self, transaction: &mut Transaction) {
         if let [_, batch] = &mut transaction.writes[..]
             && batch.due.is_some()
@@ -179,7 +180,7 @@ impl WorkflowStore for FaultyStore {
             if self.bug == Some(Bug::WakeUpNotRenewed) { now.plus(Duration::from_secs(86_400)) } else { retry_at };
         self.with_network_faults(async {
             let due = self.inner.take_due_records(requests, now, retry_at).await?;
-            // Interrupting a poll that has leased nothing would show nothing.
+            // Only a poll that has leased something is worth interrupting.
             if !due.records.is_empty() {
                 self.pass_workflow_point(Point::AfterCall).await?;
             }

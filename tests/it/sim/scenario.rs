@@ -146,7 +146,7 @@ impl SimRun {
 
     fn is_finished(&self) -> bool {
         let observed = self.world.observations();
-        // The run has failed, and may never end.
+        // Stop at the first violation, because a failed run may never finish.
         if self.history.is_some() && !observed.violations.is_empty() {
             return true;
         }

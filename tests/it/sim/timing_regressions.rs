@@ -162,7 +162,8 @@ fn no_call_is_made_under_a_claim_lost_in_a_failover() {
         let intents: Vec<Intent> =
             ["receipt", "code"].into_iter().map(|class| intent(class.to_owned(), class)).collect();
         let run = SimRun::new(plan(seed, 2, intents.clone()));
-        // A claim made at accept is durable with the accept, so only claims from the queue wait.
+        // Queue every delivery: a claim made at accept is durable with the accept, so only claims from the queue wait
+        // for replication.
         run.world.observations().always_queues = true;
         run.world.observations().failover = Failover::Pending;
         let finished = run.run_to_completion();

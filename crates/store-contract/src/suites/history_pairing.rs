@@ -48,7 +48,7 @@ fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
 async fn of_the_databases_that_nodes_race_to_use_first_only_one_is_paired() {
     let (installation, first, second) =
         (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
-    // Every node has read the live store before any has written to it.
+    // Simulates a race in which every node read the live store before any of them wrote to it.
     installation.pairing(None).pair(None, &first).await.unwrap();
     installation.pairing(None).pair(None, &first).await.unwrap();
     expect_refusal(installation.pairing(None).pair(None, &second).await, "is not the one");
@@ -71,7 +71,7 @@ async fn an_adoption_code_permits_one_change_of_one_installation() {
 async fn a_backup_keeps_its_database_but_a_new_store_must_adopt_it() {
     let (original, history) = (Installation::new(1), MemoryHistory::with_id("a"));
     original.connect(&history, None).await.unwrap();
-    // A backup from before history was turned on has only the secret.
+    // Simulates a backup from before history was turned on: it has the installation's secret, but no pairing.
     Installation::new(1).connect(&history, None).await.unwrap();
 
     let replacement = Installation::new(2);

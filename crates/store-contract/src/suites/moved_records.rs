@@ -55,7 +55,7 @@ fn in_memory_with(history: &Arc<MemoryHistory>) -> Harness {
     Harness::with_history(InlineStore::open(clock.clone()), history.clone(), &clock)
 }
 
-/// One test with one database for all cases, because either costs more to set up than most cases do.
+/// All cases share one test and one database, because setting up either takes longer than most cases do.
 #[tokio::test]
 async fn the_suites_pass_on_redis_with_history_in_postgres() {
     let postgres = PostgresServer::start();
@@ -347,8 +347,8 @@ async fn an_outage_affects_only_moved_records() {
     assert!(matches!(h.accept(intent(&h, "moved")).await, AcceptResult::Duplicate(_)));
 }
 
-/// A restore that has read the row can put the record back at any time until its tombstone is an ordinary one. If the
-/// row were gone by then, a retry of the erasure would find nothing to erase.
+/// A restore that has read the history row can put the record back in the live store until the erasure has made the
+/// tombstone an ordinary one. If the erasure deleted the row before that, its retry would find nothing to erase.
 #[tokio::test]
 async fn an_interrupted_erasure_keeps_the_row_until_the_record_cannot_come_back() {
     // The erasure's calls to the history store read the row, write the marker and delete the row.

@@ -91,7 +91,8 @@ async fn a_transaction_is_applied_whole_and_once(h: Harness) {
         join_lists: vec![ListMembership { list, position: 0 }],
         ..queued(workflow_write(first, 1, 2), WorkQueue::Runs, 0)
     };
-    // The second record is stale, expected to be absent, or already as it would be written.
+    // Three conflicts on the second record: it has another version than expected, it exists but is expected not to, and
+    // it already equals the new value.
     for (expected, next) in [(5, 2), (0, 2), (0, 1)] {
         let writes = vec![valid_write.clone(), workflow_write(second, expected, next)];
         assert_eq!(h.commit(vec![counted(writes, "open", 1)]).await, [Conflict]);

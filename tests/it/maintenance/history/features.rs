@@ -24,7 +24,7 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
     let failed = app.send("failed", &email_to("ann", "+sim-permanent"));
     let event = failing_stub.next_request().json();
     assert_eq!(event["subject"], failed["id"]);
-    // Later attempts fail at once, and do not delay a restart.
+    // Drop the stub, so that later attempts fail at once and do not delay a restart.
     drop(failing_stub);
     app.turn_history_on(&sink_config(&format!("http://{}", closed_address())));
     app.wait_until_all_moved();
@@ -47,7 +47,7 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     let cancelled = server.post("/v1/notifications", "a", &item("a"));
     server.post(&format!("{}/cancel", path_of(&cancelled)), "cancel", &json!({"why": "a mistake"}));
     app.wait_until_all_moved();
-    // A duplicate takes no place in the digest, so two more items fill it.
+    // A duplicate does not count as a digest item, so two more items fill the digest.
     assert_eq!(app.full_answer("a", &item("a")), cancelled);
     let answers = ["b", "c"].map(|who| server.post("/v1/notifications", who, &item(who)));
 

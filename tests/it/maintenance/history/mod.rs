@@ -73,7 +73,7 @@ impl Installation {
         self.server.wait_until_terminal(&self.server.send(key, request))
     }
 
-    /// Repeats a request until the answer is the full one. A slow Postgres causes a short answer.
+    /// Repeats a duplicate request until the response includes the deliveries. They are omitted if Postgres is slow.
     fn full_answer(&self, key: &str, request: &Value) -> Value {
         wait_until("the duplicate gets the full answer", TIMEOUT, || {
             Some(self.server.post("/v1/notifications", key, request))

@@ -97,7 +97,7 @@ impl HistoryStore for FaultyHistory {
         self.with_faults(self.inner.probe()).await
     }
 
-    /// Has no faults of its own: it always follows a probe, and calls the server only at first use.
+    /// Injects no faults: `bind` always follows a probe, and calls the server only at first use.
     async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
         self.inner.bind(found, installation).await
     }

@@ -36,7 +36,8 @@ fn random_run(seed: u64, bug: Option<Bug>) -> SimRun {
             _ => {}
         }
     }
-    // Movers and users add polls, which would otherwise use up the crashes before much has moved.
+    // Double the poll counts: movers and users add polls, so the crashes would otherwise all happen before much has
+    // moved.
     plan.crash_polls.values_mut().flatten().for_each(|poll| *poll *= 2);
     let random_outage = |rng: &mut SplitMix64| Outage {
         starts_after: Duration::from_millis(rng.below(12_000)),

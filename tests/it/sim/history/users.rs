@@ -22,7 +22,7 @@ use super::oracle::Expectations;
 use crate::sim::accept_path::Intent;
 use crate::sim::scenario::{SimRun, owner};
 
-/// Starts the key of an intent whose recipient is erased. The rest of the key after `to-` is their name.
+/// Prefix of the key of an intent whose recipient is erased. The part of the key after `to-` is the recipient's name.
 const ERASED_KEY_PREFIX: &str = "to-erased";
 /// Small, so that records move between the pages of one search.
 const PAGE_SIZE: u16 = 3;

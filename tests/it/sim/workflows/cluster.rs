@@ -37,7 +37,7 @@ use crate::sim::world::World;
 
 /// A run that has not finished after this long never will.
 const TIME_LIMIT: Duration = Duration::from_secs(150);
-/// What clock jumps can add to that.
+/// The extra time allowed for clock jumps.
 const MAX_CLOCK_DELAY: Duration = Duration::from_secs(180);
 /// Reading every run is the most expensive part of a simulation, so it is done at most this often.
 const FINISH_CHECK_INTERVAL: Duration = Duration::from_secs(3);
@@ -76,7 +76,8 @@ impl History {
 #[derive(Clone)]
 struct NodeServices {
     main: Arc<WorkflowService>,
-    /// The same service, unless a bug is injected into cancellations only.
+    /// The service used for cancellations. It differs from the main one only if a bug is injected into cancellations
+    /// alone.
     cancelling: Arc<WorkflowService>,
 }
 
@@ -198,7 +199,7 @@ impl WorkflowCluster {
         }
     }
 
-    /// Runs `caller` after a delay, or else at the plan's interruption.
+    /// Runs `caller` after `delay` or, without one, when the plan's interruption occurs.
     fn start_caller(self: &Arc<Self>, delay: Option<Duration>, caller: impl Future<Output = ()> + Send + 'static) {
         self.history().active_caller_count += 1;
         let cluster = self.clone();
@@ -261,7 +262,7 @@ impl WorkflowCluster {
         Exchange { sent, acknowledged: self.history().next_position(), acknowledged_at: self.world.now() }
     }
 
-    /// Returns a trigger's runs, with those that continue a batch whose last item it was.
+    /// Returns a trigger's runs, including those that continue a batch whose last item came from this trigger.
     pub fn runs_of(&self, trigger: TriggerId) -> Vec<RunView> {
         let page = expect_ready(self.reader.list_trigger_runs(&owner(), trigger, None, MAX_PAGE_SIZE));
         page.map(|page| page.items).unwrap_or_default()

@@ -18,7 +18,7 @@ use crate::sim::scenario::{SimRun, owner};
 
 const KEY: &str = "the-comment";
 
-/// What the store holds when the node dies. Each is a row of the table.
+/// The stages at which the node can die, described by what the store holds. Each is a row of the table.
 const STAGES: [&str; 9] = [
     "before the trigger is durably stored",
     "trigger stored, run not yet created",

@@ -19,7 +19,7 @@ pub enum Interruption {
     Crash,
     /// The call fails before it reaches the store, or its reply is lost.
     Error,
-    /// The caller stops for two leases, and then goes on.
+    /// The caller stalls for two lease periods and then continues.
     Stall,
 }
 
@@ -37,7 +37,7 @@ pub struct WorkflowFaults {
     /// Every point that was passed, in order.
     points: Mutex<Vec<Point>>,
     has_interrupted: watch::Sender<bool>,
-    /// When the last stalled or delayed call goes on.
+    /// When the last stalled or delayed call resumes.
     stalled_until: Mutex<MonotonicTime>,
     pub offered_notifications: Mutex<BTreeSet<NotificationId>>,
 }

@@ -109,7 +109,8 @@ fn list_points(plan: WorkflowPlan) -> Vec<Point> {
     cluster.faults.points()
 }
 
-/// Runs the plan once for each store call, with the interruption before that call. An error also comes after each.
+/// Runs the plan once for each store call, with the interruption before that call. If the interruption is an error,
+/// also runs it with the error after each call.
 fn interrupt_everywhere(plan: &WorkflowPlan, interruption: Interruption, mut inspect: impl FnMut(&Oracle<'_>)) {
     let is_chosen = |point: &Point| *point == Point::BeforeCall || interruption == Interruption::Error;
     for (point, _) in (1..).zip(list_points(plan.clone())).filter(|(_, point)| is_chosen(point)) {

@@ -22,7 +22,7 @@ pub enum Rule {
     /// Each person in the audience has a run, unless the trigger was cancelled, and nobody else has.
     OneRunEach,
     EveryRunEnds,
-    /// No step notifies a person twice of one trigger.
+    /// No step notifies a person twice for one trigger.
     AtMostOnce,
     /// A step that is recorded as accepted has a notification, and any other has none.
     RecordIsTrue,
@@ -32,7 +32,7 @@ pub enum Rule {
     OneBatch,
     /// A notification has the template of the version that its trigger was acknowledged with.
     FrozenVersion,
-    /// No step sends that becomes due after a cancellation was acknowledged.
+    /// A step that becomes due after a cancellation was acknowledged sends nothing.
     CancellationHolds,
     ThrottleHolds,
     CountersMatch,
@@ -49,7 +49,7 @@ pub struct Message {
     pub recipient: String,
     pub step: String,
     version: u8,
-    /// The keys of the triggers whose data it has.
+    /// The keys of the triggers whose data the notification contains.
     pub titles: Vec<String>,
     is_sent: bool,
 }
@@ -213,8 +213,9 @@ impl<'a> Oracle<'a> {
             (Some(_), _) => false,
         };
         self.require(is_reason_true, Rule::ReasonIsTrue, describe);
-        // A worker that stalls in a step, while another cancels the run, records the step afterwards. That write is
-        // lost if the worker then crashes or the store fails, too.
+        // A cancelled run may have a notification without a recorded step. A worker that stalls in a step while another
+        // cancels the run records the step afterwards, and that write is lost if the worker then crashes or the store
+        // fails.
         let may_be_unrecorded = run.state.end() == Some(RunEnd::Cancelled)
             && outcome(&run, step).is_none()
             && self.cluster.plan.run.inject_faults;
@@ -231,7 +232,7 @@ impl<'a> Oracle<'a> {
                 let first_messages = self.messages_of(&run.recipient, &trigger.key, "first");
                 step == "digest" && !trigger.is_urgent && first_messages.iter().any(|message| message.is_sent)
             }
-            // Checked together with the recipient's other runs.
+            // Whether the throttle was really full is checked together with the recipient's other runs.
             RunEnd::Throttled => trigger.kind == Kind::Reminder,
             RunEnd::Completed | RunEnd::Merged | RunEnd::Failed(_) => false,
         }
@@ -259,7 +260,7 @@ impl<'a> Oracle<'a> {
         let reminders =
             || subjects.iter().filter(|s| s.trigger.kind == Kind::Reminder && s.run.recipient == *recipient);
         let passed_count = reminders().filter(|s| outcome(&s.run, "limit") == Some(StepOutcome::Passed)).count();
-        // A run that was cancelled in mid-step may have used a place without recording it.
+        // A run that was cancelled during a step may have used a throttle reservation without recording it.
         let unthrottled_count = reminders().filter(|s| s.run.state.end() != Some(RunEnd::Throttled)).count();
         let describe = || format!("{passed_count} of {} passed for {recipient}", reminders().count());
         self.require(passed_count <= THROTTLE_LIMIT, Rule::ThrottleHolds, describe);

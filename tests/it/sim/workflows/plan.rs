@@ -68,7 +68,7 @@ pub struct PlannedCancel {
     pub document: u64,
     /// `None` cancels for everybody.
     pub recipient: Option<&'static str>,
-    /// `None` waits for the plan's interruption.
+    /// When the cancellation is sent. With `None`, it is sent when the plan's interruption occurs.
     pub at: Option<Duration>,
 }
 
@@ -82,7 +82,8 @@ pub struct WorkflowPlan {
     /// When the second version of each workflow is saved.
     pub redefine_at: Option<Duration>,
     pub done_at: Option<Duration>,
-    /// What happens at which of the points before and after each store call, counted from 1.
+    /// The interruption, and the point at which it occurs. The points before and after each store call are numbered
+    /// from 1.
     pub interruption: Option<(usize, Interruption)>,
 }
 
@@ -151,7 +152,7 @@ impl PlannedCancel {
         body
     }
 
-    /// Whether the request names this recipient's run of the trigger, whenever either was sent.
+    /// Whether the cancellation matches this recipient's run of the trigger, regardless of when either was sent.
     pub fn selects(&self, trigger: &PlannedTrigger, recipient: &str) -> bool {
         (self.kind, self.document) == (trigger.kind, trigger.document)
             && self.recipient.is_none_or(|only| only == recipient)
@@ -220,8 +221,8 @@ impl WorkflowPlan {
         plan
     }
 
-    /// Returns version 1 or 2 of a workflow. Its templates are named `STEP_vVERSION`, and the second version has a
-    /// step more, which shifts the index of every other.
+    /// Returns version 1 or 2 of a workflow. Its templates are named `STEP_vVERSION`, and the second version has an
+    /// extra step, which shifts the indexes of the others.
     pub fn workflow(&self, kind: Kind, version: u8) -> Workflow {
         let send = |name: &str| json!({"name": name, "send": {"channels": ["email"], "template": format!("{name}_v{version}")}});
         let wait = json!({"name": "wait", "delay": "1s"});

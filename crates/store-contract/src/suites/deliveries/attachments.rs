@@ -20,7 +20,7 @@ on_every_record_store!(
     a_duplicate_adds_no_content_reference,
     two_owners_share_nothing;
     without history:
-    // It edits the live store's tables.
+    // This test edits the live store's tables directly.
     externally_deleted_content_is_stored_again_and_purged_once,
 );
 

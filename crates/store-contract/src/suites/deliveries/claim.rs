@@ -22,7 +22,7 @@ on_every_record_store!(
     suspected_poison_deliveries_are_claimed_only_one_at_a_time,
     a_claim_has_no_inputs_once_the_content_is_purged;
     without history:
-    // It is slow, and finishes no record.
+    // This test is slow, and finishes no record that could move.
     fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
 );
 

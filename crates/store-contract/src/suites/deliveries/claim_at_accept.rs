@@ -81,7 +81,7 @@ async fn the_claim_expires_like_any_other(h: Harness) {
 
 async fn only_the_offered_deliveries_are_claimed(h: Harness) {
     let batch = vec![intent_for(&h, "k", "acme", 4)];
-    // The last one may not overtake the third, which is queued.
+    // The last offered delivery is not claimed, because it must not overtake the third, which is queued.
     let offer = ClaimOffer { deliveries: vec![(0, 0), (0, 1), (0, 3)], ..offer_all(7, &batch) };
     assert_eq!(which_are_claimed(&h, batch, offer).await, [true, true, false]);
     assert_eq!(h.claim_batch(claim_request(1, 10)).await.claims.len(), 2);
@@ -127,7 +127,7 @@ async fn nothing_overtakes_a_backlog_until_it_has_been_claimed(h: Harness) {
     for index in 0..2 {
         h.create(intent_for(&h, &format!("old-{index}"), "other", 2)).await;
     }
-    // The worker can take only one, and so learns of the backlog in whichever shard it is.
+    // The worker can claim only one delivery, so it learns that the lane has a backlog, whichever shard holds it.
     h.claim_batch(claim_request(1, 1)).await;
     h.clock.step(1_000);
     for index in 0..8 {
@@ -136,7 +136,7 @@ async fn nothing_overtakes_a_backlog_until_it_has_been_claimed(h: Harness) {
     let other_lane = Lane::new("main", Priority::High);
     assert_eq!(h.accept_and_claim(20, in_lane(intent(&h, "urgent"), &other_lane)).await.len(), 1);
     assert_eq!(h.claim_batch(claim_request(2, 100)).await.claims.len(), 3 + 8);
-    // A delivery that is not due yet is no backlog.
+    // A delivery that is not due yet does not count as a backlog.
     h.create(due_in(intent(&h, "later"), 1_000)).await;
     claim_at_accept(&h, "after").await;
 }

@@ -15,8 +15,9 @@ mod sequences;
 mod sweep;
 mod write;
 
-/// Every suite but two: `claim_fairness`, which needs one shard, and `sequences`, whose model has one store's purge
-/// counts and fences. The simulation runs random sequences with history.
+/// The suites that also run with a history store. Two are left out: `claim_fairness` needs a single shard, and the
+/// model in `sequences` assumes the purge counts and fences of a single store. The simulation covers random sequences
+/// with history.
 pub(super) const HISTORY_SUITES: &[&[super::Case]] = &[
     accept::HISTORY_CASES,
     attachments::HISTORY_CASES,

@@ -25,9 +25,9 @@ on_every_record_store!(
     a_tombstone_is_purged_when_its_window_closes,
     a_collapse_group_lasts_as_long_as_the_windows_of_its_intents;
     without history:
-    // It never closes its receipt window. A moved record expires as if the sweeper had.
+    // This test never closes a delivery's receipt window, but a moved record expires as if the sweeper had closed it.
     a_record_that_has_not_ended_is_never_purged,
-    // Moved records expire by time alone, without a limit.
+    // The purge limit does not apply to moved records, which expire by time alone.
     the_purge_limit_applies_to_contents_records_and_tombstones,
 );
 

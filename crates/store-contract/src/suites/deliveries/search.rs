@@ -24,7 +24,7 @@ on_every_record_store!(
     search_filters_by_template_version_and_accept_time,
     search_by_ids_returns_them_in_the_given_order;
     without history:
-    // It asserts where a live store's scan stops. Postgres has its own test of that.
+    // This test asserts where a live store's scan stops. Postgres has its own test for that.
     a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range,
 );
 

@@ -46,7 +46,7 @@ async fn a_moved_tombstone_lasts_until_its_record_expires(h: Harness) {
     assert_eq!(purge(&h).await.tombstones, 1);
     assert_eq!(state_of(&h, "k").await, LiveState::Absent);
     assert!(!h.try_restore(restore_request(&whole)).await);
-    // Nothing is left that could make a later tombstone of this id a moved one.
+    // No trace of the move is left, so a later tombstone with this id is an ordinary one.
     let ordinary = tombstone_for(&h, "k", DEDUP_WINDOW_MS);
     assert!(rebuild(&h, &ordinary, None, 0).await);
     assert_eq!(state_of(&h, "k").await, LiveState::Deleted(ordinary));
