@@ -167,8 +167,8 @@ impl Admin {
         if let Some(retry_after) = limit.retry_after(earlier_failures.as_ref(), self.deps.clock.now()) {
             return Ok(LoginResult::Throttled(retry_after));
         }
-        // Hash before counting: the slow hash limits how many writes unauthenticated clients can cause. It takes just
-        // as long for an unknown user name.
+        // Hash the password before recording the attempt: the slow hash limits how many store writes unauthenticated
+        // clients can cause. It takes just as long for an unknown user name.
         let is_correct = match stored_hash.clone() {
             Some(stored_hash) => self.run_hashing(queue, move || verify_password(&password, &stored_hash)).await?,
             None => self.hash_password(queue, password).await.map(|_| false)?,

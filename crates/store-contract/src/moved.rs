@@ -84,7 +84,7 @@ impl Harness {
     }
 
     /// Sets the retention and archive mode of the history store, if there is one. A live store needs no such call,
-    /// because each purge request includes them.
+    /// because it learns both from each purge.
     #[must_use]
     pub fn with_retention(mut self, retention: Duration, archive: Archive) -> Self {
         if let Some(old) = self.history_parts() {

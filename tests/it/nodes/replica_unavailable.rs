@@ -1,4 +1,4 @@
-//! The replica that writes wait for becomes unavailable between an accept and its provider call.
+//! Writes wait for a Redis replica, which becomes unavailable between an accept and its provider call.
 
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::redis::server::{REDIS_TIMEOUT, RedisOptions};

@@ -98,7 +98,8 @@ impl TrackedIncident {
         !self.is_resolved && self.kind == kind.name() && self.subject == subject
     }
 
-    /// Returns the notice still owed to the target: `Some(true)` for the end, `Some(false)` for the start, or `None`.
+    /// Returns which notice the target has yet to be sent: `Some(true)` if the incident's end, `Some(false)` if its
+    /// start, or `None`.
     fn pending_notice(&self, target: &str, plan: &AlertPlan) -> Option<bool> {
         let kind = self.kind().filter(|kind| self.has_fired && plan.should_notify(target, *kind))?;
         match self.progress_by_target.get(target).filter(|progress| progress.firing_sent) {

@@ -60,7 +60,8 @@ pub trait IntentSource: Sync {
 pub struct Comparison {
     report: ReconcileReport,
     effects: EffectIndex,
-    /// Per provider, the number of calls accepted before its log begins, or all of them if it has no log.
+    /// Per provider, the number of accepted calls that no log covers: those made before its log begins, or all of them
+    /// if it has no log.
     uncovered_send_counts: BTreeMap<String, u64>,
     /// Number of sends that were accepted after an unknown outcome and that no log covers.
     possibly_duplicated_count: u64,

@@ -43,8 +43,8 @@ pub(super) fn to_structured_json(
     }
     let text = text::decode(&message.body);
     let body = parse_body(&text);
-    // Per the protocol bindings the content type decides, since attributes may be copied into the headers of a
-    // structured event.
+    // The CloudEvents protocol bindings say that the content type decides whether an event is structured. Headers
+    // cannot, since a structured event's attributes may be copied into them.
     let is_structured = message
         .attributes
         .get("content-type")

@@ -27,7 +27,7 @@ pub use self::health::LastFailure;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// A replay starts no further page after this time.
+/// Time budget for one replay call: no further page is started after this long.
 const REPLAY_TIME_BUDGET: Duration = Duration::from_millis(500);
 
 /// The signing key that a caller requests for an endpoint.
