@@ -27,7 +27,7 @@
   {#snippet children({ data, names })}
     <Table
       label="Active pauses"
-      columns={["Paused", "Holding", "Reason", "Since", ACTIONS_COLUMN]}
+      columns={["Paused", "Due and held so far", "Reason", "Since", ACTIONS_COLUMN]}
       rows={data}
       key={({ id }) => id}
       empty="Nothing is paused"
@@ -53,7 +53,7 @@
               description="What this pause holds is sent within seconds, unless another pause holds it too."
               size="sm"
               icon={Play}
-              impact={async () => `${total(pause)} will be released.`}
+              impact={async () => `${total(pause)} will be released. Messages scheduled for later keep their time.`}
               run={async (confirmation) => {
                 const message = `${label} was resumed.`;
                 await liftPause(id, confirmation);
@@ -77,6 +77,7 @@
         </td>
       {/snippet}
     </Table>
+    {#if data.length}<small>Messages scheduled for later are held too, and are counted once they are due.</small>{/if}
   {/snippet}
 </Load>
 
