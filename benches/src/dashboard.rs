@@ -27,12 +27,17 @@ fn get(path: &str) -> Request {
     (format!("GET {path}"), String::new())
 }
 
+/// Appends the requests that are not in `first` already, as a preloaded file is.
+fn followed_by(first: &[Request], later: Vec<Request>) -> Vec<Request> {
+    first.iter().cloned().chain(later.into_iter().filter(|request| !first.contains(request))).collect()
+}
+
 /// Measures the server at `address`. `store_label` describes the contents of its store for the report.
 pub(crate) async fn measure(address: &str, store_label: &str, rounds: usize, report: &mut Report) -> Result<()> {
     let session = Session::sign_in(address).await?;
     let (first_paint, script) = session.first_paint_requests().await?;
-    let overview = [first_paint.clone(), overview_requests(&script)?].concat();
-    let activity = [first_paint.clone(), session.activity_requests(&script).await?].concat();
+    let overview = followed_by(&first_paint, overview_requests(&script)?);
+    let activity = followed_by(&first_paint, session.activity_requests(&script).await?);
     let new_row = |name: &str| ReportRow::informational(&format!("dashboard, {name}, with {store_label}"), "ms");
     let headers = format!("{}\r\nAccept-Encoding: gzip", session.headers);
     for (mut row, requests) in [
@@ -77,8 +82,8 @@ impl Session {
         Ok(response.split_once("\r\n\r\n").context("the response has no body")?.1.to_owned())
     }
 
-    /// Returns the requests that the navigation needs: the page, the files that it links, their fonts, and the session.
-    /// Also returns the page's script.
+    /// Returns the requests that the navigation needs: the page, the files that it links or preloads, their fonts, and
+    /// the session. Also returns the page's script.
     async fn first_paint_requests(&self) -> Result<(Vec<Request>, String)> {
         let page = self.read(&get("/admin")).await?;
         let (mut requests, mut script) = (vec![get("/admin")], String::new());
@@ -134,7 +139,7 @@ fn chunk_requests(script: &str, screen: &str) -> Result<Vec<Request>> {
     let table = text_between(script, "=[", "]").context("the script has no table of files")?;
     let files: Vec<String> = serde_json::from_str(&format!("[{table}]"))?;
     let mut needed = BTreeSet::new();
-    for chunk in [screen, "Menu", "Dialogs"] {
+    for chunk in [screen, "Dialogs"] {
         let import = script.split_once(&format!("./assets/{chunk}-")).map(|(_, rest)| rest);
         let indexes = import.and_then(|rest| text_between(rest, "__vite__mapDeps([", "]"));
         for index in indexes.with_context(|| format!("the script does not import {chunk}"))?.split(',') {

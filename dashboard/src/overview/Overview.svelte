@@ -1,5 +1,6 @@
 <script lang="ts">
   import { readOutcomes } from "../api/outcomes";
+  import { live } from "../shell/live.svelte";
   import { navigate, router, withQuery } from "../shell/router.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
   import Load from "../ui/Load.svelte";
@@ -44,11 +45,11 @@
     <Segmented label="Time range" options={[...MINUTES_BY_RANGE.keys()]} bind:value={() => range, selectRange} />
   {/snippet}
 </PageHeader>
-<Issues />
+{#if live.isReady}<Issues />{:else}<small aria-busy="true">Checking for issues…</small>{/if}
 <FirstSteps />
 <Load from={() => readOutcomes(range)} {every}>
   {#snippet children(outcomes)}<Charts {outcomes} marks={history.value?.marks ?? []} />{/snippet}
 </Load>
 {#if history.error}<ErrorState message={history.error.message} onretry={history.reload} />{/if}
 {#if history.value}<Events history={history.value} />{/if}
-<RightNow />
+{#if live.isReady}<RightNow />{/if}

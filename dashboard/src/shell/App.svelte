@@ -4,6 +4,7 @@
   import { loadSession } from "./account";
   import Layout from "./Layout.svelte";
   import { router } from "./router.svelte";
+  import { SECTIONS, tabsOf } from "./routes";
   import { session } from "./session.svelte";
   import SignIn from "./SignIn.svelte";
 
@@ -19,7 +20,11 @@
   router.route.load().catch(() => {});
 
   $effect(() => {
-    if (session.user !== undefined) document.getElementById("splash")?.remove();
+    if (session.user === undefined) return;
+    document.getElementById("frame")?.remove();
+    // The static frame in index.html shows these on the next load.
+    const sections = SECTIONS.map(({ name }) => name).filter((name) => tabsOf(name).length);
+    localStorage.setItem("sections", sections.join(" "));
   });
 </script>
 

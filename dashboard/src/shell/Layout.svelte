@@ -52,7 +52,9 @@
       {#if live.isStale}
         <Callout tone="danger" alert>This server is not responding, so what you see may be out of date.</Callout>
       {/if}
-      {#if live.isReady}{#key router.key}<Screen route={router.route} />{/key}{:else}<Skeleton />{/if}
+      {#if live.isReady || router.route.opensWithoutSnapshot}{#key router.key}<Screen
+            route={router.route}
+          />{/key}{:else}<Skeleton />{/if}
     </div>
     <Toaster />
   </main>

@@ -14,7 +14,7 @@ class Live {
     return this.#snapshot !== undefined;
   }
 
-  /** Replaced every two seconds. Screens are only shown once there is one. */
+  /** Replaced every two seconds. A screen is only shown once there is one, unless its route says otherwise. */
   get snapshot(): Snapshot {
     if (!this.#snapshot) throw new Error("The live snapshot has not arrived yet.");
     return this.#snapshot;

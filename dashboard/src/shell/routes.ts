@@ -36,6 +36,8 @@ export interface Route {
   permission?: Permission;
   /** Other words that find the screen in the command palette. */
   keywords?: string;
+  /** The screen is shown before the first live snapshot arrives, and checks `live.isReady` itself. */
+  opensWithoutSnapshot?: boolean;
 }
 
 const section = (section: SectionName, routes: Omit<Route, "section">[]): Route[] =>
@@ -47,6 +49,7 @@ export const ROUTES: Route[] = [
       name: "overview",
       title: "Overview",
       keywords: "home health charts",
+      opensWithoutSnapshot: true,
       load: () => import("../overview/Overview.svelte"),
     },
   ]),

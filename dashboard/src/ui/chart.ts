@@ -39,7 +39,7 @@ function formatTick(at: number, spanMs: number): string {
   const date = new Date(at);
   return spanMs > 2 * DAY_MS && date.getHours() === 0
     ? date.toLocaleDateString("en", { month: "short", day: "numeric" })
-    : date.toLocaleTimeString("en", { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+    : date.toTimeString().slice(0, "00:00".length);
 }
 
 /** The points that no line passes through. */
@@ -117,7 +117,9 @@ export function drawPlot(element: HTMLElement, options: PlotOptions): () => void
     [times, ...series.map(({ values }) => values)],
     element,
   );
-  const observer = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height }));
+  const observer = new ResizeObserver(() => {
+    if (element.clientWidth !== plot.width) plot.setSize({ width: element.clientWidth, height });
+  });
   observer.observe(element);
   return () => {
     observer.disconnect();

@@ -9,9 +9,13 @@ const DURATION_UNITS = [
   [1000, "s"],
 ] as const;
 
+// `toLocaleString` with options creates a formatter for every call, which is far slower than using one.
+const WHOLE_NUMBER = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
+const ONE_DECIMAL = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+
 /** Values below 10 keep one decimal. */
 export const formatNumber = (value: number | null | undefined): string =>
-  (value ?? 0).toLocaleString("en", { maximumFractionDigits: (value ?? 0) < 10 ? 1 : 0 });
+  ((value ?? 0) < 10 ? ONE_DECIMAL : WHOLE_NUMBER).format(value ?? 0);
 
 /** Rounds down, so that 100% means all. */
 export const formatPercent = (part: number, total: number): string =>

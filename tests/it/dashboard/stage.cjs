@@ -239,7 +239,7 @@ function gestures(page, url) {
 async function useLocalBuild(context) {
   const dist = process.env.BELFRY_DASHBOARD_DIST;
   if (!dist) return;
-  await context.route(/\/admin(\/(assets\/.*|app\.(js|css)))?$/, async (route) => {
+  await context.route(/\/admin(\/(assets\/.*|app\.js))?$/, async (route) => {
     const url = new URL(route.request().url());
     const file = url.pathname.slice("/admin/".length);
     const page = file ? undefined : await fetch(url);

@@ -49,7 +49,7 @@ async fn the_page_is_revalidated_by_its_etag() {
     let app = dashboard_app().await;
     let page = app.anonymous_request(Method::GET, "/admin").send().await;
     assert_eq!(page.header("cache-control"), Some("no-cache"));
-    assert!(page.header("content-security-policy").unwrap().contains("script-src 'self';"));
+    assert!(page.header("content-security-policy").unwrap().contains("script-src 'self' 'sha256-"));
     for (etag, status) in [(page.header("etag").unwrap(), 304), ("W/\"another\"", 200)] {
         let response = app.anonymous_request(Method::GET, "/admin").header("if-none-match", etag).send().await;
         assert_eq!((response.status.as_u16(), response.text.is_empty()), (status, status == 304));

@@ -1,1 +1,0 @@
-import{Kt as e,Nn as t,Pt as n,Xt as r,dn as i,en as a,ir as o,kn as s,pn as c,rn as l}from"../app.js";var u=c(`<span><!></span>`);function d(c,d){let f=n(d,`tone`,3,`neutral`),p=n(d,`dot`,3,!0);var m=u(),h=t(m);a(h,()=>d.children),o(m),s(()=>{r(m,1,l([`badge`,{dot:p()}]),`svelte-1m0dk8d`),e(m,`data-tone`,f())}),i(c,m)}export{d as t};

@@ -1,1 +1,0 @@
-import{jt as e,rt as t,st as n}from"../app.js";var r=e=>`/v1/brands/${encodeURIComponent(e)}`,i=e=>t(`/v1/brands`,e),a=(t,i)=>e(n(`GET`,r(t),i)),o=(e,t,i)=>n(`PUT`,r(e),{...i,body:t}),s=(e,t)=>n(`DELETE`,r(e),t);export{o as i,i as n,a as r,s as t};

@@ -1,1 +1,0 @@
-import{nr as e}from"../app.js";e();

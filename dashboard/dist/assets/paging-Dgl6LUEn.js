@@ -1,1 +1,0 @@
-async function e(e,t,n=100){let r=await e(t);for(let t=1;!r.data.length&&!r.crowded&&r.next_cursor&&t<n;t++)r=await e(r.next_cursor);return r}export{e as t};

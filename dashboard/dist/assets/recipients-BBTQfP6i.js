@@ -1,1 +1,0 @@
-import{st as e}from"../app.js";import{t}from"./notifications-C1yE0hav.js";var n=t=>e(`POST`,`/admin/api/recipients`,{body:t}),r=t=>e(`POST`,`/admin/api/recipient`,{body:{recipient:t}});async function i(n){let r={channel:n.includes(`@`)?`email`:`sms`,address:n};return(await t(e(`POST`,`/v1/suppressions/check`,{body:r}))).data}export{n,r,i as t};

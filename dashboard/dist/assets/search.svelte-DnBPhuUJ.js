@@ -1,1 +1,0 @@
-import{Ln as e,ct as t,ut as n}from"../app.js";import{n as r}from"./resource.svelte-3mq0LVHr.js";var i=e({text:``}),a=new Map([[`ntf`,`notification`],[`dlv`,`notification`],[`trg`,`trigger`],[`run`,`run`]]),o=e=>a.get(/^(\w{3})_[0-9a-f]{24}$/.exec(e)?.[1]??``);function s(e){let a=o(e);i.text=e,n(a?t(a,e):t(`find`)),r()}export{o as n,i as r,s as t};

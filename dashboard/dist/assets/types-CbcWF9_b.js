@@ -1,1 +1,0 @@
-var e=e=>typeof e==`string`?e:e.value,t=e=>typeof e==`string`?e:e.label,n={label:`Actions`,align:`end`,width:`1%`,hideLabel:!0};export{t as n,e as r,n as t};
