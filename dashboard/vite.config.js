@@ -1,6 +1,7 @@
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 
-// Inlines the frame's styles, so that the first paint needs only the page, and preloads the font and the overview.
+// Inlines the frame's styles, so that the first paint needs only the page, and preloads the overview. The font is
+// not preloaded, because Chromium delays the first paint for a preloaded font.
 const firstPaint = {
   name: "first-paint",
   transformIndexHtml: {
@@ -19,7 +20,7 @@ const firstPaint = {
         tags: [
           preload(/\/Overview-.*\.js$/, { rel: "modulepreload" }),
           preload(/\/Overview-.*\.css$/, { rel: "preload", as: "style" }),
-          preload(/\.woff2$/, { rel: "preload", as: "font" }),
+          preload(/\/rolldown-runtime-.*\.js$/, { rel: "modulepreload" }),
         ],
       };
     },

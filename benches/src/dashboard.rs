@@ -87,7 +87,7 @@ impl Session {
     async fn first_paint_requests(&self) -> Result<(Vec<Request>, String)> {
         let page = self.read(&get("/admin")).await?;
         let (mut requests, mut script) = (vec![get("/admin")], String::new());
-        for path in page.split('"').filter(|part| part.starts_with("/admin/")) {
+        for path in page.split(['"', '(', ')']).filter(|part| part.starts_with("/admin/")) {
             requests.push(get(path));
             let file = self.read(&get(path)).await?;
             if page.contains(&format!("src=\"{path}\"")) {

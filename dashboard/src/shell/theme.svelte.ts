@@ -1,4 +1,4 @@
-// The colour theme, which the browser remembers. The script in index.html applies it when the page loads.
+// The colour theme, which the browser remembers.
 
 export type Theme = "system" | "light" | "dark";
 
@@ -7,8 +7,12 @@ let current = $state<Theme>(stored === "light" || stored === "dark" ? stored : "
 
 export const currentTheme = (): Theme => current;
 
+export function applyTheme(): void {
+  document.documentElement.style.colorScheme = current === "system" ? "" : current;
+}
+
 export function setTheme(theme: Theme): void {
   current = theme;
   localStorage.setItem("theme", theme);
-  document.documentElement.style.colorScheme = theme === "system" ? "" : theme;
+  applyTheme();
 }

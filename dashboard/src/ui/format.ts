@@ -9,13 +9,15 @@ const DURATION_UNITS = [
   [1000, "s"],
 ] as const;
 
-// `toLocaleString` with options creates a formatter for every call, which is far slower than using one.
-const WHOLE_NUMBER = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
-const ONE_DECIMAL = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+/** By number of decimals. Creating one is slow, so each is created once, and not before the first paint. */
+const numberFormats: Intl.NumberFormat[] = [];
 
 /** Values below 10 keep one decimal. */
-export const formatNumber = (value: number | null | undefined): string =>
-  ((value ?? 0) < 10 ? ONE_DECIMAL : WHOLE_NUMBER).format(value ?? 0);
+export function formatNumber(value: number | null | undefined): string {
+  const decimals = (value ?? 0) < 10 ? 1 : 0;
+  const format = (numberFormats[decimals] ??= new Intl.NumberFormat("en", { maximumFractionDigits: decimals }));
+  return format.format(value ?? 0);
+}
 
 /** Rounds down, so that 100% means all. */
 export const formatPercent = (part: number, total: number): string =>
