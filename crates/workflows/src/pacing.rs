@@ -31,23 +31,13 @@ const MAX_PAUSE: Duration = Duration::from_millis(50);
 /// About how long an urgent message takes from its accept to its provider. A step that is due meanwhile waits, once.
 const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
 
-pub(crate) fn knob(index: usize, default: u64) -> u64 { // KNOB
-    static K: std::sync::Mutex<Option<(std::time::Instant, Vec<u64>)>> = std::sync::Mutex::new(None); // KNOB
-    let mut k = K.lock().unwrap(); // KNOB
-    if k.as_ref().is_none_or(|k| k.0.elapsed().as_millis() > 300) { // KNOB
-        let text = std::env::var("WF_KNOBS").ok().and_then(|p| std::fs::read_to_string(p).ok()).unwrap_or_default(); // KNOB
-        *k = Some((std::time::Instant::now(), text.split(',').filter_map(|v| v.parse().ok()).collect())); // KNOB
-    } // KNOB
-    k.as_ref().unwrap().1.get(index).copied().unwrap_or(default) // KNOB
-} // KNOB
-
 /// Returns the maximum number of runs or batches in a step of bulk work that starts at `now`.
 fn max_step_size(urgent: &UrgentTraffic, now: MonotonicTime) -> u16 {
-    if is_throttled(urgent, now) { knob(1, THROTTLED_STEP_SIZE.into()) as u16 } else { u16::MAX }
+    if is_throttled(urgent, now) { THROTTLED_STEP_SIZE } else { u16::MAX }
 }
 
 fn is_throttled(urgent: &UrgentTraffic, now: MonotonicTime) -> bool {
-    urgent.last_accepted_at().is_some_and(|at| now < at + Duration::from_millis(knob(0, THROTTLE_PERIOD.as_millis() as u64)))
+    urgent.last_accepted_at().is_some_and(|at| now < at + THROTTLE_PERIOD)
 }
 
 impl WorkflowService {
@@ -74,9 +64,9 @@ impl DutyCycle {
         if !is_throttled(urgent, clock.monotonic()) {
             return;
         }
-        clock.sleep_until(self.last_step_ended_at + (self.last_step_time() * knob(2, PAUSE_FACTOR.into()) as u32).min(MAX_PAUSE)).await;
-        if let Some(accepted_at) = urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + Duration::from_micros(knob(3, URGENT_SEND_TIME.as_micros() as u64))) {
-            clock.sleep_until(accepted_at + Duration::from_micros(knob(3, URGENT_SEND_TIME.as_micros() as u64))).await;
+        clock.sleep_until(self.last_step_ended_at + (self.last_step_time() * PAUSE_FACTOR).min(MAX_PAUSE)).await;
+        if let Some(accepted_at) = urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + URGENT_SEND_TIME) {
+            clock.sleep_until(accepted_at + URGENT_SEND_TIME).await;
         }
     }
 }
@@ -103,7 +93,7 @@ impl Pacer {
         self.duty_cycle.last_step_ended_at = service.records.clock.monotonic();
     }
 
-    /// Waits until a step of the trigger's runs may start. Returns how many may go on, or `None` if its lanes stay full.
+    /// Waits until a step of the trigger's runs may start. Returns its maximum size, or `None` if its lanes stay full.
     pub async fn start_runs(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
         let Some(capacity) = self.wait_for_capacity(service, trigger).await? else { return Ok(None) };
         Ok(Some(capacity.min(self.start_step(service).await)))
@@ -134,7 +124,74 @@ impl Pacer {
         }
         // A step may use the capacity that becomes available while it runs. Otherwise the steps after each sample of
         // the lanes would be too small to have several pages in progress.
-        let expected_end = clock.monotonic() + self.duty_cycle.last_step_time() * knob(4, 1) as u32;
+        let expected_end = clock.monotonic() + self.duty_cycle.last_step_time();
         Ok(Some(u16::try_from(self.backpressure.capacity_at(expected_end, lanes)).unwrap_or(u16::MAX)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use belfry_domain::UnixMs;
+
+    use super::*;
+
+    const MILLISECOND: Duration = Duration::from_millis(1);
+
+    /// Jumps to the end of every sleep. If it has `flood`, an urgent message arrives at that moment.
+    struct JumpingClock {
+        now: Mutex<MonotonicTime>,
+        flood: Option<Arc<UrgentTraffic>>,
+    }
+
+    #[async_trait::async_trait]
+    impl Clock for JumpingClock {
+        fn now(&self) -> UnixMs {
+            UnixMs(0)
+        }
+
+        fn monotonic(&self) -> MonotonicTime {
+            *self.now.lock().unwrap()
+        }
+
+        async fn sleep_until(&self, until: MonotonicTime) {
+            let now = self.monotonic().max(until);
+            *self.now.lock().unwrap() = now;
+            if let Some(urgent) = &self.flood {
+                urgent.record(now);
+            }
+        }
+    }
+
+    /// Returns the pause after a step that started at time zero and took `step_time`.
+    async fn pause_after(step_time: Duration, urgent: &Arc<UrgentTraffic>, is_flooded: bool) -> Duration {
+        let clock = JumpingClock { now: Mutex::new(step_time), flood: is_flooded.then(|| urgent.clone()) };
+        DutyCycle { last_step_started_at: Duration::ZERO, last_step_ended_at: step_time }.pause(&clock, urgent).await;
+        clock.monotonic().saturating_sub(step_time)
+    }
+
+    #[test]
+    fn steps_are_small_for_a_period_after_each_urgent_message() {
+        let urgent = UrgentTraffic::default();
+        assert_eq!(max_step_size(&urgent, Duration::ZERO), u16::MAX);
+        urgent.record(MILLISECOND);
+        assert_eq!(max_step_size(&urgent, THROTTLE_PERIOD), THROTTLED_STEP_SIZE);
+        assert_eq!(max_step_size(&urgent, THROTTLE_PERIOD + MILLISECOND), u16::MAX);
+    }
+
+    #[tokio::test]
+    async fn a_throttled_step_is_followed_by_a_pause_in_proportion_to_its_time() {
+        let urgent = Arc::new(UrgentTraffic::default());
+        assert_eq!(pause_after(3 * MILLISECOND, &urgent, false).await, Duration::ZERO);
+        urgent.record(Duration::ZERO);
+        assert_eq!(pause_after(3 * MILLISECOND, &urgent, false).await, 3 * MILLISECOND * PAUSE_FACTOR);
+    }
+
+    #[tokio::test]
+    async fn the_pause_is_bounded_however_many_urgent_messages_arrive() {
+        let urgent = Arc::new(UrgentTraffic::default());
+        urgent.record(Duration::ZERO);
+        assert_eq!(pause_after(Duration::from_secs(1), &urgent, true).await, MAX_PAUSE + URGENT_SEND_TIME);
     }
 }

@@ -185,7 +185,7 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
         close_batches(service, step_batches, restored_at).await;
         pacer.end_step(service);
     }
-    let share = crate::pacing::knob(5, MAX_NEW_RUNS_PER_POLL.into()) as u16 / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
+    let share = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
         if let Some(limit) = pacer.start_runs(service, id).await? {

@@ -47,7 +47,7 @@ impl WorkflowService {
         while let Some(fan_out) = next.take() {
             let mut creation = pin!(self.create_page(fan_out));
             let created = loop {
-                let has_room = started_pages.len() < crate::pacing::knob(6, MAX_CONCURRENT_PAGES as u64) as usize;
+                let has_room = started_pages.len() < MAX_CONCURRENT_PAGES;
                 tokio::select! {
                     biased;
                     created = &mut creation, if has_room => break created,
@@ -79,7 +79,7 @@ impl WorkflowService {
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.now());
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
         let (mut audience, mut skipped) = (audience.clone(), record.value.skipped.clone());
-        let page_size = remaining_count.min(crate::pacing::knob(7, MAX_SMALL_AUDIENCE.into()) as u16);
+        let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
         let (recipients, trigger) = futures::future::try_join(
             self.take_recipients(&owner, &mut audience, &mut skipped, page_size),
             self.trigger_of_fan_out(&record, trigger),

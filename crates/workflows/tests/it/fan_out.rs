@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use belfry_core::ports::clock::Clock as _;
 use belfry_domain::workflow::TriggerId;
 use belfry_workflows::{WORK_LEASE, worker};
 use serde_json::json;
@@ -81,4 +82,25 @@ async fn cancelling_for_one_recipient_does_not_hold_up_the_fan_out() {
     let (h, id) = trigger_for_topic().await;
     cancel_during_fan_out(&h, 6, json!({"cancel_key": "all", "recipients": ["user200", "user399"]})).await;
     assert_eq!(h.status(id).await.runs, counts(&[("cancelled", 2), ("waiting", SUBSCRIBER_COUNT - 2)]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_urgent_message_makes_the_pages_small() {
+    let (h, id) = trigger_for_topic().await;
+    h.intake.urgent_traffic().record(h.clock.monotonic());
+    h.pass(Duration::ZERO).await;
+    assert_eq!(h.status(id).await.runs, counts(&[("waiting", SUBSCRIBER_COUNT)]));
+    assert_eq!(h.records.commit_count.load(Ordering::SeqCst), 1 + SUBSCRIBER_COUNT / 8 * 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_high_priority_messages_of_small_triggers_are_urgent() {
+    for (class, subscriber_count, is_urgent) in [("receipt", 1, false), ("code", 1, true), ("code", 129, false)] {
+        let step = json!({"name": "in_app", "send": {"class": class, "channels": ["inbox"], "template": "welcome"}});
+        let h = Harness::new(&[step]).await;
+        h.subscribe("all", (0..subscriber_count).map(|number| format!("user{number:03}"))).await;
+        h.start("k", &json!({"to": {"topics": ["all"]}})).await;
+        assert_eq!(h.accepted().len(), subscriber_count);
+        assert_eq!(h.intake.urgent_traffic().last_accepted_at().is_some(), is_urgent, "{class} to {subscriber_count}");
+    }
 }
