@@ -11,7 +11,7 @@ use crate::api_client::ApiClient;
 use crate::email_api_sink::{EmailApiSink, RESEND, SLOW_RESPONSE_DELAY, WATCHED_MARKER};
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
-use crate::sampling::{percentile_ms, run_concurrently};
+use crate::sampling::{per_second, percentile_ms, run_concurrently};
 
 const REQUESTS_PER_SAMPLE: usize = 300;
 const SMALL_TOPIC_SIZE: usize = 5;
@@ -84,9 +84,11 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
     node.reconnect().await?;
     let mut loads = [EMAIL_LOAD, INBOX_LOAD].map(|load| {
         let label = format!("login code during a fan-out {}: p99", load.description);
-        (load, ReportRow::lower_is_better(&label, "ms", 2.0, 1.5).with_baseline("idle"))
+        let rate_label = format!("fan-out {}, while login codes flow", load.description);
+        let rate_row = ReportRow::informational(&rate_label, "notifications/s");
+        (load, ReportRow::lower_is_better(&label, "ms", 2.0, 1.5).with_baseline("idle"), rate_row)
     });
-    for (load, _) in &loads {
+    for (load, ..) in &loads {
         node.subscribe(load.workflow, 0..plan.scaled_steeply(load.subscriber_count)).await?;
     }
     let code_count = plan.scaled(REQUESTS_PER_SAMPLE);
@@ -94,11 +96,15 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
     for round in 0..plan.rounds {
         eprintln!("workflows: login codes, round {}", round + 1);
         let idle_p99 = code_latency_p99(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
-        for (load, row) in &mut loads {
+        for (load, row, rate_row) in &mut loads {
             let key = format!("{}{round}", load.workflow);
             let trigger = node.trigger(load.workflow, load.workflow, &key).await?;
-            node.wait_for_runs(&trigger, "completed", plan.scaled_steeply(load.ramp_up_count)).await?;
+            let ramp_up_count = plan.scaled_steeply(load.ramp_up_count);
+            let (count_before, started) =
+                (node.wait_for_runs(&trigger, "completed", ramp_up_count).await?, Instant::now());
             row.rounds.push((code_latency_p99(&mut node.client, &sink, &key, code_count).await?, idle_p99));
+            let count_after = node.wait_for_runs(&trigger, "completed", count_before).await?;
+            rate_row.rounds.push((per_second(count_after - count_before, started), 1.0));
             let path = format!("/v1/workflows/{}/cancel", load.workflow);
             if node.client.post(&path, &json!({"cancel_key": key})).await?["unfinished_fan_outs"] != 1 {
                 row.note = Some("too favourable, because a fan-out ended before the last code".into());
@@ -106,7 +112,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
             node.installation.wait_until_drained().await?;
         }
     }
-    report.add(loads.map(|(_, row)| row));
+    report.add(loads.into_iter().flat_map(|(_, row, rate_row)| [row, rate_row]));
     node.stop().await
 }
 
