@@ -96,7 +96,7 @@ impl AppComponents {
         let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
         let current_policy = self.policy_manager.effective.subscribe();
         let intake = Arc::new(Intake::new(intake_deps, &secret).with_stored_templates(self.stored_templates.clone()));
-        let workflows = self.workflow_service(&intake);
+        let workflows = self.workflow_service(&intake, config);
         workflows.set_run_event_sinks(config.run_event_sinks());
         let deps = Deps {
             privacy: self.privacy_service(&intake, workflows.clone()),

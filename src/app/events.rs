@@ -227,7 +227,14 @@ pub async fn dry_run(
         policy: Arc::new(move || policy.clone()),
     };
     let intake = Arc::new(Intake::new(intake_deps, &[0; 32]).with_stored_templates(stored_templates));
-    let _workflow_service =
-        WorkflowService::new(WorkflowDeps { intake: intake.clone(), definitions, workflows, topics, caps, holds });
+    let _workflow_service = WorkflowService::new(WorkflowDeps {
+        intake: intake.clone(),
+        definitions,
+        workflows,
+        topics,
+        caps,
+        holds,
+        throttle_after_urgent: Duration::ZERO,
+    });
     Ok(EventService::new(&intake).accept(source, rules, &[event]).await?.remove(0))
 }

@@ -8,9 +8,10 @@ use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 
 use super::Role;
 use super::components::AppComponents;
+use crate::config::Config;
 
 impl AppComponents {
-    pub(super) fn workflow_service(&self, intake: &Arc<Intake>) -> Arc<WorkflowService> {
+    pub(super) fn workflow_service(&self, intake: &Arc<Intake>, config: &Config) -> Arc<WorkflowService> {
         WorkflowService::new(WorkflowDeps {
             intake: intake.clone(),
             definitions: self.workflow_definitions.clone(),
@@ -18,6 +19,7 @@ impl AppComponents {
             topics: self.stores.topics.clone(),
             caps: self.stores.caps.clone(),
             holds: self.stores.holds.clone(),
+            throttle_after_urgent: config.workflows.throttle_after_urgent.0,
         })
     }
 

@@ -370,6 +370,10 @@ impl Config {
     pub fn keys_needing_restart(&self, new_config: &Self) -> Vec<&'static str> {
         let restart_only_keys = [
             ("http.listen", self.http.listen != new_config.http.listen),
+            (
+                "workflows.throttle_after_urgent",
+                self.workflows.throttle_after_urgent != new_config.workflows.throttle_after_urgent,
+            ),
             ("http.header_timeout", self.http.header_timeout != new_config.http.header_timeout),
             ("http.body_timeout", self.http.body_timeout != new_config.http.body_timeout),
             ("http.body_memory_mib", self.http.body_memory_mib != new_config.http.body_memory_mib),

@@ -14,6 +14,9 @@ use crate::report::{Report, ReportRow};
 use crate::sampling::{per_second, percentile_ms, run_concurrently};
 
 const REQUESTS_PER_SAMPLE: usize = 300;
+const CODES_PER_SAMPLE: usize = 1_000;
+/// The default of `workflows.throttle_after_urgent`.
+const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
 const SMALL_TOPIC_SIZE: usize = 5;
 /// Delay between one message's arrival and the next request.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
@@ -86,23 +89,29 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         let label = format!("login code during a fan-out {}: p99", load.description);
         let rate_label = format!("fan-out {}, while login codes flow", load.description);
         let rate_row = ReportRow::informational(&rate_label, "notifications/s");
-        (load, ReportRow::lower_is_better(&label, "ms", 2.0, 1.5).with_baseline("idle"), rate_row)
+        let slowest_row = ReportRow::informational(&label.replace("p99", "slowest"), "ms");
+        (load, ReportRow::lower_is_better(&label, "ms", 2.0, 1.5).with_baseline("idle"), slowest_row, rate_row)
     });
     for (load, ..) in &loads {
         node.subscribe(load.workflow, 0..plan.scaled_steeply(load.subscriber_count)).await?;
     }
-    let code_count = plan.scaled(REQUESTS_PER_SAMPLE);
-    code_latency_p99(&mut node.client, &sink, "warm-up", code_count / 10).await?;
+    let code_count = plan.scaled(CODES_PER_SAMPLE);
+    time_codes(&mut node.client, &sink, "warm-up", code_count / 10).await?;
     for round in 0..plan.rounds {
         eprintln!("workflows: login codes, round {}", round + 1);
-        let idle_p99 = code_latency_p99(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
-        for (load, row, rate_row) in &mut loads {
+        let mut idle_latencies = time_codes(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
+        let idle_p99 = percentile_ms(&mut idle_latencies, 99);
+        for (load, row, slowest_row, rate_row) in &mut loads {
+            // The first codes must meet a fan-out that runs at its full rate.
+            sleep(THROTTLE_PERIOD).await;
             let key = format!("{}{round}", load.workflow);
             let trigger = node.trigger(load.workflow, load.workflow, &key).await?;
             let ramp_up_count = plan.scaled_steeply(load.ramp_up_count);
             let (count_before, started) =
                 (node.wait_for_runs(&trigger, "completed", ramp_up_count).await?, Instant::now());
-            row.rounds.push((code_latency_p99(&mut node.client, &sink, &key, code_count).await?, idle_p99));
+            let mut latencies = time_codes(&mut node.client, &sink, &key, code_count).await?;
+            row.rounds.push((percentile_ms(&mut latencies, 99), idle_p99));
+            slowest_row.rounds.push((latencies.iter().max().map_or(0.0, |slowest| slowest.as_secs_f64() * 1e3), 1.0));
             let count_after = node.wait_for_runs(&trigger, "completed", count_before).await?;
             rate_row.rounds.push((per_second(count_after - count_before, started), 1.0));
             let path = format!("/v1/workflows/{}/cancel", load.workflow);
@@ -112,7 +121,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
             node.installation.wait_until_drained().await?;
         }
     }
-    report.add(loads.into_iter().flat_map(|(_, row, rate_row)| [row, rate_row]));
+    report.add(loads.into_iter().flat_map(|(_, row, slowest_row, rate_row)| [row, slowest_row, rate_row]));
     node.stop().await
 }
 
@@ -134,8 +143,13 @@ async fn store_recipients(address: &str, count: usize) -> Result<()> {
     run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_share).await
 }
 
-/// Sends codes one at a time. Returns the p99 latency from the request to the call's arrival, in milliseconds.
-async fn code_latency_p99(client: &mut ApiClient, sink: &EmailApiSink, key_prefix: &str, count: usize) -> Result<f64> {
+/// Sends codes one at a time. Returns the time from each request to its call's arrival.
+async fn time_codes(
+    client: &mut ApiClient,
+    sink: &EmailApiSink,
+    key_prefix: &str,
+    count: usize,
+) -> Result<Vec<Duration>> {
     let (mut arrivals, mut latencies) = (sink.watch_arrivals(), Vec::new());
     for number in 0..count {
         let key = format!("{key_prefix}-{number}");
@@ -147,5 +161,5 @@ async fn code_latency_p99(client: &mut ApiClient, sink: &EmailApiSink, key_prefi
         latencies.push(arrivals.borrow_and_update().duration_since(started));
         sleep(REQUEST_INTERVAL).await;
     }
-    Ok(percentile_ms(&mut latencies, 99))
+    Ok(latencies)
 }

@@ -20,8 +20,6 @@ const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
 /// Maximum number of triggers whose lanes are remembered.
 const MAX_PACED_TRIGGERS: usize = 1024;
 
-/// How long after an urgent message bulk work stays throttled.
-const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
 /// Maximum number of runs or batches in a throttled step.
 const THROTTLED_STEP_SIZE: u16 = 8;
 /// The pause after a throttled step, as a multiple of the time that the step took.
@@ -31,19 +29,31 @@ const MAX_PAUSE: Duration = Duration::from_millis(50);
 /// About how long an urgent message takes from its accept to its provider. A step that is due meanwhile waits, once.
 const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
 
-/// Returns the maximum number of runs or batches in a step of bulk work that starts at `now`.
-fn max_step_size(urgent: &UrgentTraffic, now: MonotonicTime) -> u16 {
-    if is_throttled(urgent, now) { THROTTLED_STEP_SIZE } else { u16::MAX }
+/// Throttles bulk work for `period` after each urgent message.
+#[derive(Clone, Copy)]
+struct Throttle<'a> {
+    urgent: &'a UrgentTraffic,
+    period: Duration,
 }
 
-fn is_throttled(urgent: &UrgentTraffic, now: MonotonicTime) -> bool {
-    urgent.last_accepted_at().is_some_and(|at| now < at + THROTTLE_PERIOD)
+impl Throttle<'_> {
+    fn is_active(self, now: MonotonicTime) -> bool {
+        !self.period.is_zero() && self.urgent.last_accepted_at().is_some_and(|at| now < at + self.period)
+    }
+
+    fn max_step_size(self, now: MonotonicTime) -> u16 {
+        if self.is_active(now) { THROTTLED_STEP_SIZE } else { u16::MAX }
+    }
 }
 
 impl WorkflowService {
+    fn bulk_throttle(&self) -> Throttle<'_> {
+        Throttle { urgent: self.deps.intake.urgent_traffic(), period: self.deps.throttle_after_urgent }
+    }
+
     /// Returns the maximum number of runs or batches in a step of bulk work that starts now.
     pub(crate) fn max_bulk_step_size(&self) -> u16 {
-        max_step_size(self.deps.intake.urgent_traffic(), self.records.clock.monotonic())
+        self.bulk_throttle().max_step_size(self.records.clock.monotonic())
     }
 }
 
@@ -60,12 +70,14 @@ impl DutyCycle {
     }
 
     /// Waits until the next step may start.
-    async fn pause(&self, clock: &dyn Clock, urgent: &UrgentTraffic) {
-        if !is_throttled(urgent, clock.monotonic()) {
+    async fn pause(&self, clock: &dyn Clock, throttle: Throttle<'_>) {
+        if !throttle.is_active(clock.monotonic()) {
             return;
         }
         clock.sleep_until(self.last_step_ended_at + (self.last_step_time() * PAUSE_FACTOR).min(MAX_PAUSE)).await;
-        if let Some(accepted_at) = urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + URGENT_SEND_TIME) {
+        if let Some(accepted_at) =
+            throttle.urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + URGENT_SEND_TIME)
+        {
             clock.sleep_until(accepted_at + URGENT_SEND_TIME).await;
         }
     }
@@ -84,7 +96,7 @@ impl Pacer {
     /// Waits until a step that adds no deliveries may start, and returns its maximum size.
     pub async fn start_step(&mut self, service: &WorkflowService) -> u16 {
         let clock = &*service.records.clock;
-        self.duty_cycle.pause(clock, service.deps.intake.urgent_traffic()).await;
+        self.duty_cycle.pause(clock, service.bulk_throttle()).await;
         self.duty_cycle.last_step_started_at = clock.monotonic();
         service.max_bulk_step_size()
     }
@@ -138,6 +150,7 @@ mod tests {
     use super::*;
 
     const MILLISECOND: Duration = Duration::from_millis(1);
+    const PERIOD: Duration = Duration::from_secs(10);
 
     /// Jumps to the end of every sleep. If it has `flood`, an urgent message arrives at that moment.
     struct JumpingClock {
@@ -167,17 +180,21 @@ mod tests {
     /// Returns the pause after a step that started at time zero and took `step_time`.
     async fn pause_after(step_time: Duration, urgent: &Arc<UrgentTraffic>, is_flooded: bool) -> Duration {
         let clock = JumpingClock { now: Mutex::new(step_time), flood: is_flooded.then(|| urgent.clone()) };
-        DutyCycle { last_step_started_at: Duration::ZERO, last_step_ended_at: step_time }.pause(&clock, urgent).await;
+        DutyCycle { last_step_started_at: Duration::ZERO, last_step_ended_at: step_time }
+            .pause(&clock, Throttle { urgent, period: PERIOD })
+            .await;
         clock.monotonic().saturating_sub(step_time)
     }
 
     #[test]
     fn steps_are_small_for_a_period_after_each_urgent_message() {
         let urgent = UrgentTraffic::default();
-        assert_eq!(max_step_size(&urgent, Duration::ZERO), u16::MAX);
+        let throttle = Throttle { urgent: &urgent, period: PERIOD };
+        assert_eq!(throttle.max_step_size(Duration::ZERO), u16::MAX);
         urgent.record(MILLISECOND);
-        assert_eq!(max_step_size(&urgent, THROTTLE_PERIOD), THROTTLED_STEP_SIZE);
-        assert_eq!(max_step_size(&urgent, THROTTLE_PERIOD + MILLISECOND), u16::MAX);
+        assert_eq!(throttle.max_step_size(PERIOD), THROTTLED_STEP_SIZE);
+        assert_eq!(throttle.max_step_size(PERIOD + MILLISECOND), u16::MAX);
+        assert_eq!(Throttle { period: Duration::ZERO, ..throttle }.max_step_size(Duration::ZERO), u16::MAX);
     }
 
     #[tokio::test]

@@ -27,6 +27,8 @@ pub struct WorkflowDeps {
     pub topics: Arc<dyn TopicStore>,
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,
+    /// How long after an urgent message the work of large triggers stays throttled.
+    pub throttle_after_urgent: Duration,
 }
 
 /// Triggers, cancels and inspects workflows. A node has one, which it shares with its [worker](crate::worker) so that a

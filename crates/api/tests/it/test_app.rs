@@ -155,6 +155,7 @@ fn workflow_service(intake: &Arc<Intake>, store: &Arc<InlineStore>) -> Arc<Workf
         topics: store.clone(),
         caps: store.clone(),
         holds: store.clone(),
+        throttle_after_urgent: Duration::from_secs(10),
     })
 }
 

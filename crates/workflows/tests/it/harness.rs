@@ -236,6 +236,7 @@ impl Harness {
             topics: store.clone(),
             caps: store.clone(),
             holds: store.clone(),
+            throttle_after_urgent: Duration::from_secs(10),
         });
         let harness = Self { service, intake, store, records, clock, accepted_ids };
         harness.define(steps).await;

@@ -115,6 +115,7 @@ where
         topics: store.clone(),
         caps: store,
         holds: holds.clone(),
+        throttle_after_urgent: Duration::from_secs(10),
     })
 }
 
