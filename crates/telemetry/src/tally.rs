@@ -38,16 +38,8 @@ impl TallyCollector {
             }
             TelemetryEvent::DuplicateDetected { hop, age, .. } => {
                 self.increment(&["repeat", hop.name()], 1);
-                self.increment(
-                    &[
-                        "age",
-                        &DUPLICATE_AGE_BUCKETS
-                            .iter()
-                            .find(|bound| age.as_secs() < **bound)
-                            .map_or("more".into(), u64::to_string),
-                    ],
-                    1,
-                );
+                let bucket = DUPLICATE_AGE_BUCKETS.iter().find(|bound| age.as_secs() < **bound);
+                self.increment(&["age", &bucket.map_or("more".into(), u64::to_string)], 1);
             }
             TelemetryEvent::Workflow(WorkflowEvent::Triggered { result: "accepted", .. }) => {
                 self.increment(&[WORKFLOW_TRIGGERS], 1);
