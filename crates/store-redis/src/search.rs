@@ -15,6 +15,9 @@ use crate::codec::{self, IndexKind, Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
 
+/// Entries read per round trip, once the first ones have not filled the page.
+const SCAN_CHUNK_SIZE: usize = 100;
+
 /// The state of the index scan in one shard.
 struct ShardScan {
     shard: u16,
@@ -53,8 +56,9 @@ impl RedisStore {
         let (mut scanned_count, mut too_old_count) = (0, 0);
         let mut last_position = None;
         while scanned_count < MAX_SCANNED_RECORDS {
-            self.refill_scans(&mut scans, kind, hash, limit).await?;
-            let chunk = take_newest(&mut scans, limit);
+            let chunk_size = if scanned_count < limit { limit } else { SCAN_CHUNK_SIZE };
+            self.refill_scans(&mut scans, kind, hash, chunk_size).await?;
+            let chunk = take_newest(&mut scans, chunk_size);
             if chunk.is_empty() {
                 if scans.iter().all(|scan| scan.resume_position.is_none()) {
                     return Ok(page);

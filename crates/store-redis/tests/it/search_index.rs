@@ -1,4 +1,5 @@
-//! Search index entries are deleted with their records, even when a few records live much longer than the rest.
+//! Search index entries are deleted with their records, even when a few records live much longer than the rest, and
+//! are read in chunks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +28,23 @@ fn epoch_bytes(server: &RedisServer, epoch: usize) -> usize {
     keys.iter().map(|key| server.query::<usize>(&["STRLEN", key])).sum()
 }
 
+fn open_with_one_shard(server: &RedisServer) -> Harness {
+    let clock = ManualClock::new();
+    let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
+    let client = RedisClient::from_url(&server.url()).unwrap();
+    let names = KeyNames::new("belfry".into(), 1);
+    Harness::with_store(
+        RedisStore::new(
+            client,
+            names,
+            clocks,
+            Arc::new(NoopHealthListener),
+            belfry_test_support::redis::unique_node_marker(),
+        ),
+        &clock,
+    )
+}
+
 async fn purge(harness: &Harness) {
     // Each call does one step of the purge.
     for _ in 0..20 {
@@ -41,20 +59,7 @@ async fn purge(harness: &Harness) {
 #[tokio::test]
 async fn an_epoch_is_compacted_to_its_surviving_records_and_deleted_with_the_last() {
     let server = RedisServer::start_default();
-    let clock = ManualClock::new();
-    let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
-    let client = RedisClient::from_url(&server.url()).unwrap();
-    let names = KeyNames::new("belfry".into(), 1);
-    let harness = Harness::with_store(
-        RedisStore::new(
-            client,
-            names,
-            clocks,
-            Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
-        ),
-        &clock,
-    );
+    let harness = open_with_one_shard(&server);
     let mut long_lived = due_in(intent(&harness, "lasting"), 3_600_000);
     long_lived.notification.reference = Some("crm".into());
     harness.create(long_lived).await;
@@ -93,4 +98,28 @@ async fn an_epoch_is_compacted_to_its_surviving_records_and_deleted_with_the_las
     assert_eq!(epoch_bytes(&server, 0), 0);
     let epochs: Vec<String> = server.query(&["ZRANGE", "belfry:{0}:epochs", "0", "-1"]);
     assert_eq!(epochs, ["1"]);
+}
+
+#[tokio::test]
+async fn a_small_page_does_not_take_a_round_trip_for_each_record() {
+    let server = RedisServer::start_default();
+    let harness = open_with_one_shard(&server);
+    let mut intents: Vec<_> = (0..500).map(|n| intent(&harness, &format!("k{n}"))).collect();
+    for rare in &mut intents[200..202] {
+        rare.notification.class = "rare".into();
+    }
+    for batch in intents.chunks(100) {
+        harness.store.accept(batch.to_vec()).await.unwrap();
+    }
+    let () = server.query(&["CONFIG", "RESETSTAT"]);
+    let mut query = SearchQuery { class: Some("rare".into()), limit: 1, ..query_all(acme()) };
+    for key in ["k201", "k200"] {
+        let page = harness.store.search(query.clone()).await.unwrap();
+        assert_eq!(Vec::from_iter(page.records.iter().map(|record| record.notification.id)), [notification_id(key)]);
+        query.after = page.next_cursor;
+    }
+    // Each call of the search script lists the epochs once.
+    let stats: String = server.query(&["INFO", "commandstats"]);
+    let call_count = stats.split("cmdstat_zrevrangebyscore:calls=").nth(1).and_then(|rest| rest.split(',').next());
+    assert_eq!(call_count, Some("5"));
 }
