@@ -99,7 +99,7 @@ export interface paths {
          *     store at startup; `checks` then says what it is waiting for and since when. It stays ready if only some parts of the
          *     store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if a provider
          *     refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-         *     `source` or `sink` is unavailable.
+         *     `source` or `sink` or the `history` database is unavailable.
          */
         get: operations["readyz"];
         put?: never;

@@ -75,7 +75,7 @@ def sync_detailed(
     store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if
     a provider
     refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-    `source` or `sink` is unavailable.
+    `source` or `sink` or the `history` database is unavailable.
 
     Args:
         verbose (str | Unset):
@@ -113,7 +113,7 @@ def sync(
     store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if
     a provider
     refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-    `source` or `sink` is unavailable.
+    `source` or `sink` or the `history` database is unavailable.
 
     Args:
         verbose (str | Unset):
@@ -146,7 +146,7 @@ async def asyncio_detailed(
     store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if
     a provider
     refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-    `source` or `sink` is unavailable.
+    `source` or `sink` or the `history` database is unavailable.
 
     Args:
         verbose (str | Unset):
@@ -182,7 +182,7 @@ async def asyncio(
     store are unavailable (`store_parts`), if circuits of this node's providers are open (`circuit`), if
     a provider
     refuses a sender that requests chose (`sender`), if something is paused (`pause`), or if an event
-    `source` or `sink` is unavailable.
+    `source` or `sink` or the `history` database is unavailable.
 
     Args:
         verbose (str | Unset):
