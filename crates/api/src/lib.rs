@@ -24,6 +24,7 @@ mod receipts;
 pub mod recipients;
 pub mod request;
 pub mod restore;
+mod routes;
 pub mod schedules;
 pub mod server;
 pub mod state;
@@ -40,9 +41,9 @@ use axum::http::header;
 use axum::response::IntoResponse as _;
 use axum::routing::get;
 use axum::{Router, middleware};
-use utoipa_axum::router::OpenApiRouter;
 
 use self::problem::{Code, Problem};
+use self::routes::Routes;
 use self::state::{Api, SharedApi};
 use server::observe;
 
@@ -61,14 +62,13 @@ pub fn extended_router(deps: Deps, extend: impl FnOnce(Router<SharedApi>, &Share
     finish_router(extend(api_routes(), &api), api)
 }
 
-/// The serialised OpenAPI document. Built on first request, because building it takes more memory than everything else
-/// on an idle node.
+/// The serialised OpenAPI document. Built on first request.
 static OPENAPI_JSON: LazyLock<String> = LazyLock::new(|| document().to_json().unwrap_or_default());
 
 fn api_routes() -> Router<SharedApi> {
-    let (routes, _) = documented_routes().split_for_parts();
     let openapi = || async { ([(header::CONTENT_TYPE, "application/json")], OPENAPI_JSON.as_str()).into_response() };
-    routes
+    documented_routes()
+        .into_router()
         .route("/", get(static_pages::index))
         .route("/openapi.json", get(openapi))
         .route("/inbox.js", get(inbox::serve_widget_script))
@@ -79,7 +79,7 @@ fn api_routes() -> Router<SharedApi> {
 
 /// Builds the router for a node that does not serve the API: liveness, readiness and metrics only.
 pub fn ops_router(deps: Deps) -> Router {
-    finish_router(health::routes().split_for_parts().0, Arc::new(Api::new(deps)))
+    finish_router(health::routes().into_router(), Arc::new(Api::new(deps)))
 }
 
 fn finish_router(routes: Router<SharedApi>, api: SharedApi) -> Router {
@@ -95,14 +95,13 @@ fn finish_router(routes: Router<SharedApi>, api: SharedApi) -> Router {
 /// The OpenAPI document, as served at `/openapi.json`.
 #[must_use]
 pub fn document() -> utoipa::openapi::OpenApi {
-    let (_, mut document) = documented_routes().split_for_parts();
+    let mut document = documented_routes().into_document(openapi::base_document());
     openapi::finalize(&mut document);
     document
 }
 
-fn documented_routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::with_openapi(openapi::base_document())
-        .merge(api_keys::routes())
+fn documented_routes() -> Routes {
+    api_keys::routes()
         .merge(brands::routes())
         .merge(broadcasts::routes())
         .merge(dead_letters::routes())

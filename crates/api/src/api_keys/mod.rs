@@ -18,8 +18,6 @@ use belfry_service::request::instant::rfc3339;
 use belfry_service::request::json::Node;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BodyProblems, ListProblems, ReadProblems};
@@ -27,14 +25,15 @@ use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use secret::{LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 
 pub const LIST_PARAMETERS: &[&str] = &["cursor", "limit"];
 const NEW_KEY_MEMBERS: &[&str] = &["name", "tenant", "environment", "namespace", "can", "same_as"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list, create)).routes(routes!(revoke))
+pub(super) fn routes() -> Routes {
+    routes![list, create, revoke]
 }
 
 /// A key to create. Omitted fields, except `can`, default to those of the calling key.

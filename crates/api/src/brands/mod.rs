@@ -11,8 +11,6 @@ use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_service::brands::{BRAND_MEMBERS, check_senders, parse_brand};
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::view::{BrandPage, BrandView, NewBrand};
 use crate::key_audit::KeyAudit;
@@ -20,13 +18,14 @@ use crate::openapi::{BodyProblems, ListProblems, NamedProblems, StoredProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(crate) const LIST_PARAMETERS: &[&str] = &["cursor"];
 const PAGE_SIZE: u16 = 100;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(put, read, remove))
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove]
 }
 
 /// Permission to read brands: for keys that edit them, send with them, or investigate messages.

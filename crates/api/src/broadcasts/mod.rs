@@ -13,8 +13,6 @@ use belfry_domain::broadcast::BroadcastError;
 use belfry_service::accept::canonical::to_canonical_json;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
 use belfry_service::request::fields::{ObjectReader, Problems, single_line};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::schema::KeyHeader;
 use crate::notifications::stored_content::load_brands_and_templates;
@@ -24,6 +22,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::parse_json;
 use crate::request::headers::idempotency_key;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use view::{BroadcastList, BroadcastView, NewBroadcast, NewPreview, PreviewView};
 
@@ -32,16 +31,8 @@ pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 /// Maximum size of a create request. Its content is combined with each row, for many rows at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(read))
-        .routes(routes!(upload))
-        .routes(routes!(preview))
-        .routes(routes!(start))
-        .routes(routes!(resume))
-        .routes(routes!(pause))
-        .routes(routes!(abort))
+pub(super) fn routes() -> Routes {
+    routes![create, list, read, upload, preview, start, resume, pause, abort]
 }
 
 /// Create a broadcast

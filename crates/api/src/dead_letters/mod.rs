@@ -15,22 +15,21 @@ use belfry_service::dead_letters::{DeadLetter, DeadLetterCursor, DeadLetterFilte
 use belfry_service::request::instant::{self, rfc3339};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::Id;
 use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) const PARAMETERS: &[&str] = &["kind", "source", "class", "channel", "since", "cursor"];
 const INVALID_KIND: &str = "must be event or delivery";
 const INVALID_CHANNEL: &str = "must be a channel, such as email, sms or apns";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(read, remove)).merge(redrives::routes())
+pub(super) fn routes() -> Routes {
+    routes![list, read, remove].merge(redrives::routes())
 }
 
 pub(super) fn parse_kind(text: &str) -> Result<String, &'static str> {

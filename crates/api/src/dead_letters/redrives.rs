@@ -12,8 +12,6 @@ use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::{parse_channel, parse_kind};
 use crate::notifications::Id;
@@ -22,18 +20,14 @@ use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProb
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::headers::idempotency_key;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 const REQUEST_FIELDS: &[&str] =
     &["kind", "source", "class", "channel", "reason", "since", "ids", "include", "canary", "rate"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(read))
-        .routes(routes!(start))
-        .routes(routes!(resume))
-        .routes(routes!(abort))
+pub(super) fn routes() -> Routes {
+    routes![create, list, read, start, resume, abort]
 }
 
 /// Selects the dead letters to redrive (all, if no filter is given) and sets how they are redriven.

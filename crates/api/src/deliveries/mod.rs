@@ -10,8 +10,6 @@ use belfry_domain::{ActionRequest, DeliveryId};
 use belfry_service::deliveries::ActionOutcome;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::schema::{AfterSend, KeyHeader, Resolve};
 use crate::notifications::view::{DeliveryView, DetailLevel};
@@ -22,14 +20,11 @@ use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::idempotency_key;
 use crate::restore::wait_context;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(redrive))
-        .routes(routes!(send_again))
-        .routes(routes!(resolve))
-        .routes(routes!(seen::report_seen))
+pub(super) fn routes() -> Routes {
+    routes![redrive, send_again, resolve, seen::report_seen]
 }
 
 /// Redrive a delivery

@@ -7,17 +7,16 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::Id;
 use crate::openapi::{ListProblems, ReadProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(pause)).routes(routes!(resume))
+pub(super) fn routes() -> Routes {
+    routes![list, pause, resume]
 }
 
 #[derive(Serialize, ToSchema)]

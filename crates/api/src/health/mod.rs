@@ -16,18 +16,17 @@ use belfry_service::pauses::describe_pause_target;
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::openapi::OpsProblems;
 use crate::restore::current_hold_time;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 /// Maximum number of pauses that are listed individually.
 const MAX_LISTED_PAUSES: usize = 8;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(livez)).routes(routes!(readyz)).routes(routes!(metrics))
+pub(super) fn routes() -> Routes {
+    routes![livez, readyz, metrics]
 }
 
 #[derive(Debug, Serialize, ToSchema)]

@@ -16,8 +16,6 @@ use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::access::InboxAccess;
 use crate::notifications::Id;
@@ -25,6 +23,7 @@ use crate::openapi::{InboxProblems, closed_sets};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) use self::stream::InboxWatchers;
@@ -35,12 +34,8 @@ pub(super) const STREAM_ROUTE: &str = "/v1/inbox/{recipient}/stream";
 pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor"];
 const INVALID_STATE: &str = "must be unread, read or archived";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(list, clear))
-        .routes(routes!(mark_messages))
-        .routes(routes!(token))
-        .routes(routes!(stream::stream_events))
+pub(super) fn routes() -> Routes {
+    routes![list, clear, mark_messages, token, stream::stream_events]
 }
 
 /// Serves the notification bell widget's script, which any page may load.

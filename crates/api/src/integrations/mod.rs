@@ -21,8 +21,6 @@ use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::{FieldProblem, summarize_problems};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::view::Taken;
 use crate::notifications::{Id, into_response_body, run_blocking};
@@ -32,6 +30,7 @@ use crate::request::auth::{Authorized, CanSendBatch};
 use crate::request::body::{MAX_BATCH_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES};
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key, traceparent};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Path prefixes of the integration endpoints.
@@ -41,12 +40,9 @@ pub(super) const PARAMETERS: &[&str] = &["tag", "title", "type", "format"];
 /// one copy.
 const MAX_COPY_BATCH_BYTES: usize = 2 * 1024 * 1024;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    let apprise = OpenApiRouter::new().routes(routes!(notify)).routes(routes!(notify_target));
-    apprise
-        .route("/notify/", axum::routing::post(notify))
-        .routes(routes!(receive_alertmanager))
-        .routes(routes!(receive_grafana))
+pub(super) fn routes() -> Routes {
+    routes![notify, notify_target, receive_alertmanager, receive_grafana]
+        .with_undocumented("/notify/", axum::routing::post(notify))
 }
 
 /// Returns the API key given as the password of `Authorization: Basic`, which is all that some of these programs can

@@ -32,8 +32,6 @@ use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
 use belfry_service::request::json::{RawJson, parse_lenient};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::problem::{Code, Problem};
@@ -44,20 +42,14 @@ use crate::request::body::{
 };
 use crate::request::headers::{IDEMPOTENCY_REPLAYED, idempotency_key, traceparent};
 use crate::restore::wait_context;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 use schema::{Cancel, KeyHeader, NewBatch, NewNotification};
 use stored_content::load_brands_and_templates;
 use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(send, lists::list))
-        .routes(routes!(send_batch))
-        .routes(routes!(lists::search))
-        .routes(routes!(read))
-        .routes(routes!(cancel))
-        .routes(routes!(cancellations::cancel_many))
-        .routes(routes!(read_by_delivery))
+pub(super) fn routes() -> Routes {
+    routes![send, lists::list, send_batch, lists::search, read, cancel, cancellations::cancel_many, read_by_delivery]
 }
 
 /// Extracts an id from the path. A malformed id gets the same 404 as an unknown one.

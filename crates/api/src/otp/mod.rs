@@ -12,8 +12,6 @@ use belfry_service::request::fields::{ObjectReader, Problems, single_line};
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::schema::{self, KeyHeader};
 use crate::notifications::view::Taken;
@@ -23,14 +21,11 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{idempotency_key, traceparent};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(send))
-        .routes(routes!(check))
-        .routes(routes!(read_status))
-        .routes(routes!(unlock))
+pub(super) fn routes() -> Routes {
+    routes![send, check, read_status, unlock]
 }
 
 #[derive(ToSchema)]

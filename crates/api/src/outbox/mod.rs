@@ -15,8 +15,6 @@ use belfry_service::request::fields::{ObjectReader, Problems};
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::schema::Misbehave;
 use crate::openapi::{BodyProblems, ListProblems, closed_sets};
@@ -24,6 +22,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum time that a request may wait for a message, in seconds.
@@ -34,8 +33,8 @@ const MAX_PAGE_SIZE: u16 = 100;
 pub const LIST_PARAMETERS: &[&str] = &["to", "after", "cursor", "wait", "limit"];
 pub const CLEAR_PARAMETERS: &[&str] = &["to"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list, clear)).routes(routes!(get_simulated_failures, set_simulated_failures))
+pub(super) fn routes() -> Routes {
+    routes![list, clear, get_simulated_failures, set_simulated_failures]
 }
 
 /// Messages that would have been sent.

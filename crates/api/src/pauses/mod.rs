@@ -12,18 +12,17 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::api_keys::secret::LIVE_ENVIRONMENT;
 use crate::openapi::{ListProblems, NamedProblems, PauseProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(put, list)).routes(routes!(remove))
+pub(super) fn routes() -> Routes {
+    routes![put, list, remove]
 }
 
 /// What to pause.

@@ -18,8 +18,6 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::pages::translations::negotiated_title;
 use crate::openapi::{BodyProblems, NamedProblems, closed_sets};
@@ -28,14 +26,21 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend, Permission};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(put, update, get_preferences, remove))
-        .routes(routes!(link))
-        .routes(routes!(pages::open_link, pages::submit_link))
-        .routes(routes!(pages::open_preferences, pages::save_preferences))
+pub(super) fn routes() -> Routes {
+    routes![
+        put,
+        update,
+        get_preferences,
+        remove,
+        link,
+        pages::open_link,
+        pages::submit_link,
+        pages::open_preferences,
+        pages::save_preferences
+    ]
 }
 
 /// On/off settings by channel. A more specific setting takes precedence, and an omitted one falls back to a more

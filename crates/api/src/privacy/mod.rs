@@ -18,8 +18,6 @@ use serde::Serialize;
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::export_position::ExportPosition;
 use self::workflows::{ExportedWorkflowRun, ExportedWorkflowTrigger};
@@ -30,12 +28,13 @@ use crate::problem::Problem;
 use crate::recipients::RecipientView;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::restore::wait_context;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 use crate::suppressions::SuppressionView;
 use crate::topics::view::RecipientTopicView;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(erase)).routes(routes!(export))
+pub(super) fn routes() -> Routes {
+    routes![erase, export]
 }
 
 /// Serialises a finished record as one line for the archive: the API's view of it, plus its tenant and environment.

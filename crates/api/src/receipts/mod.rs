@@ -7,12 +7,11 @@ use belfry_core::ports::callback::{Callback, CallbackEvent, UnverifiedCallbackEr
 use belfry_core::ports::mail_receipts::{MailReceipt, MailReceiptError, ReceiptEvent, ReceiptOutcome, ReceiptPayload};
 use belfry_service::receipts::opt_outs::{OptOutService, SmsKeyword};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::Id;
 use crate::openapi::ReceiptProblems;
 use crate::problem::{Code, Problem};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum body size in bytes; the body is read before it is verified. The longest SMS reply uses a quarter of this.
@@ -22,8 +21,8 @@ const MAX_EMAIL_BODY_BYTES: usize = 1024 * 1024;
 /// Maximum number of events processed concurrently.
 const MAX_CONCURRENCY: usize = 32;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(receive))
+pub(super) fn routes() -> Routes {
+    routes![receive]
 }
 
 /// Receive a provider callback

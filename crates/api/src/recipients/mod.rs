@@ -20,22 +20,17 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::schema;
 use crate::openapi::{BodyProblems, DeviceProblems, NamedProblems, StoredProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(put, read, remove))
-        .routes(routes!(register, get_device, remove_device))
-        .routes(routes!(dead_tokens::list))
-        .routes(routes!(token::create_token))
+pub(super) fn routes() -> Routes {
+    routes![put, read, remove, register, get_device, remove_device, dead_tokens::list, token::create_token]
 }
 
 /// A recipient's stored details, excluding devices.

@@ -16,8 +16,6 @@ use belfry_service::request::json::Node;
 use belfry_service::restore::{CancelHeldResult, HoldPreview, HoldRequest, ReleaseResult};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::notifications::mark_replayed;
 use crate::notifications::schema::{CancelHeld, ReleaseHeld};
@@ -27,6 +25,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// How long the result of looking up the hold is cached.
@@ -34,8 +33,8 @@ const HOLD_CACHE_TTL: Duration = Duration::from_secs(1);
 const MAX_CLASSES: usize = 100;
 const MAX_CURSOR_CHARS: usize = 512;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(preview)).routes(routes!(release)).routes(routes!(cancel))
+pub(super) fn routes() -> Routes {
+    routes![preview, release, cancel]
 }
 
 /// The deliveries held after a restore: the total, and details of those that this call examined.

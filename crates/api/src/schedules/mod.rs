@@ -16,14 +16,13 @@ use belfry_service::accept::templates::find_template_name;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::openapi::{ListProblems, NamedProblems, ScheduleProblems, StoredProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 pub use view::{NewSchedule, ScheduleList, ScheduleView};
@@ -33,12 +32,8 @@ pub const LIST_PARAMS: &[&str] = &["cursor", "limit"];
 /// Query parameters for creating or updating a schedule.
 pub const PUT_PARAMS: &[&str] = &["dry_run"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(list))
-        .routes(routes!(put, read, remove))
-        .routes(routes!(pause))
-        .routes(routes!(resume))
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove, pause, resume]
 }
 
 /// Extracts and validates the schedule name in the path.

@@ -14,22 +14,21 @@ use belfry_service::request::instant::rfc3339;
 use belfry_service::suppressions::{limit_reached_message, parse_lookup_request};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use crate::openapi::{BodyProblems, ListProblems, NamedProblems, SuppressionProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub const LIST_PARAMS: &[&str] = &["cursor", "limit"];
 /// Page size when the request gives no `limit`.
 const DEFAULT_PAGE_SIZE: u16 = 100;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(put, list)).routes(routes!(check)).routes(routes!(remove))
+pub(super) fn routes() -> Routes {
+    routes![put, list, check, remove]
 }
 
 /// Blocks all messages, or those of one category, to an address.

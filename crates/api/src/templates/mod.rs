@@ -10,8 +10,6 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_service::request::fields::single_line;
 use belfry_templates::stored::{Change, ListCursor, TemplateRecord, WriteError, publish_warnings};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::request::{Expected, TemplateName, authoring_problem, find_version, read_record, write_problem};
 use self::view::{
@@ -23,6 +21,7 @@ use crate::openapi::{ListProblems, NamedProblems, StoredProblems, TemplateProble
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 pub use view::{NewPublication, NewTemplate, NewTemplatePreview, NewTemplateTest};
@@ -34,13 +33,8 @@ pub const DELETE_PARAMS: &[&str] = &["purge"];
 pub const MAX_TEMPLATE_BODY_BYTES: usize = 4 * 1024 * 1024;
 const MAX_PAGE_SIZE: u16 = 200;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(list))
-        .routes(routes!(put, read, remove))
-        .routes(routes!(versions))
-        .routes(routes!(publish))
-        .merge(preview::routes())
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove, versions, publish].merge(preview::routes())
 }
 
 /// List templates

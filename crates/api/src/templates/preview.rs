@@ -21,8 +21,6 @@ use belfry_templates::preview::{PreviewOptions, render_channels};
 use belfry_templates::stored::Draft;
 use serde_json::json;
 use serde_json::value::RawValue;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::request::{Source, TemplateName, authoring_problem, parse_body};
 use super::view::{NewTemplatePreview, NewTemplateTest, PreviewedMessage, TemplatePreview, TemplateTest, lint_view};
@@ -33,6 +31,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates, Permission as _};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::idempotency_key;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 const PREVIEW_MEMBERS: &[&str] = &["version", "files", "channel", "locale", "time_zone", "data", "brand"];
@@ -40,8 +39,8 @@ const TEST_MEMBERS: &[&str] = &["to", "version", "files", "locale", "data", "bra
 /// The class used for a test email if its template specifies no class, or one that is not configured.
 const DEFAULT_TEST_CLASS: &str = "transactional";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(preview)).routes(routes!(send_test))
+pub(super) fn routes() -> Routes {
+    routes![preview, send_test]
 }
 
 enum BrandChoice {

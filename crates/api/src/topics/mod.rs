@@ -7,8 +7,6 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_workflows::topics::{has_topic, read_subscriber_changes};
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::request::{PageRequest, RecipientTopicPath, TopicPath};
 use self::view::{
@@ -20,16 +18,21 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(list_topics))
-        .routes(routes!(get_topic, delete_topic))
-        .routes(routes!(update_subscribers, list_subscribers))
-        .routes(routes!(list_recipient_topics))
-        .routes(routes!(mute, unmute))
-        .routes(routes!(leave))
+pub(super) fn routes() -> Routes {
+    routes![
+        list_topics,
+        get_topic,
+        delete_topic,
+        update_subscribers,
+        list_subscribers,
+        list_recipient_topics,
+        mute,
+        unmute,
+        leave
+    ]
 }
 
 /// Add and remove subscribers

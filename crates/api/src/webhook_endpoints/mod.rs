@@ -20,8 +20,6 @@ use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, sing
 use belfry_service::webhook_endpoints::{
     EndpointSpec, LastFailure, PutEndpointResult, RotateKeyResult, SigningKeySpec,
 };
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use self::view::{EndpointPage, EndpointSecret, EndpointView, NewEndpoint, Replay, Replayed, Rotation};
 use crate::notifications::schema::KeyHeader;
@@ -31,21 +29,15 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::headers::idempotency_key;
 use crate::request::query::{self, QueryParams};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) const PAGING_PARAMETERS: &[&str] = &["cursor"];
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const INVALID_CURSOR: &str = "must be the next_cursor of the previous response";
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(list))
-        .routes(routes!(put, read, remove))
-        .routes(routes!(read_secret))
-        .routes(routes!(rotate))
-        .routes(routes!(enable))
-        .routes(routes!(disable))
-        .routes(routes!(replay))
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove, read_secret, rotate, enable, disable, replay]
 }
 
 fn parse_signing_key(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SigningKeySpec {

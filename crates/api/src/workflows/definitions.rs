@@ -13,8 +13,6 @@ use belfry_workflows::definitions::{
     CurrentWorkflow, DeleteResult, MAX_DEFINITION_BYTES, MAX_WORKFLOWS, SaveResult, check_classes, check_templates,
     missing_content_problem, parse_workflow,
 };
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::definition_view::{WorkflowDefinition, WorkflowList, WorkflowOrigin, WorkflowView};
 use crate::key_audit::KeyAudit;
@@ -23,6 +21,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::request::body::parse_json;
 use crate::request::query::QueryParams;
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Query parameters for storing a workflow.
@@ -30,8 +29,8 @@ pub(crate) const PUT_PARAMS: &[&str] = &["dry_run"];
 /// Query parameters for reading a workflow.
 pub(crate) const READ_PARAMS: &[&str] = &["version"];
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(put, read, remove))
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove]
 }
 
 /// Permission to read workflows: for keys that edit them, trigger them, or investigate messages.

@@ -8,10 +8,8 @@ pub mod runs;
 pub mod trigger_view;
 mod triggers;
 
-use utoipa_axum::router::OpenApiRouter;
+use crate::routes::Routes;
 
-use crate::state::SharedApi;
-
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
+pub(super) fn routes() -> Routes {
     definitions::routes().merge(triggers::routes()).merge(runs::routes())
 }

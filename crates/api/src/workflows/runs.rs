@@ -5,8 +5,6 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_workflows::runs::FailedRunOutcome;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::request::{
     PageParameters, RUN_LIST_PARAMETERS, RUN_PARAMETERS, ReadOptions, TimeZoneParameter, TriggeredWorkflowName,
@@ -17,17 +15,11 @@ use crate::openapi::{DeadLetterProblems, ListProblems, NamedProblems, ReadProble
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
+use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(read))
-        .routes(routes!(list_for_trigger))
-        .routes(routes!(list_for_recipient))
-        .routes(routes!(count_by_step))
-        .routes(routes!(list_failed))
-        .routes(routes!(redrive))
-        .routes(routes!(discard))
+pub(super) fn routes() -> Routes {
+    routes![read, list_for_trigger, list_for_recipient, count_by_step, list_failed, redrive, discard]
 }
 
 /// Get a run

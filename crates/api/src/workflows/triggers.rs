@@ -11,8 +11,6 @@ use belfry_workflows::triggers::{
     CancelOutcome, CancelRequest, TriggerArrival, TriggerOutcome, TriggerReceipt, TriggerTarget,
 };
 use serde_json::value::RawValue;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
 
 use super::definitions::WorkflowName;
 use super::request::{
@@ -27,17 +25,12 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{idempotency_key, traceparent};
+use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use crate::topics::request::TopicPath;
 
-pub(super) fn routes() -> OpenApiRouter<SharedApi> {
-    OpenApiRouter::new()
-        .routes(routes!(trigger))
-        .routes(routes!(notify_topic))
-        .routes(routes!(cancel))
-        .routes(routes!(list))
-        .routes(routes!(read))
-        .routes(routes!(read_data))
+pub(super) fn routes() -> Routes {
+    routes![trigger, notify_topic, cancel, list, read, read_data]
 }
 
 /// Trigger a workflow
