@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::wait::{wait_until, wait_with_progress};
 use serde_json::{Value, json};
 
-use super::http::Client;
+use super::http::{Client, RawResponse};
 use super::server::{Server as Node, ServerDir};
 use super::sink::SmtpSink;
 
@@ -26,8 +26,10 @@ const QUIET_PERIOD: Duration = Duration::from_secs(1);
 /// Extra SMTP provider settings. A slow relay delays only the broadcast's lane.
 const PROVIDER_CONFIG: &str = "connections = 16\n";
 
-fn get_broadcast(client: &mut Client, path: &str) -> Option<Value> {
-    Some(client.get(path).ok()?.json())
+/// Repeats a request until it gets a response other than 503.
+#[track_caller]
+fn retry_while_unavailable(mut send: impl FnMut() -> io::Result<RawResponse>) -> RawResponse {
+    wait_until("the node answers the request", TIMEOUT, || send().ok().filter(|response| response.status != 503))
 }
 
 fn rows_processed(broadcast: &Value) -> usize {
@@ -37,11 +39,9 @@ fn rows_processed(broadcast: &Value) -> usize {
 /// Waits until the broadcast satisfies `condition` and returns it. Times out only if no more rows are processed.
 #[track_caller]
 fn wait_for_broadcast(client: &mut Client, path: &str, description: &str, condition: impl Fn(&Value) -> bool) -> Value {
-    let mut processed_count = 0;
     wait_with_progress(description, TIMEOUT, || {
-        let broadcast = get_broadcast(client, path).ok_or(processed_count)?;
-        processed_count = rows_processed(&broadcast);
-        if condition(&broadcast) { Ok(broadcast) } else { Err(processed_count) }
+        let broadcast = retry_while_unavailable(|| client.get(path)).json();
+        if condition(&broadcast) { Ok(broadcast) } else { Err(rows_processed(&broadcast)) }
     })
 }
 
@@ -70,7 +70,7 @@ fn has_none_in_state(client: &mut Client, group: &str, state: &str) -> bool {
 fn assert_receipt_is_sent(client: &mut Client, sink: &SmtpSink, subject: &str) {
     let body = json!({"class": "receipt", "to": {"email": "ann@example.com"}, "channels": ["email"],
         "content": {"subject": subject, "text": "Thank you."}});
-    let response = client.post("/v1/notifications", subject, &body).unwrap();
+    let response = retry_while_unavailable(|| client.post("/v1/notifications", subject, &body));
     assert_eq!(response.status, 202, "{response:?}");
     wait_until("the receipt arrives", TIMEOUT, || (!sink.received_emails(subject).is_empty()).then_some(()));
 }
@@ -90,7 +90,7 @@ fn unknown_ids(client: &mut Client, group: &str) -> BTreeSet<String> {
     let (mut ids, mut cursor_param) = (BTreeSet::new(), String::new());
     loop {
         let path = format!("/v1/notifications?group={group}&state=unknown&limit=100{cursor_param}");
-        let page = client.get(&path).unwrap().json();
+        let page = retry_while_unavailable(|| client.get(&path)).json();
         for notification in page["data"].as_array().unwrap() {
             ids.insert(notification["id"].as_str().unwrap().to_owned());
         }

@@ -29,18 +29,29 @@ pub(crate) struct Tally {
     pub unexplained_duplicate_count: usize,
 }
 
-/// Waits for a notification's delivery to reach a terminal state, and returns it. It may be behind a backlog, so any
-/// email that reaches `sink` counts as progress.
+/// Waits for a notification's delivery to reach a terminal state, and returns it.
 pub(crate) fn wait_for_terminal_delivery(client: &mut Client, sink: &SmtpSink, id: &str) -> Value {
+    wait_until_terminal_or_missing(client, sink, id)
+        .unwrap_or_else(|| panic!("{id} was accepted but is missing from the store"))
+}
+
+/// Returns a notification's delivery once it is in a terminal state, or `None` if the store does not have it. It may be
+/// behind a backlog, so any email that reaches `sink` counts as progress.
+pub(crate) fn wait_until_terminal_or_missing(client: &mut Client, sink: &SmtpSink, id: &str) -> Option<Value> {
     wait_with_progress(&format!("{id} ends"), STALL_TIMEOUT, || {
         let received_count = sink.total_received();
         let response = client.get(&format!("/v1/notifications/{id}")).map_err(|_| received_count)?;
-        assert_eq!(response.status, 200, "{id} was accepted but cannot be read: {response:?}");
+        match response.status {
+            200 => {}
+            404 => return Ok(None),
+            503 => return Err(received_count),
+            _ => panic!("{id} was accepted but cannot be read: {response:?}"),
+        }
         let delivery = response.json()["deliveries"][0].clone();
         let state = delivery["state"].as_str().unwrap_or_default().to_owned();
         ["accepted", "unknown", "parked", "failed", "expired"]
             .contains(&state.as_str())
-            .then_some(delivery)
+            .then_some(Some(delivery))
             .ok_or(received_count)
     })
 }

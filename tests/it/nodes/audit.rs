@@ -11,7 +11,7 @@ use super::fleet::{Fleet, TIMEOUT};
 use super::report::ReportRow;
 use crate::kill::http::Client;
 use crate::kill::load::{AcceptLedger, intent_name};
-use crate::kill::reconcile::{Tally, wait_for_terminal_delivery};
+use crate::kill::reconcile::{Tally, wait_for_terminal_delivery, wait_until_terminal_or_missing};
 use crate::kill::sink::SmtpSink;
 
 /// The three sources that an audit compares: the nodes' store, the acknowledged intents and the received emails.
@@ -24,12 +24,22 @@ pub struct Audit<'a> {
 impl Audit<'_> {
     /// Checks every intent in `intent_indexes`, all of which were acknowledged.
     pub fn reconcile(&self, intent_indexes: Range<usize>) -> Tally {
-        self.reconcile_allowing_lost(intent_indexes, &BTreeSet::new())
+        self.reconcile_with(intent_indexes, |id| panic!("{id} was accepted but is missing from the store"))
     }
 
-    /// Checks intents after Redis has lost data. Only the ids in `reported_lost`, which a node has logged as lost, may
-    /// be missing.
-    pub fn reconcile_allowing_lost(&self, intent_indexes: Range<usize>, reported_lost: &BTreeSet<String>) -> Tally {
+    /// Checks intents after Redis has lost data. A notification may be missing only if a node logs it as lost. The node
+    /// that accepted it may notice the loss later than the node that is asked for it.
+    pub fn reconcile_allowing_lost(&self, intent_indexes: Range<usize>) -> Tally {
+        self.reconcile_with(intent_indexes, |id| {
+            wait_until(&format!("{id}, which is missing from the store, is logged as lost"), TIMEOUT, || {
+                reported_lost_ids(&self.fleet.log()).contains(id).then_some(())
+            });
+        })
+    }
+
+    /// Checks acknowledged intents, and calls `check_missing` with each id that the store does not have.
+    fn reconcile_with(&self, intent_indexes: Range<usize>, check_missing: impl Fn(&str) + Sync) -> Tally {
+        let check_missing = &check_missing;
         let notification_ids = self.ledger.notification_ids();
         let mut tally = Tally::default();
         let running_nodes = self.fleet.running_nodes();
@@ -45,15 +55,12 @@ impl Audit<'_> {
                         let mut tally = Tally::default();
                         for intent_index in intent_indexes.skip(worker_index).step_by(worker_count) {
                             let id = notification_ids.get(&intent_name(intent_index)).expect("acknowledged");
-                            if reported_lost.contains(id) && is_missing_from_store(&mut client, id) {
+                            if let Some(delivery) = wait_until_terminal_or_missing(&mut client, self.sink, id) {
+                                tally.check_intent(intent_index, &delivery, self.sink);
+                            } else {
+                                check_missing(id);
                                 tally.check_lost_intent(intent_index, self.sink);
-                                continue;
                             }
-                            tally.check_intent(
-                                intent_index,
-                                &wait_for_terminal_delivery(&mut client, self.sink, id),
-                                self.sink,
-                            );
                         }
                         tally
                     })
@@ -133,16 +140,6 @@ impl Audit<'_> {
             (pending_count == 0).then_some(pending_count).ok_or(received_count)
         })
     }
-}
-
-fn is_missing_from_store(client: &mut Client, id: &str) -> bool {
-    wait_until("a node answers the lookup", TIMEOUT, || {
-        match client.get(&format!("/v1/notifications/{id}")).ok()?.status {
-            200 => Some(false),
-            404 => Some(true),
-            _ => None,
-        }
-    })
 }
 
 /// Returns the id of the notification accepted for the intent `name`, if there is one.

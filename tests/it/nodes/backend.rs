@@ -8,14 +8,12 @@ use belfry_test_support::redis::RedisServer;
 use belfry_test_support::redis::cluster::Cluster;
 use belfry_test_support::redis::sentinel::SentinelGroup;
 use belfry_test_support::redis::server::RedisOptions;
-use belfry_test_support::wait::{wait_elapsed, wait_until};
+use belfry_test_support::wait::wait_elapsed;
 use rustix::process::Signal;
 
 use super::fleet::redis_config;
 
 const FREEZE_DURATION: Duration = Duration::from_secs(2);
-/// Time allowed for a Sentinel failover: failure detection, election and promotion.
-pub const SENTINEL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Default number of shards on Redis Cluster.
 const SHARD_COUNT: u16 = 16;
 
@@ -104,9 +102,7 @@ impl RedisBackend {
     /// Waits until a replica has been promoted to primary.
     pub fn wait_for_failover(&self) {
         let Self::Sentinel(sentinels) = self else { panic!("not a Sentinel deployment") };
-        wait_until("a replica is promoted", SENTINEL_FAILOVER_TIMEOUT, || {
-            (sentinels.primary_port() != sentinels.servers[0].port()).then_some(())
-        });
+        sentinels.wait_for_failover();
     }
 
     /// Starts migrating the slot of `shard`, which must not have been migrated before.

@@ -1,14 +1,12 @@
 //! The Redis primary dies under load and a replica takes over.
 
 use std::thread;
-use std::time::Duration;
 
 use belfry_test_support::redis::sentinel::SentinelGroup;
-use belfry_test_support::wait::{wait_for_count, wait_until};
+use belfry_test_support::wait::wait_for_count;
 use rustix::process::Signal;
 
 use super::audit::{Audit, reported_lost_ids};
-use super::backend::SENTINEL_FAILOVER_TIMEOUT;
 use super::fleet::{Fleet, TIMEOUT, redis_config};
 use super::report::ReportRow;
 use crate::kill::load::{self, AcceptLedger};
@@ -16,7 +14,6 @@ use crate::kill::sink::SmtpSink;
 
 const NODE_COUNT: usize = 3;
 const INTENT_COUNT: usize = 900;
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 struct FailoverScenario {
     sentinels: SentinelGroup,
@@ -37,16 +34,10 @@ impl FailoverScenario {
         let (endpoints, load_ledger) = (self.fleet.endpoints.clone(), self.ledger.clone());
         let load_thread = thread::spawn(move || load::send_round_robin(&endpoints, &load_ledger, 0..INTENT_COUNT));
         wait_for_count("a third is accepted", TIMEOUT, INTENT_COUNT / 3, || self.ledger.accepted_count());
-        let old_primary_port = self.sentinels.servers[0].port();
         kill_primary(&mut self.sentinels, &self.ledger);
         self.fleet.record_action("`kill -9` of the primary");
-        wait_until("a replica is promoted", SENTINEL_FAILOVER_TIMEOUT, || {
-            (self.sentinels.primary_port() != old_primary_port).then_some(())
-        });
-        let accepted_before = self.ledger.accepted_count();
-        wait_until("nodes accept requests again", RECOVERY_TIMEOUT, || {
-            (self.ledger.accepted_count() > accepted_before || load_thread.is_finished()).then_some(())
-        });
+        self.sentinels.wait_for_failover();
+        wait_for_count("the rest is accepted", TIMEOUT, INTENT_COUNT, || self.ledger.accepted_count());
         load_thread.join().unwrap();
     }
 
@@ -81,9 +72,8 @@ pub fn without_waiting_for_a_replica_a_dead_primarys_losses_are_reported() -> Re
         sentinels.servers[1..].iter().for_each(|replica| replica.signal(Signal::CONT));
     });
     failover.fleet.record_action("`SIGSTOP` of its replicas before that");
-    let log = failover.fleet.log();
-    let reported_lost = reported_lost_ids(&log);
-    let tally = failover.audit().reconcile_allowing_lost(0..INTENT_COUNT, &reported_lost);
-    assert!(tally.lost_count > 0 && log.contains("store_went_back"), "the replicas missed some writes: {tally:?}");
+    let tally = failover.audit().reconcile_allowing_lost(0..INTENT_COUNT);
+    assert!(tally.lost_count > 0, "the replicas missed some writes: {tally:?}");
+    assert!(failover.fleet.log().contains("store_went_back"));
     failover.audit().report("failover, ack", &tally)
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::redis::server::RedisOptions;
-use belfry_test_support::wait::{wait_elapsed, wait_for_count, wait_until};
+use belfry_test_support::wait::{wait_elapsed, wait_for_count};
 
-use super::audit::{Audit, reported_lost_ids};
+use super::audit::Audit;
 use super::fleet::{Fleet, TIMEOUT, redis_config};
 use super::report::ReportRow;
 use crate::kill::load::{self, AcceptLedger};
@@ -48,7 +48,7 @@ impl RedisScenario {
         self.server.restart();
         self.fleet.record_action("`kill -9` of the server");
         load_thread.join().unwrap();
-        let tally = self.audit().reconcile_allowing_lost(0..INTENT_COUNT, &reported_lost_ids(&self.fleet.log()));
+        let tally = self.audit().reconcile_allowing_lost(0..INTENT_COUNT);
         let row = self.audit().report(report_label, &tally);
         (tally, row)
     }
@@ -94,11 +94,8 @@ pub fn a_full_redis_causes_refusals_but_loses_nothing_acknowledged() -> ReportRo
     let () = scenario.server.query(&["CONFIG", "SET", "maxmemory", "1mb"]);
     let refused_before = scenario.ledger.unavailable_count();
     wait_for_count("requests are rejected", TIMEOUT, refused_before + 100, || scenario.ledger.unavailable_count());
-    let accepted_before = scenario.ledger.accepted_count();
     let () = scenario.server.query(&["CONFIG", "SET", "maxmemory", "0"]);
-    wait_until("callers are served again", Duration::from_secs(5), || {
-        (scenario.ledger.accepted_count() > accepted_before).then_some(())
-    });
+    wait_for_count("the rest is accepted", TIMEOUT, INTENT_COUNT, || scenario.ledger.accepted_count());
     load_thread.join().unwrap();
     scenario.fleet.record_action("`maxmemory` until 100 requests were rejected");
     let tally = scenario.audit().reconcile(0..INTENT_COUNT);

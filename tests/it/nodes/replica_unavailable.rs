@@ -11,6 +11,8 @@ use crate::kill::reconcile::wait_for_terminal_delivery;
 use crate::kill::sink::SmtpSink;
 
 const INTENT_COUNT: usize = 6;
+/// All intents must be accepted, and the replica suspended, before they are due.
+const SEND_DELAY: jiff::SignedDuration = jiff::SignedDuration::from_secs(6);
 
 /// If a call were made on an unreplicated claim, a failover could lose the claim along with its worker, and the next
 /// call would be a duplicate without a recorded unknown outcome.
@@ -26,7 +28,7 @@ fn no_call_is_made_on_a_claim_that_no_replica_has() {
     let sink = SmtpSink::start();
     let fleet = Fleet::start(1, &redis_config(&primary.url(), "replicas:1"), sink.address);
     let mut client = fleet.client(0);
-    let send_at = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(2);
+    let send_at = jiff::Timestamp::now() + SEND_DELAY;
     let ids: Vec<String> = (0..INTENT_COUNT)
         .map(|intent_index| {
             let mut body = load::request_body(intent_index);

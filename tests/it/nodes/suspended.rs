@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use belfry_test_support::redis::RedisServer;
-use belfry_test_support::wait::{wait_elapsed, wait_until};
+use belfry_test_support::wait::{wait_elapsed, wait_for_count, wait_until};
 use rustix::process::Signal;
 
 use super::audit::Audit;
@@ -29,10 +29,11 @@ fn suspend_at(phase: Phase) -> (SmtpSink, Tally, ReportRow) {
     sink.release_replies();
     fleet.record_action("`SIGSTOP` of a node for three leases");
     wait_elapsed(THREE_LEASES);
+    let count_expired_leases = || fleet.log().matches("fact=\"lapsed\"").count();
+    wait_for_count("the other node takes over a claim", TIMEOUT, 1, count_expired_leases);
+    let expired_lease_count = count_expired_leases();
     fleet.signal(0, Signal::CONT);
     fleet.stop(0);
-    let expired_lease_count = fleet.log().matches("fact=\"lapsed\"").count();
-    assert!(expired_lease_count > 0, "the suspended node held no claims");
     let audit = Audit { fleet: &fleet, ledger: &ledger, sink: &sink };
     let tally = audit.reconcile(0..INTENT_COUNT);
     let row = audit.report(&format!("suspended at {phase:?}, {expired_lease_count} claims taken over"), &tally);

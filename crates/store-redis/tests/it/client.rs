@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DueUrgency;
@@ -106,15 +106,14 @@ async fn calls_to_a_frozen_server_time_out_and_succeed_after_it_resumes() {
     scripts.add("before", WaitFor::Executed).await.unwrap();
     server.signal(Signal::STOP);
     for _ in 0..2 {
-        let started_at = Instant::now();
-        let results = futures::join!(scripts.add("during", WaitFor::Executed), scripts.add("during", WaitFor::Durable));
+        let calls =
+            futures::future::join(scripts.add("during", WaitFor::Executed), scripts.add("during", WaitFor::Durable));
+        // A pause of this process delays the calls' timers and this one alike, whereas a measured duration would grow.
+        let results = tokio::time::timeout(MAX_CALL_DURATION, calls).await.expect("the calls time out first");
         assert!(results.0.is_err() && results.1.is_err());
-        assert!(started_at.elapsed() < MAX_CALL_DURATION, "{:?}", started_at.elapsed());
     }
     server.signal(Signal::CONT);
-    let started_at = Instant::now();
     retry_until_ok(Duration::from_secs(5), async || scripts.add("after", WaitFor::Executed).await).await;
-    assert!(started_at.elapsed() < Duration::from_secs(5));
 }
 
 #[tokio::test]

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use belfry_store_redis::client::{Durability, WaitFor, key_slot};
 use belfry_test_support::redis::cluster::Cluster;
@@ -13,10 +12,6 @@ use belfry_test_support::wait::wait_until;
 use rustix::process::Signal;
 
 use crate::script_client::{ScriptClient, retry_until_ok};
-
-/// Time allowed for a Sentinel failover: 500 ms to detect the failure, then the election and the promotion.
-const SENTINEL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(10);
-const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failover_under_load_loses_no_replicated_write() {
@@ -45,11 +40,9 @@ async fn a_failover_under_load_loses_no_replicated_write() {
     let acknowledged_count = || acknowledged_tokens.lock().unwrap().len();
     wait_for("calls succeed", || acknowledged_count() > 100).await;
     group.servers[0].signal(Signal::STOP);
-    let old_port = group.servers[0].port();
-    wait_within("a new primary is elected", SENTINEL_FAILOVER_TIMEOUT, || group.primary_port() != old_port).await;
-    let (count_before, started_at) = (acknowledged_count(), Instant::now());
-    wait_within("calls succeed again", RECONNECT_TIMEOUT, || acknowledged_count() > count_before + 10).await;
-    assert!(started_at.elapsed() < RECONNECT_TIMEOUT);
+    tokio::task::block_in_place(|| group.wait_for_failover());
+    let count_before = acknowledged_count();
+    wait_for("calls succeed again", || acknowledged_count() > count_before + 10).await;
     // The old primary resumes and still believes that it is the primary.
     group.servers[0].signal(Signal::CONT);
     let count_before = acknowledged_count();
@@ -76,7 +69,7 @@ async fn the_client_leaves_a_demoted_primary_whose_connection_stays_open() {
     let error = scripts.add("during", WaitFor::Executed).await.unwrap_err().to_string();
     assert!(error.contains("read-only replica") || error.contains("no known server"), "{error}");
     let () = sentinel.query(&["SENTINEL", "MONITOR", MASTER_NAME, "127.0.0.1", &new_primary.port().to_string(), "1"]);
-    retry_until_ok(RECONNECT_TIMEOUT, async || scripts.add("after", WaitFor::Executed).await).await;
+    retry_until_ok(REDIS_TIMEOUT, async || scripts.add("after", WaitFor::Executed).await).await;
     assert_eq!(new_primary.query::<usize>(&["SISMEMBER", "test:{s}:set", "after"]), 1);
 }
 
@@ -122,13 +115,13 @@ async fn cluster_is_discovered_from_any_seed_and_a_failed_server_affects_only_it
     cluster.servers[0].kill();
     assert!(scripts[0].add("during", WaitFor::Executed).await.is_err());
     for client in &scripts[1..] {
-        retry_until_ok(RECONNECT_TIMEOUT, async || client.add("during", WaitFor::Executed).await).await;
+        retry_until_ok(REDIS_TIMEOUT, async || client.add("during", WaitFor::Executed).await).await;
     }
     assert!(
         scripts[0].client.check().await.iter().any(|finding| finding.code == "unreachable" || finding.code == "slots")
     );
     cluster.servers[0].restart();
-    retry_until_ok(SENTINEL_FAILOVER_TIMEOUT, async || scripts[0].add("after", WaitFor::Executed).await).await;
+    retry_until_ok(REDIS_TIMEOUT, async || scripts[0].add("after", WaitFor::Executed).await).await;
 }
 
 fn hash_tag_on_server(cluster: &Cluster, index: usize) -> String {
@@ -138,11 +131,7 @@ fn hash_tag_on_server(cluster: &Cluster, index: usize) -> String {
         .unwrap()
 }
 
-async fn wait_for(description: &'static str, condition: impl FnMut() -> bool) {
-    wait_within(description, REDIS_TIMEOUT, condition).await;
-}
-
 /// Waits for the condition without blocking other tasks.
-async fn wait_within(description: &'static str, timeout: Duration, mut condition: impl FnMut() -> bool) {
-    tokio::task::block_in_place(|| wait_until(description, timeout, || condition().then_some(())));
+async fn wait_for(description: &'static str, mut condition: impl FnMut() -> bool) {
+    tokio::task::block_in_place(|| wait_until(description, REDIS_TIMEOUT, || condition().then_some(())));
 }

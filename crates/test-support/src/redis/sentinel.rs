@@ -1,10 +1,18 @@
 //! A primary with replicas, monitored by sentinels.
 
+use std::time::Duration;
+
 use super::server::{REDIS_TIMEOUT, RedisOptions, RedisServer};
 use crate::wait::wait_until;
 
 /// The master name under which the sentinels monitor the primary.
 pub const MASTER_NAME: &str = "shop";
+
+/// How long a server must be silent before the sentinels consider it down. It has to exceed any pause on an overloaded
+/// machine, or they replace a healthy primary, which loses writes that the test did not plan to lose.
+const DOWN_AFTER_MS: u32 = 5_000;
+/// A failover takes about 6 s. Each split vote adds 6 s, and a sentinel that was paused for 2 s does nothing for 30 s.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct SentinelGroup {
     /// The first server is the initial primary.
@@ -54,6 +62,13 @@ impl SentinelGroup {
         let address: Vec<String> = self.sentinels[0].query(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME]);
         address[1].parse().unwrap()
     }
+
+    /// Waits until a replica has replaced the initial primary.
+    pub fn wait_for_failover(&self) {
+        wait_until("a replica is promoted", FAILOVER_TIMEOUT, || {
+            (self.primary_port() != self.servers[0].port()).then_some(())
+        });
+    }
 }
 
 fn sentinel_options(port: u16, quorum: usize) -> RedisOptions {
@@ -63,7 +78,7 @@ fn sentinel_options(port: u16, quorum: usize) -> RedisOptions {
             "bind 127.0.0.1".into(),
             "protected-mode no".into(),
             format!("sentinel monitor {MASTER_NAME} 127.0.0.1 {port} {quorum}"),
-            format!("sentinel down-after-milliseconds {MASTER_NAME} 500"),
+            format!("sentinel down-after-milliseconds {MASTER_NAME} {DOWN_AFTER_MS}"),
             format!("sentinel failover-timeout {MASTER_NAME} 3000"),
         ],
         ..RedisOptions::default()
