@@ -27,6 +27,14 @@ struct ShardScan {
     resume_position: Option<u64>,
 }
 
+impl ShardScan {
+    /// Returns the global position of the next buffered entry, or else the position that the scan has reached.
+    fn next_position(&self) -> Option<u64> {
+        let position = self.buffered.last().map(|(position, _)| *position).or(self.resume_position)?;
+        Some(global_position(position, self.shard))
+    }
+}
+
 impl RedisStore {
     pub(super) async fn search_shards(&self, query: &SearchQuery) -> Result<SearchPage> {
         if let Some((ids, next)) = query.next_id_page() {
@@ -65,8 +73,7 @@ impl RedisStore {
                 }
                 // A long stretch without a match counts toward this call's limit; the next call resumes from here.
                 scanned_count += limit;
-                last_position =
-                    scans.iter().filter_map(|scan| Some(global_position(scan.resume_position?, scan.shard))).max();
+                last_position = scans.iter().filter_map(ShardScan::next_position).max();
                 continue;
             }
             scanned_count += chunk.len();
@@ -189,24 +196,13 @@ fn shard_resume_position(after: Option<u64>, shard: u16) -> Option<u64> {
     Some((cursor_position + u64::from(u64::from(shard) < cursor_shard)).min(MAX_POSITION))
 }
 
-/// Takes up to `limit` of the newest entries across all shards, stopping when a shard's buffer needs a refill.
+/// Takes up to `limit` of the newest entries across all shards. Stops when a shard with an empty buffer may hold the
+/// next one, so no entry that stays buffered is newer than the position that this shard has reached.
 fn take_newest(scans: &mut [ShardScan], limit: usize) -> Vec<(u64, Key)> {
-    let mut newest_entries = Vec::new();
-    while newest_entries.len() < limit {
-        // A shard with an empty buffer and more entries may hold one newer than all the others.
-        if scans.iter().any(|scan| scan.buffered.is_empty() && scan.resume_position.is_some()) {
-            break;
-        }
-        let newest_position =
-            |scan: &ShardScan| scan.buffered.last().map(|(position, _)| global_position(*position, scan.shard));
-        let Some(scan) =
-            scans.iter_mut().filter(|scan| !scan.buffered.is_empty()).max_by_key(|scan| newest_position(scan))
-        else {
-            break;
-        };
-        if let Some((position, id)) = scan.buffered.pop() {
-            newest_entries.push((global_position(position, scan.shard), id));
-        }
-    }
-    newest_entries
+    let take_next = || {
+        let scan = scans.iter_mut().max_by_key(|scan| scan.next_position())?;
+        let (position, id) = scan.buffered.pop()?;
+        Some((global_position(position, scan.shard), id))
+    };
+    std::iter::from_fn(take_next).take(limit).collect()
 }

@@ -28,11 +28,11 @@ fn epoch_bytes(server: &RedisServer, epoch: usize) -> usize {
     keys.iter().map(|key| server.query::<usize>(&["STRLEN", key])).sum()
 }
 
-fn open_with_one_shard(server: &RedisServer) -> Harness {
+fn open_store(server: &RedisServer, shard_count: u16) -> Harness {
     let clock = ManualClock::new();
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     let client = RedisClient::from_url(&server.url()).unwrap();
-    let names = KeyNames::new("belfry".into(), 1);
+    let names = KeyNames::new("belfry".into(), shard_count);
     Harness::with_store(
         RedisStore::new(
             client,
@@ -59,7 +59,7 @@ async fn purge(harness: &Harness) {
 #[tokio::test]
 async fn an_epoch_is_compacted_to_its_surviving_records_and_deleted_with_the_last() {
     let server = RedisServer::start_default();
-    let harness = open_with_one_shard(&server);
+    let harness = open_store(&server, 1);
     let mut long_lived = due_in(intent(&harness, "lasting"), 3_600_000);
     long_lived.notification.reference = Some("crm".into());
     harness.create(long_lived).await;
@@ -103,7 +103,7 @@ async fn an_epoch_is_compacted_to_its_surviving_records_and_deleted_with_the_las
 #[tokio::test]
 async fn a_small_page_does_not_take_a_round_trip_for_each_record() {
     let server = RedisServer::start_default();
-    let harness = open_with_one_shard(&server);
+    let harness = open_store(&server, 1);
     let mut intents: Vec<_> = (0..500).map(|n| intent(&harness, &format!("k{n}"))).collect();
     for rare in &mut intents[200..202] {
         rare.notification.class = "rare".into();
@@ -122,4 +122,37 @@ async fn a_small_page_does_not_take_a_round_trip_for_each_record() {
     let stats: String = server.query(&["INFO", "commandstats"]);
     let call_count = stats.split("cmdstat_zrevrangebyscore:calls=").nth(1).and_then(|rest| rest.split(',').next());
     assert_eq!(call_count, Some("5"));
+}
+
+#[tokio::test]
+async fn reaching_the_scan_limit_in_one_shard_skips_no_record_of_another() {
+    let server = RedisServer::start_default();
+    let harness = open_store(&server, 2);
+    let names = KeyNames::new("belfry".into(), 2);
+    let keys_in_shard = |shard: u16| -> Vec<String> {
+        (0..100).map(|n| format!("k{n}")).filter(|key| names.shard_of(&notification_id(key).0) == shard).collect()
+    };
+    let shard_keys = [0, 1].map(keys_in_shard);
+    let (oldest, middle, newest) = (&shard_keys[1][0], &shard_keys[0][0], &shard_keys[1][1]);
+    for key in [oldest, middle, newest] {
+        harness.create(intent(&harness, key)).await;
+        harness.clock.step(1_000);
+    }
+    // Between `middle` and `newest`, shard 0 has more epochs without a match than one search scans.
+    let middle_position: f64 = server.query(&["ZSCORE", "belfry:{0}:epochs", "0"]);
+    for epoch in 1..=100_u32 {
+        let position = (middle_position + f64::from(epoch)).to_string();
+        let _: usize = server.query(&["ZADD", "belfry:{0}:epochs", &position, &epoch.to_string()]);
+    }
+
+    let mut query = query_all(acme());
+    for expected_keys in [vec![newest], vec![middle, oldest]] {
+        let page = harness.store.search(query.clone()).await.unwrap();
+        assert_eq!(
+            Vec::from_iter(page.records.iter().map(|record| record.notification.id)),
+            Vec::from_iter(expected_keys.into_iter().map(|key| notification_id(key)))
+        );
+        query.after = page.next_cursor;
+    }
+    assert_eq!(query.after, None);
 }
