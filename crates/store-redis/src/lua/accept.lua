@@ -11,8 +11,9 @@ local position = tonumber(shard_state[4] or '0')
 local ordinal = tonumber(shard_state[5] or '0')
 local first = ordinal
 local buckets = tombstone_buckets()
-local answers, live, created = {}, {}, {}
-local found = call('MGET', unpack(KEYS, 2))
+-- Each stored value is replaced with its item's answer.
+local answers = call('MGET', unpack(KEYS, 2))
+local live = {}
 local at = 8
 local MAX_DUPLICATE_LINES, PHONE_KIND = 16, byte('n')
 
@@ -22,24 +23,27 @@ local function seal(epoch)
   if left and tonumber(left) + (live[epoch] or 0) <= SPARSE_EPOCH then call('HSET', root .. 'thin', int(epoch), 0) end
 end
 
+-- The index key of each term, within the current chunk of ordinals. Most records in a batch have the same owner.
+local index_keys = {}
+
 -- Creates a notification and returns its position.
 local function create(key, given, nid, new_value, entries)
-  position = math.max(position + 1, given)
+  position = given > position and given or position + 1
   local pos = pack(${notification.POSITION.format}, position)
   local raw = pos .. pack(${notification.ORDINAL.format}, ordinal) .. new_value
   write(key, raw)
-  created[key] = raw
   for from = 1, #entries, ${INDEX_TERM_LEN} do
     local term = sub(entries, from, from + (${INDEX_TERM_LEN} - 1))
-    if byte(term) == PHONE_KIND then
-      index_phone(raw, nid, term)
+    local target = index_keys[term] or byte(term) ~= PHONE_KIND and index_key(ordinal, term)
+    if target then
+      index_keys[term], indexed[target] = target, (indexed[target] or '') .. term .. pos .. nid
     else
-      index_entry(pos, ordinal, term, nid)
+      index_phone(raw, nid, term)
     end
   end
   local state, held, ended = unpack_struct(${notification.STATE-ENDED_AT.format}, raw, ${notification.STATE})
-  index_state(raw, state, nid)
-  schedule_expiry(raw, nid, ended, held)
+  if state > ${state.sending} then index_state(raw, state, nid) end
+  if ended > 0 then schedule_expiry(raw, nid, ended, held) end
   local epoch = floor(ordinal / EPOCH)
   if ordinal % EPOCH == 0 then
     call('ZADD', root .. 'epochs', int(position), int(epoch))
@@ -47,6 +51,7 @@ local function create(key, given, nid, new_value, entries)
   end
   live[epoch] = (live[epoch] or 0) + 1
   ordinal = ordinal + 1
+  if ordinal % CHUNK == 0 then index_keys = {} end
   return pos
 end
 
@@ -141,8 +146,7 @@ local function record_duplicate(key, raw, new_value, line)
     raw = sub(raw, 1, ${notification.DUPLICATES.offset}) .. duplicates .. sub(raw, ${notification.DUPLICATES.last} + 1)
     local lines = root .. 'r' .. sub(key, #root + 2)
     if call('RPUSH', lines, line) > MAX_DUPLICATE_LINES then call('LPOP', lines) end
-    if created[key] then
-      created[key] = raw
+    if written[key] then
       write(key, raw)
     else
       call('SETRANGE', key, ${notification.DUPLICATES.offset}, duplicates)
@@ -160,9 +164,10 @@ for item = 2, #KEYS do
   local key, nid, new_value, deliveries = KEYS[item], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 5])
   local contents, first_content = attachment_digests(new_value,
     unpack_struct(${notification.INPUTS_LEN.format}, new_value, ${new_notification.INPUTS_LEN}))
-  local raw, offer = created[key] or found[item - 1], ARGV[at + 6]
-  if raw and not created[key] and is_own_retry(raw, new_value) then
-    created[key] = raw
+  local raw, offer = written[key] or answers[item - 1], ARGV[at + 6]
+  if raw and not written[key] and is_own_retry(raw, new_value) then
+    -- As in the first attempt, a later item with this key is a duplicate.
+    write(key, raw)
     answers[item - 1] = ${reply.DONE}
     for i = 0, deliveries - 1 do recover_claim(ARGV[at + 7 + i * 5], offer) end
   elseif raw then
@@ -173,7 +178,7 @@ for item = 2, #KEYS do
     if not tombstone then
       local pos = create(key, tonumber(ARGV[at]), nid, new_value, ARGV[at + 3])
       for i = 0, deliveries - 1 do create_delivery(pos, at + 7 + i * 5, offer) end
-      attach(nid, new_value, contents, first_content, at + 7 + deliveries * 5)
+      if contents > 0 then attach(nid, new_value, contents, first_content, at + 7 + deliveries * 5) end
     end
   end
   at = at + 7 + deliveries * 5 + contents

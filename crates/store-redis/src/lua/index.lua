@@ -97,14 +97,16 @@ end
 
 -- Passes `list` to a command in chunks that fit Lua's stack.
 local function call_chunked(command, key, list)
-  for i = 1, #list, 1000 do
-    call(command, key, unpack(list, i, math.min(i + 999, #list)))
+  local last = #list
+  for i = 1, last, 1000 do
+    call(command, key, unpack(list, i, i + 999 < last and i + 999 or last))
   end
 end
 
 -- Writes the buffered values. Must also be called before a value is changed in place.
 local function flush()
-  for i = 1, #values, 1000 do call('MSET', unpack(values, i, math.min(i + 999, #values))) end
+  local last = #values
+  for i = 1, last, 1000 do call('MSET', unpack(values, i, i + 999 < last and i + 999 or last)) end
   written, values = {}, {}
 end
 
@@ -127,12 +129,13 @@ end
 
 -- Redis stores a small sorted set as a packed list and scans all of it on each insert. Adding a member that is too long
 -- for that converts it to a skip list, which it remains until it is empty.
-local LONG_MEMBER, MIN_BULK_MEMBERS = string.rep('~', 65), 32
 local function add_scored(key, list)
+  local MIN_BULK_MEMBERS = 32
   if #list < 2 * MIN_BULK_MEMBERS then return call_chunked('ZADD', key, list) end
-  call('ZADD', key, '0', LONG_MEMBER)
+  local long_member = string.rep('~', 65)
+  call('ZADD', key, '0', long_member)
   call_chunked('ZADD', key, list)
-  call('ZREM', key, LONG_MEMBER)
+  call('ZREM', key, long_member)
 end
 
 -- A tenant's score in its lane's ring is its earliest due time. Recomputes it after removals, which may make it later.

@@ -1,11 +1,10 @@
 local NO_CLAIM = string.rep('\0', ${delivery.WORKER.last} - ${delivery.NONCE.offset})
-local HEADER_LAST_OFFSET = int(${notification.LEN} - 1)
 
 -- Recomputes the notification's state from its deliveries after one was written with `update`. `named`: that delivery
 -- has just received its provider's id.
 local function roll_up(nid, update, named)
   local key = root .. 'n' .. nid
-  local raw = call('GETRANGE', key, '0', HEADER_LAST_OFFSET)
+  local raw = call('GETRANGE', key, '0', '${notification.FINGERPRINT.last_offset}')
   -- The key was deleted or evicted. An error here would fail the whole batch on every retry.
   if #raw < ${notification.LEN} then return end
   if named then

@@ -3,6 +3,7 @@
 local EPOCH, CHUNK, BUCKETS = 4096, 16, 256
 -- An epoch with at most this many records left is compacted: entries of deleted records are removed.
 local SPARSE_EPOCH = EPOCH / 8
+local OWNER_KIND = byte('o')
 
 local function ordinal_of(raw)
   return (unpack_struct(${notification.ORDINAL.format}, raw, ${notification.ORDINAL}))
@@ -20,8 +21,9 @@ end
 -- The search index has one string per epoch and hash bucket, with entries in order of acceptance. Owner entries, the
 -- most numerous, are spread by time over all of the epoch's buckets. Entries are not removed individually: matches are
 -- read and compared, and an epoch is deleted with its last record.
-local function index_key(ordinal, kind, hash)
-  local bucket = kind == 'o' and (hash + floor(ordinal / CHUNK)) % BUCKETS or hash % BUCKETS
+local function index_key(ordinal, term)
+  local kind, hash = unpack_struct(${index_entry.KIND-HASH.format}, term)
+  local bucket = kind == OWNER_KIND and (hash + floor(ordinal / CHUNK)) % BUCKETS or hash % BUCKETS
   return root .. 'x' .. int(floor(ordinal / EPOCH)) .. ':' .. int(bucket)
 end
 
@@ -33,7 +35,7 @@ local function index_entry(pos, ordinal, entry, nid)
     if call('ZADD', root .. 'restored', 0, entry .. pos .. nid) == 1 then call('APPEND', root .. 'i' .. nid, entry) end
     return
   end
-  local key = index_key(ordinal, sub(entry, ${index_entry.KIND.range}), read_u48(entry, ${index_entry.HASH}))
+  local key = index_key(ordinal, entry)
   indexed[key] = (indexed[key] or '') .. entry .. pos .. nid
 end
 

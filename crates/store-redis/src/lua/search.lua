@@ -2,7 +2,7 @@
 -- ARGV[6]: the term; ARGV[7]: only before this position; ARGV[8]: limit.
 -- Returns ids with positions, and the position to continue from (nil at the end).
 local entry, before, limit = ARGV[6], tonumber(ARGV[7]), tonumber(ARGV[8])
-local kind, hash = sub(entry, ${index_entry.KIND.range}), read_u48(entry, ${index_entry.HASH})
+local kind = sub(entry, ${index_entry.KIND.range})
 local MAX_INDEX_KEYS = 1024
 local found, next_, scanned = {}, false, 0
 
@@ -42,9 +42,9 @@ local function scan_key(key)
 end
 
 local function scan_epoch(epoch)
-  if kind ~= 'o' then return scan_key(index_key(epoch * EPOCH, kind, hash)) end
+  if kind ~= 'o' then return scan_key(index_key(epoch * EPOCH, entry)) end
   for chunk = EPOCH / CHUNK - 1, 0, -1 do
-    if not scan_key(index_key(epoch * EPOCH + chunk * CHUNK, kind, hash)) then return false end
+    if not scan_key(index_key(epoch * EPOCH + chunk * CHUNK, entry)) then return false end
   end
   return true
 end
