@@ -47,15 +47,28 @@ impl SkippedRecipients {
     }
 }
 
+/// The next people of an audience.
+pub(super) struct AudiencePage {
+    /// The maximum number of people that it was read with.
+    pub limit: u16,
+    /// Those who get a run.
+    pub recipients: BTreeSet<String>,
+    /// The audience after this page.
+    pub rest: Audience,
+    /// Who was skipped in this page and all earlier ones.
+    pub skipped: SkippedRecipients,
+}
+
 impl WorkflowService {
-    /// Takes up to `limit` people out of `audience`, and returns those who get a run.
-    pub(super) async fn take_recipients(
+    /// Reads the next page of up to `limit` people.
+    pub(super) async fn read_audience_page(
         &self,
         owner: &Owner,
-        audience: &mut Audience,
-        skipped: &mut SkippedRecipients,
+        audience: &Audience,
+        skipped: &SkippedRecipients,
         limit: u16,
-    ) -> Result<BTreeSet<String>> {
+    ) -> Result<AudiencePage> {
+        let (mut audience, mut skipped) = (audience.clone(), skipped.clone());
         let named_count = audience.recipients.len().min(limit.into());
         let mut recipients: BTreeSet<String> = audience.recipients.drain(..named_count).collect();
         let mut remaining = limit.saturating_sub(u16::try_from(named_count).unwrap_or(limit));
@@ -88,6 +101,6 @@ impl WorkflowService {
             skipped.other_region += u64::from(is_foreign);
             !is_excluded && !is_foreign
         });
-        Ok(recipients)
+        Ok(AudiencePage { limit, recipients, rest: audience, skipped })
     }
 }

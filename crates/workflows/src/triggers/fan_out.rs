@@ -12,7 +12,7 @@ use belfry_domain::{Lane, UnixMs};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
-use super::audience::{Audience, SkippedRecipients};
+use super::audience::{Audience, AudiencePage, SkippedRecipients};
 use super::record::{Phase, Trigger, TriggerContent, TriggerState, content_key};
 use crate::records::{Change, Result, Tracked};
 use crate::runs::record::{ActiveRun, Run};
@@ -30,6 +30,8 @@ struct FanOut {
     trigger: Option<Arc<Trigger>>,
     /// How many more recipients may be read before the lease is given back.
     remaining_count: u16,
+    /// Read while the previous page's runs were written, which saves a round trip between pages.
+    next_page: Option<AudiencePage>,
 }
 
 impl WorkflowService {
@@ -42,7 +44,7 @@ impl WorkflowService {
         restored_at: Option<UnixMs>,
     ) -> Vec<Lane> {
         record.value.was_restored |= restored_at.is_some_and(|at| record.value.created_at <= at);
-        let mut next = Some(FanOut { record, trigger: None, remaining_count: limit });
+        let mut next = Some(FanOut { record, trigger: None, remaining_count: limit, next_page: None });
         let (mut started_pages, mut lanes) = (FuturesUnordered::new(), Vec::<Vec<Lane>>::new());
         while let Some(fan_out) = next.take() {
             let mut creation = pin!(self.create_page(fan_out));
@@ -71,29 +73,41 @@ impl WorkflowService {
     /// Creates the next page of runs and advances the cursor. Returns the runs to start, and the fan-out if this worker
     /// goes on with it.
     async fn create_page(&self, fan_out: FanOut) -> Result<(Vec<ActiveRun>, Option<FanOut>)> {
-        let FanOut { mut record, trigger, mut remaining_count } = fan_out;
+        let FanOut { mut record, trigger, mut remaining_count, next_page } = fan_out;
         if record.value.is_bulk {
             // An urgent message ends a long step early.
             remaining_count = remaining_count.min(self.max_bulk_step_size());
         }
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.now());
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
-        let (mut audience, mut skipped) = (audience.clone(), record.value.skipped.clone());
         let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
-        let (recipients, trigger) = futures::future::try_join(
-            self.take_recipients(&owner, &mut audience, &mut skipped, page_size),
-            self.trigger_of_fan_out(&record, trigger),
-        )
-        .await?;
+        let next_page = next_page.filter(|page| page.limit == page_size);
+        let read_page = async {
+            match next_page {
+                Some(page) => Ok(page),
+                None => self.read_audience_page(&owner, audience, &record.value.skipped, page_size).await,
+            }
+        };
+        let (AudiencePage { recipients, rest, skipped, .. }, trigger) =
+            futures::future::try_join(read_page, self.trigger_of_fan_out(&record, trigger)).await?;
         let Some(trigger) = trigger else { return Ok((Vec::new(), None)) };
         record.value.due_at = now;
-        if !record.value.is_bulk && !audience.is_empty() {
+        if !record.value.is_bulk && !rest.is_empty() {
             record.value.is_bulk = true;
             return self.save_trigger(record).await.map(|_| (Vec::new(), None));
         }
-        let (runs, is_page_durable) = self.create_runs(&trigger, recipients.into_iter().collect()).await?;
-        let remaining_count = if audience.is_empty() { 0 } else { remaining_count - page_size };
-        let mut change = record.value.advance_cursor(id, audience, skipped, now);
+        let remaining_count = if rest.is_empty() { 0 } else { remaining_count - page_size };
+        let read_ahead = async {
+            if remaining_count == 0 {
+                return None;
+            }
+            // After a failure the page is read again when it is needed.
+            self.read_audience_page(&owner, &rest, &skipped, remaining_count.min(MAX_SMALL_AUDIENCE)).await.ok()
+        };
+        let (created, next_page) =
+            futures::future::join(self.create_runs(&trigger, recipients.into_iter().collect()), read_ahead).await;
+        let (runs, is_page_durable) = created?;
+        let mut change = record.value.advance_cursor(id, rest, skipped, now);
         if remaining_count > 0 {
             self.put_leased_trigger(&mut change, &mut record);
         } else {
@@ -103,7 +117,8 @@ impl WorkflowService {
             // The trigger may have been cancelled since it was read.
             return Ok((self.activate_readable(runs.into_iter().map(|run| run.record).collect()).await, None));
         }
-        Ok((runs, (remaining_count > 0).then_some(FanOut { record, trigger: Some(trigger), remaining_count })))
+        let fan_out = FanOut { record, trigger: Some(trigger), remaining_count, next_page };
+        Ok((runs, (remaining_count > 0).then_some(fan_out)))
     }
 
     async fn trigger_of_fan_out(

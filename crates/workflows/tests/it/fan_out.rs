@@ -4,11 +4,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::ports::clock::Clock as _;
+use belfry_core::ports::topics::TopicStore as _;
 use belfry_domain::workflow::TriggerId;
 use belfry_workflows::{WORK_LEASE, worker};
 use serde_json::json;
 
-use crate::harness::{Harness, MINUTE, counts, delay, send};
+use crate::harness::{Harness, MINUTE, counts, delay, owner, send};
 
 const SUBSCRIBER_COUNT: u64 = 400;
 
@@ -91,6 +92,19 @@ async fn an_urgent_message_makes_the_pages_small() {
     h.pass(Duration::ZERO).await;
     assert_eq!(h.status(id).await.runs, counts(&[("waiting", SUBSCRIBER_COUNT)]));
     assert_eq!(h.records.commit_count.load(Ordering::SeqCst), 1 + SUBSCRIBER_COUNT / 8 * 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_page_that_was_read_ahead_is_not_used_after_an_urgent_message() {
+    let (h, id) = trigger_for_topic().await;
+    h.store.set_topic_muted(&owner(), "user200", "all", true).await.unwrap();
+    // The fifth commit creates the runs of the first full page, while the page with `user200` is read.
+    let urgent_message = async { h.intake.urgent_traffic().record(h.clock.monotonic()) };
+    h.records.stall.interrupt(h.pass(Duration::ZERO), 5, urgent_message).await.unwrap();
+    let status = h.status(id).await;
+    assert_eq!((status.runs, status.skipped.muted), (counts(&[("waiting", SUBSCRIBER_COUNT - 1)]), 1));
+    let page_count = 2 + (SUBSCRIBER_COUNT - 8 - 128) / 8;
+    assert_eq!(h.records.commit_count.load(Ordering::SeqCst), 1 + page_count * 3);
 }
 
 #[tokio::test(start_paused = true)]
