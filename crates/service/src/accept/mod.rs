@@ -18,6 +18,7 @@ pub mod plan;
 mod prepare;
 mod provider_limits;
 pub mod regions;
+mod render_cache;
 pub mod response;
 pub mod send_window;
 mod store;

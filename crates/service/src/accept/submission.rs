@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use belfry_core::message::RenderedContent;
 use belfry_core::policy::Policy;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
@@ -266,12 +267,16 @@ impl RequestValidator<'_, '_> {
     ) -> Option<Vec<String>> {
         let render_slots: Vec<_> = slots.iter().map(|slot| (slot.channel, slot.name.clone())).collect();
         let (context, mut unsupported) = (self.context, None::<FieldProblem>);
-        let rendered = context.content_check.render_and_hash(inputs, &render_slots, &mut |index, message| {
+        let mut inspect = |index: usize, message: &RenderedContent| {
             if unsupported.is_none() {
                 unsupported =
                     provider_limits::unsupported_content(&context, &class.name, inputs, &slots[index], message);
             }
-        });
+        };
+        let rendered = match &context.request_context.templates.render_cache {
+            Some(cache) => cache.render_and_hash(context.content_check, inputs, &render_slots, &mut inspect),
+            None => context.content_check.render_and_hash(inputs, &render_slots, &mut inspect),
+        };
         match unsupported.map_or(rendered, |problem| Err(vec![problem])) {
             Ok(hashes) => Some(hashes),
             Err(render_problems) => {

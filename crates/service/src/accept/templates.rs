@@ -13,26 +13,36 @@ use futures::{StreamExt as _, stream};
 
 use super::Intake;
 use super::content_check::ContentCheck;
+use super::render_cache::RenderCache;
 use crate::request::json::RawJson;
 
 /// Number of templates loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 16;
 
-/// The stored versions that some requests are accepted with, by template name.
+/// The stored versions that some requests are accepted with.
 #[derive(Default)]
-pub struct LoadedTemplates(BTreeMap<String, Arc<TemplateCatalog>>);
+pub struct LoadedTemplates {
+    by_name: BTreeMap<String, Arc<TemplateCatalog>>,
+    pub(super) render_cache: Option<RenderCache>,
+}
 
 impl LoadedTemplates {
     /// Uses a particular version, such as a draft. Its snapshot must have been stored.
     #[must_use]
     pub fn with_version(name: &str, catalog: Arc<TemplateCatalog>) -> Self {
-        Self([(name.to_owned(), catalog)].into())
+        Self { by_name: [(name.to_owned(), catalog)].into(), render_cache: None }
+    }
+
+    /// Lets the requests share renders. This is for requests that send the same data to many recipients.
+    #[must_use]
+    pub fn with_render_cache(self) -> Self {
+        Self { render_cache: Some(RenderCache::default()), ..self }
     }
 
     /// Returns what pins and renders a template: its stored version, or else `folder`.
     #[must_use]
     pub fn content_check<'a>(&'a self, name: Option<&str>, folder: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
-        match name.and_then(|name| self.0.get(name)) {
+        match name.and_then(|name| self.by_name.get(name)) {
             Some(catalog) => &**catalog,
             None => folder,
         }
@@ -68,7 +78,7 @@ impl Intake {
         };
         let mut loads = stream::iter(names).map(load).buffer_unordered(MAX_CONCURRENT_LOADS);
         while let Some(template) = loads.next().await {
-            templates.0.extend(template?);
+            templates.by_name.extend(template?);
         }
         Ok(templates)
     }

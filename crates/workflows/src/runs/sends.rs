@@ -146,7 +146,7 @@ impl WorkflowService {
         let names: BTreeSet<&str> =
             sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
         let names: BTreeSet<String> = names.into_iter().map(str::to_owned).collect();
-        let templates = self.load_templates(&caller, names).await?;
+        let templates = self.load_templates(&caller, names).await?.with_render_cache();
         let (mut candidates, mut planned, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         for (index, send) in sends.into_iter().enumerate() {
             // Planning takes as long as many whole requests do, and sockets may not be polled until this task yields.

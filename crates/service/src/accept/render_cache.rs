@@ -1,0 +1,138 @@
+//! Renders once for requests that differ only in their addresses. Rendering is pure, and only an email contains its
+//! addresses, so the result is the same as that of rendering each request.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use belfry_core::message::RenderedContent;
+use belfry_domain::ChannelKind;
+use belfry_templates::inputs::{ContentSource, RenderInputs};
+
+use super::content_check::{ChannelSlot, ContentCheck, InspectMessage};
+use crate::request::fields::FieldProblem;
+
+/// Maximum number of cached results. Recipients with another locale, time zone or set of devices need their own.
+const MAX_ENTRIES: usize = 32;
+
+struct CachedRender {
+    /// Each with the index of its slot.
+    messages: Vec<(usize, RenderedContent)>,
+    hashes: Vec<String>,
+}
+
+/// The successful renders of one batch of requests.
+#[derive(Default)]
+pub(super) struct RenderCache(Mutex<BTreeMap<String, CachedRender>>);
+
+impl RenderCache {
+    /// Like [`ContentCheck::render_and_hash`], but reuses an earlier result for the same content.
+    pub(super) fn render_and_hash(
+        &self,
+        content_check: &dyn ContentCheck,
+        inputs: &RenderInputs,
+        slots: &[ChannelSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<Vec<String>, Vec<FieldProblem>> {
+        let Some(key) = cache_key(inputs, slots) else { return content_check.render_and_hash(inputs, slots, inspect) };
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cached) = entries.get(&key) {
+            for (index, message) in &cached.messages {
+                inspect(*index, message);
+            }
+            return Ok(cached.hashes.clone());
+        }
+        let mut messages = Vec::with_capacity(slots.len());
+        let hashes = content_check.render_and_hash(inputs, slots, &mut |index, message| {
+            inspect(index, message);
+            messages.push((index, message.clone()));
+        })?;
+        if entries.len() < MAX_ENTRIES {
+            entries.insert(key, CachedRender { messages, hashes: hashes.clone() });
+        }
+        Ok(hashes)
+    }
+}
+
+/// Returns everything that the messages depend on. Returns `None` if they are personal, or need no template.
+fn cache_key(inputs: &RenderInputs, slots: &[ChannelSlot]) -> Option<String> {
+    // Names every field, so that a new one cannot be left out of the key.
+    let RenderInputs { to: _, source, locale, time_zone, links, code, push_format, brand } = inputs;
+    let channels: Vec<&str> = slots.iter().map(|(channel, _)| channel.name()).collect();
+    let is_personal = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
+    if is_personal || !matches!(source, ContentSource::Template { envelope: None, .. }) {
+        return None;
+    }
+    serde_json::to_string(&(channels, source, locale, time_zone, push_format, brand)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use belfry_domain::notification::TemplateRef;
+    use belfry_templates::TemplateCatalog;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::request::address::parse_stored_mailbox;
+
+    /// The built-in templates, with a count of the renders.
+    struct CountingCheck(TemplateCatalog, AtomicUsize);
+
+    impl ContentCheck for CountingCheck {
+        fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
+            self.0.pin_template(template, locale)
+        }
+
+        fn template_uses_links(&self, template: &TemplateRef) -> bool {
+            self.0.template_uses_links(template)
+        }
+
+        fn render_and_hash(
+            &self,
+            inputs: &RenderInputs,
+            slots: &[ChannelSlot],
+            inspect: InspectMessage<'_>,
+        ) -> Result<Vec<String>, Vec<FieldProblem>> {
+            self.1.fetch_add(1, Ordering::SeqCst);
+            self.0.render_and_hash(inputs, slots, inspect)
+        }
+    }
+
+    fn comment(template: &TemplateRef, recipient: &str, title: &str, time_zone: &str) -> Value {
+        let data = json!({"author": "Bob", "title": title, "text": "Looks good", "url": "https://app.example/7"});
+        json!({
+            "to": {"recipient": recipient, "phone": "+46701234567"},
+            "source": {"template": {"template": template, "data": data}},
+            "time_zone": time_zone,
+        })
+    }
+
+    #[test]
+    fn only_requests_with_the_same_content_share_a_render() {
+        let check = CountingCheck(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
+        let (cache, template) = (RenderCache::default(), check.pin_template("comment", None).unwrap());
+        for (recipient, title, time_zone, channel, render_count) in [
+            ("ann", "Plan", "UTC", ChannelKind::Inbox, 1),
+            ("bob", "Plan", "UTC", ChannelKind::Inbox, 1),
+            ("bob", "Budget", "UTC", ChannelKind::Inbox, 2),
+            ("bob", "Plan", "Asia/Tokyo", ChannelKind::Inbox, 3),
+            ("bob", "Plan", "UTC", ChannelKind::Sms, 4),
+            ("cat", "Plan", "UTC", ChannelKind::Sms, 4),
+            ("ann", "Plan", "UTC", ChannelKind::Email, 5),
+            ("bob", "Plan", "UTC", ChannelKind::Email, 6),
+        ] {
+            let json = comment(&template, recipient, title, time_zone).to_string();
+            let mut inputs: RenderInputs = serde_json::from_str(&json).unwrap();
+            inputs.to.email = Some(parse_stored_mailbox(&format!("{recipient}@example.com")).unwrap());
+            let slots = [(channel, inputs.to.slots(channel).remove(0).0)];
+            let mut inspected = Vec::new();
+            let hashes = cache.render_and_hash(&check, &inputs, &slots, &mut |_, message| {
+                inspected.push(belfry_templates::hash(message));
+            });
+            let expected = check.0.render_and_hash(&inputs, &slots, &mut |_, _| {}).unwrap();
+            assert_eq!((&hashes.unwrap(), &inspected), (&expected, &expected), "{json}");
+            assert_eq!(check.1.load(Ordering::SeqCst), render_count, "{json}");
+        }
+    }
+}
