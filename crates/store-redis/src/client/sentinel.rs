@@ -1,6 +1,7 @@
 //! Discovers the primary through the sentinels. The answer with the highest configuration epoch wins, because a
 //! partitioned sentinel still names the old primary.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -16,6 +17,31 @@ const QUERY_TIMEOUT: Duration = Duration::from_millis(400);
 /// Timeout for confirming the primary's role.
 const ROLE_CHECK_TIMEOUT: Duration = Duration::from_millis(600);
 
+/// What one sentinel reports about the primary.
+struct SentinelAnswer {
+    epoch: u64,
+    /// Whether this sentinel is leading a failover. Until that ends, it reports the new epoch with the old address.
+    is_leading_failover: bool,
+    address: Address,
+}
+
+impl SentinelAnswer {
+    /// Reads the reply to `SENTINEL MASTER`.
+    fn from_fields(fields: &HashMap<String, String>) -> Option<Self> {
+        Some(Self {
+            epoch: fields.get("config-epoch")?.parse().ok()?,
+            is_leading_failover: fields.get("flags").is_some_and(|flags| flags.contains("failover_in_progress")),
+            address: Address { host: fields.get("ip")?.clone(), port: fields.get("port")?.parse().ok()? },
+        })
+    }
+}
+
+/// Returns the address from the most recent answer. Of equal answers, the first wins.
+fn choose_primary(answers: Vec<SentinelAnswer>) -> Option<Address> {
+    let newest = answers.into_iter().min_by_key(|answer| (Reverse(answer.epoch), answer.is_leading_failover));
+    newest.map(|answer| answer.address)
+}
+
 /// Finds the current primary and updates `servers`.
 ///
 /// # Errors
@@ -30,18 +56,11 @@ pub async fn discover(
     let replies =
         join_all(sentinels.iter().map(|sentinel| query_sentinel(servers, sentinel, primary_name, query_deadline)))
             .await;
-    let mut highest_epoch_reply: Option<(u64, Address)> = None;
+    let mut answers = Vec::new();
     let mut error = RedisErrorKind::NoServer;
     for reply in replies {
         match reply {
-            Ok(candidate)
-                if highest_epoch_reply
-                    .as_ref()
-                    .is_none_or(|highest_epoch_reply| candidate.0 > highest_epoch_reply.0) =>
-            {
-                highest_epoch_reply = Some(candidate)
-            }
-            Ok(_) => {}
+            Ok(answer) => answers.push(answer),
             Err(
                 setup_error @ (RedisErrorKind::NotAuthenticated
                 | RedisErrorKind::WrongPassword
@@ -52,7 +71,7 @@ pub async fn discover(
             Err(_) => {}
         }
     }
-    let Some((_, address)) = highest_epoch_reply else { return Err(error) };
+    let Some(address) = choose_primary(answers) else { return Err(error) };
     match servers.snapshot().nodes.first() {
         Some(node) if node.server.address == address => {
             // A demoted primary keeps its connections open, so only asking it reveals the change.
@@ -65,13 +84,12 @@ pub async fn discover(
     }
 }
 
-/// Returns the epoch and primary address that one sentinel reports.
 async fn query_sentinel(
     servers: &ServerMap,
     sentinel: &Address,
     primary_name: &str,
     deadline: Instant,
-) -> Result<(u64, Address), RedisErrorKind> {
+) -> Result<SentinelAnswer, RedisErrorKind> {
     let command = redis::cmd("SENTINEL").arg("MASTER").arg(primary_name).to_owned();
     let connection = servers.dialer().connect_sentinel(sentinel, false, deadline).await?;
     let reply = match connection.query(&command, deadline).await {
@@ -81,8 +99,32 @@ async fn query_sentinel(
         other => other?,
     };
     let fields: HashMap<String, String> = redis::from_redis_value(reply).map_err(|_| RedisErrorKind::NoServer)?;
-    let field = |name: &str| fields.get(name).ok_or(RedisErrorKind::NoServer);
-    let epoch = field("config-epoch")?.parse().map_err(|_| RedisErrorKind::NoServer)?;
-    let port = field("port")?.parse().map_err(|_| RedisErrorKind::NoServer)?;
-    Ok((epoch, Address { host: field("ip")?.clone(), port }))
+    SentinelAnswer::from_fields(&fields).ok_or(RedisErrorKind::NoServer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the chosen port, given each sentinel's epoch, flags and port.
+    fn chosen_port(replies: &[(&str, &str, &str)]) -> Option<u16> {
+        let answers = replies.iter().map(|&(epoch, flags, port)| {
+            let fields = [("config-epoch", epoch), ("flags", flags), ("ip", "127.0.0.1"), ("port", port)];
+            SentinelAnswer::from_fields(&fields.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+                .unwrap()
+        });
+        choose_primary(answers.collect()).map(|address| address.port)
+    }
+
+    #[test]
+    fn the_highest_epoch_wins() {
+        assert_eq!(chosen_port(&[("9", "master", "1"), ("10", "master", "2"), ("9", "master", "1")]), Some(2));
+        assert_eq!(chosen_port(&[]), None);
+    }
+
+    #[test]
+    fn the_old_address_that_a_failover_leader_reports_loses_to_the_new_one() {
+        let (leader, follower) = (("1", "s_down,o_down,master,failover_in_progress", "1"), ("1", "master", "2"));
+        assert_eq!([chosen_port(&[leader, follower]), chosen_port(&[follower, leader])], [Some(2); 2]);
+    }
 }
