@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use futures::future::BoxFuture;
 use tokio::sync::{Mutex, Notify, mpsc, oneshot};
@@ -167,13 +167,13 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
     }
 
     async fn fill_batch(&self, receiver: &mut mpsc::Receiver<PendingWrite<T, R>>, batch: &mut Vec<PendingWrite<T, R>>) {
-        let deadline: MonotonicTime = self.clock.monotonic() + BATCH_LINGER;
+        let mut linger = self.clock.sleep_until(self.clock.monotonic() + BATCH_LINGER);
         while batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| !pending.is_urgent) {
             let capacity = MAX_BATCH_ITEMS - batch.len();
             tokio::select! {
                 biased;
                 received = receiver.recv_many(batch, capacity) => if received == 0 { return },
-                () = self.clock.sleep_until(deadline) => return,
+                () = &mut linger => return,
             }
         }
     }

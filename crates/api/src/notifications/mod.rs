@@ -178,7 +178,7 @@ fn accepted_response(notification: Taken, replayed: bool) -> Response {
         Taken::Receipt(Receipt { id, .. }) => id,
         Taken::Remembered(tombstone) => &tombstone.id,
     };
-    let location = HeaderValue::try_from(format!("/v1/notifications/{id}"));
+    let location = HeaderValue::try_from(["/v1/notifications/", id].concat());
     let mut response = (StatusCode::ACCEPTED, Json(notification)).into_response();
     if let Ok(location) = location {
         response.headers_mut().insert(header::LOCATION, location);

@@ -56,7 +56,11 @@ impl BodySize {
 
     pub fn add_chunk(&mut self, chunk: &[u8]) {
         self.bytes += chunk.len();
-        self.element_count += chunk.iter().filter(|byte| matches!(**byte, b',' | b'{' | b'[' | b'\n')).count();
+        // Counted in blocks whose total fits a byte, so that the compiler compares many bytes at once.
+        for block in chunk.chunks(128) {
+            let count: u8 = block.iter().map(|byte| u8::from(matches!(*byte, b',' | b'{' | b'[' | b'\n'))).sum();
+            self.element_count += usize::from(count);
+        }
     }
 
     /// Estimates the memory that processing the body takes, in bytes.

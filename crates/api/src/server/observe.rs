@@ -144,8 +144,9 @@ pub const ROUTES: &[&str] = &[
 /// Runs the request, converts problems and panics to problem responses, and reports the response to telemetry.
 pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: Next) -> Response {
     let started_at = api.deps.clock.monotonic();
-    let matched_route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
-    let route = ROUTES.iter().find(|route| Some(**route) == matched_route.as_deref()).copied().unwrap_or("other");
+    let matched_path = request.extensions().get::<MatchedPath>().cloned();
+    let matched_route = matched_path.as_ref().map(MatchedPath::as_str);
+    let route = ROUTES.iter().find(|route| Some(**route) == matched_route).copied().unwrap_or("other");
     let method = method_name(request.method());
     let uri = request.uri().clone();
     let is_api = uri.path().starts_with("/v1/");
@@ -163,12 +164,8 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     };
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         problem.set_location(&uri, &mut response);
-        response = with_problem_body(
-            &problem,
-            &api.problem_docs_url(),
-            redact_path(uri.path(), matched_route.as_deref()),
-            response,
-        );
+        response =
+            with_problem_body(&problem, &api.problem_docs_url(), redact_path(uri.path(), matched_route), response);
     }
     let headers = response.headers_mut();
     cors.into_iter().for_each(|cors| cors.write_headers(headers));

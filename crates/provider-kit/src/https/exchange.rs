@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use h2::client::SendRequest;
 use h2::{Reason, RecvStream};
 use http::header::{CONTENT_LENGTH, HOST};
-use http::{HeaderValue, Method, Request, Uri};
+use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -54,7 +54,11 @@ fn request_head(request: &Request<Bytes>) -> Request<()> {
     let mut head = Request::new(());
     *head.method_mut() = request.method().clone();
     *head.uri_mut() = request.uri().clone();
-    *head.headers_mut() = request.headers().clone();
+    // With room for `Content-Length` and `Host`.
+    *head.headers_mut() = HeaderMap::with_capacity(request.headers().len() + 2);
+    for (name, value) in request.headers() {
+        head.headers_mut().append(name, value.clone());
+    }
     if !request.body().is_empty() || matches!(*request.method(), Method::POST | Method::PUT) {
         head.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from(request.body().len()));
     }

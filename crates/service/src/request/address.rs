@@ -170,7 +170,7 @@ pub fn recipient_hash(secret: &Secret, owner: &Owner, name: &str) -> String {
 pub fn mask(channel: ChannelKind, address: &Address) -> String {
     let text = &address.0;
     let last_chars = |count: usize| text.char_indices().rev().nth(count - 1).map_or("", |(index, _)| &text[index..]);
-    let first_char = text.chars().next().map(String::from).unwrap_or_default();
+    let first_char = &text[..text.chars().next().map_or(0, char::len_utf8)];
     match channel {
         ChannelKind::Email => match text.rsplit_once('@') {
             Some((_, domain)) => format!("{first_char}…@{domain}"),
@@ -180,7 +180,7 @@ pub fn mask(channel: ChannelKind, address: &Address) -> String {
         ChannelKind::Webhook if text.starts_with(endpoint::ENDPOINT_PREFIX) => text.clone(),
         ChannelKind::Chat if text.starts_with("telegram:") => "telegram:…".into(),
         ChannelKind::Chat if text.starts_with("https://") => format!("{}/…", url_host(text)),
-        ChannelKind::Webhook => format!("{}/…", url_host(text)),
+        ChannelKind::Webhook => [url_host(text), "/…"].concat(),
         // For a subscription, show only the push service; the rest is a secret between that service and the browser.
         ChannelKind::WebPush if text.starts_with('{') => match subscription_endpoint(text).as_deref().map(url_host) {
             Some(host) if !host.is_empty() => format!("{host}/…"),

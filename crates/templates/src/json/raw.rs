@@ -127,7 +127,7 @@ fn container_len(text: &str) -> Option<usize> {
 /// Returns the length of the string that `text` starts with, including both quotes.
 pub(super) fn string_len(text: &str) -> usize {
     let mut end = 1;
-    while let Some(offset) = text[end..].find('"') {
+    while let Some(offset) = memchr::memchr(b'"', &text.as_bytes()[end..]) {
         end += offset + 1;
         let backslash_count = text.as_bytes()[..end - 1].iter().rev().take_while(|byte| **byte == b'\\').count();
         if backslash_count.is_multiple_of(2) {
