@@ -26,6 +26,7 @@ impl Stores {
     pub(super) async fn with_history(
         self,
         config: &Config,
+        is_after_restore: bool,
         clock: Arc<dyn Clock>,
         telemetry: Arc<dyn TelemetrySink>,
     ) -> anyhow::Result<Self> {
@@ -36,7 +37,8 @@ impl Stores {
         let store = CombinedStore::new(CombinedStoreDeps {
             live: self.live_records.clone(),
             history,
-            pairing: Pairing::new(self.documents.clone(), clock.clone(), &secret, config.history.adopt.clone()),
+            pairing: Pairing::new(self.documents.clone(), clock.clone(), &secret, config.history.adopt.clone())
+                .after_restore(is_after_restore),
             hash_record: record_hasher(Secret::new(&secret)),
             has_archive: config.archive.is_enabled(),
             clock,

@@ -134,7 +134,7 @@ pub async fn start_with_callback(
         initialize: true,
     };
     let stores = Stores::open(&config, options.ephemeral, store_options).await?;
-    let stores = stores.with_history(&config, clock.clone(), recorder.clone()).await?;
+    let stores = stores.with_history(&config, options.after_restore, clock.clone(), recorder.clone()).await?;
     // Must run before this node can claim any delivery.
     restore_hold::init_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
     if options.after_restore {

@@ -57,7 +57,7 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
     };
     let error = match Stores::open(config, false, store_options).await {
         Ok(stores) => {
-            let stores = stores.with_history(config, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
+            let stores = stores.with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
             return stores.map_err(OpenStoreError::Other);
         }
         Err(error) => error,

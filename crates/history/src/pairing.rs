@@ -32,6 +32,8 @@ pub struct Pairing {
     installation: String,
     /// The value of `history.adopt`.
     adoption_code: Option<String>,
+    /// Whether this node rebuilds the tombstones before it accepts anything.
+    is_after_restore: bool,
 }
 
 impl Pairing {
@@ -45,7 +47,15 @@ impl Pairing {
         // The document is never rewritten and holds no secret, so it must not depend on keys that are rotated.
         let vault = Vault::new(documents, clock, "", installation_secret);
         let parts: [&[u8]; 2] = [b"history installation", installation_secret];
-        Self { vault, installation: derive_key(KeyKind::Document, &parts).to_string(), adoption_code }
+        let installation = derive_key(KeyKind::Document, &parts).to_string();
+        Self { vault, installation, adoption_code, is_after_restore: false }
+    }
+
+    /// Only a node that starts after a restore may adopt another installation's database. Any other node would lack
+    /// the tombstones of its records, and send their requests again.
+    #[must_use]
+    pub fn after_restore(self, is_after_restore: bool) -> Self {
+        Self { is_after_restore, ..self }
     }
 
     /// Returns the database that the live store is paired with.
@@ -96,10 +106,16 @@ impl Pairing {
             Some(paired) if paired.id != identity.database && !paired.is_abandoned => Mismatch::OtherDatabase,
             _ => return Ok(()),
         };
-        if self.adoption_code == Some(self.expected_code(paired, identity)) {
-            return Ok(());
+        if self.adoption_code != Some(self.expected_code(paired, identity)) {
+            return Err(self.mismatch_error(mismatch, paired, identity));
         }
-        Err(self.mismatch_error(mismatch, paired, identity))
+        if is_foreign && !self.is_after_restore {
+            return Err(HistoryFault::WrongDatabase.error(
+                "it belongs to another installation, and history.adopt takes it over only with `belfry serve \
+                 --after-restore`; see docs/history.md#replace-a-lost-store",
+            ));
+        }
+        Ok(())
     }
 
     /// The code permits one change of one installation, so it is harmless if it stays in a configuration or is copied.

@@ -77,6 +77,10 @@ async fn a_backup_keeps_its_database_but_a_new_store_must_adopt_it() {
     let replacement = Installation::new(2);
     let code = expect_refusal(replacement.connect(&history, None).await, "another installation");
     original.connect(&history, None).await.unwrap();
+    let error = replacement.connect(&history, Some(&code)).await.unwrap_err();
+    assert!(error.to_string().contains("only with `belfry serve --after-restore`"), "{error}");
+    original.connect(&history, None).await.unwrap();
+    replacement.pairing(Some(&code)).after_restore(true).pair(None, &history).await.unwrap();
     replacement.connect(&history, Some(&code)).await.unwrap();
     expect_refusal(original.connect(&history, None).await, "another installation");
 }
