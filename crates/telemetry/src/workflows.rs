@@ -14,6 +14,7 @@ type LabelledCounter = Family<[(&'static str, &'static str); 1], Counter>;
 pub(super) struct WorkflowMetrics {
     triggers: LabelledCounter,
     empty_topics: Counter,
+    throttled_steps: Counter,
     runs_started: Counter,
     runs_ended: LabelledCounter,
 }
@@ -24,6 +25,8 @@ impl WorkflowMetrics {
         registry.register("workflow_triggers", "Workflow triggers, by result", metrics.triggers.clone());
         let help = "Topics that had no subscribers when a trigger named them";
         registry.register("workflow_empty_topics", help, metrics.empty_topics.clone());
+        let help = "Steps of large triggers that were throttled to give way to urgent messages";
+        registry.register("workflow_throttled_steps", help, metrics.throttled_steps.clone());
         registry.register("workflow_runs_started", "Workflow runs started", metrics.runs_started.clone());
         registry.register("workflow_runs_ended", "Workflow runs that ended, by outcome", metrics.runs_ended.clone());
         metrics
@@ -39,6 +42,9 @@ impl WorkflowMetrics {
             WorkflowEvent::FanOutFinished { trigger, empty_topic_count: empty_topics } => {
                 self.empty_topics.inc_by(*empty_topics as u64);
                 debug!(target: LOG_TARGET, fact = "trigger_fanned_out", %trigger, empty_topics, "a trigger's fan-out finished");
+            }
+            WorkflowEvent::StepThrottled => {
+                self.throttled_steps.inc();
             }
             WorkflowEvent::RunStarted => {
                 self.runs_started.inc();

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
@@ -98,6 +99,9 @@ impl Pacer {
         let clock = &*service.records.clock;
         self.duty_cycle.pause(clock, service.bulk_throttle()).await;
         self.duty_cycle.last_step_started_at = clock.monotonic();
+        if service.bulk_throttle().is_active(clock.monotonic()) {
+            service.records.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::StepThrottled));
+        }
         service.max_bulk_step_size()
     }
 

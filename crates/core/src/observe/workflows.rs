@@ -14,6 +14,8 @@ pub enum WorkflowEvent {
         trigger: TriggerId,
         empty_topic_count: usize,
     },
+    /// A step of a large trigger was kept small, to give way to urgent messages.
+    StepThrottled,
     RunStarted,
     /// A run ended. `outcome` is the name of its final state; a `failed` run can be redriven.
     RunEnded {

@@ -95,6 +95,18 @@ async fn an_urgent_message_makes_the_pages_small() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn throttled_steps_are_counted() {
+    for is_urgent in [false, true] {
+        let (h, _) = trigger_for_topic().await;
+        if is_urgent {
+            h.intake.urgent_traffic().record(h.clock.monotonic());
+        }
+        h.pass(Duration::ZERO).await;
+        assert_eq!(h.observed.throttled_step_count.load(Ordering::SeqCst) > 0, is_urgent);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_page_that_was_read_ahead_is_not_used_after_an_urgent_message() {
     let (h, id) = trigger_for_topic().await;
     h.store.set_topic_muted(&owner(), "user200", "all", true).await.unwrap();

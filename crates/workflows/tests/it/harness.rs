@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, WriteResult};
@@ -58,14 +58,20 @@ impl Clock for VirtualClock {
     }
 }
 
-/// Records the ids of new notifications.
+/// Records the telemetry that the tests check.
 #[derive(Default)]
-struct AcceptedIds(Mutex<Vec<NotificationId>>);
+pub struct Observed {
+    accepted_ids: Mutex<Vec<NotificationId>>,
+    pub throttled_step_count: AtomicU64,
+}
 
-impl TelemetrySink for AcceptedIds {
+impl TelemetrySink for Observed {
     fn record(&self, event: &TelemetryEvent) {
         if let TelemetryEvent::IntentAccepted { notification, .. } = event {
-            self.0.lock().unwrap().push(*notification);
+            self.accepted_ids.lock().unwrap().push(*notification);
+        }
+        if matches!(event, TelemetryEvent::Workflow(WorkflowEvent::StepThrottled)) {
+            self.throttled_step_count.fetch_add(1, Ordering::SeqCst);
         }
     }
 }
@@ -174,7 +180,7 @@ pub struct Harness {
     pub store: Arc<InlineStore>,
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
-    accepted_ids: Arc<AcceptedIds>,
+    pub observed: Arc<Observed>,
 }
 
 fn caller() -> Caller {
@@ -205,8 +211,8 @@ impl Harness {
     /// Creates a service whose workflow has these steps. The recipient `ann` has an email address.
     pub async fn new(steps: &[Value]) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
-        let (store, accepted_ids, policy) =
-            (InlineStore::open(clock.clone()), Arc::new(AcceptedIds::default()), Arc::new(policy()));
+        let (store, observed, policy) =
+            (InlineStore::open(clock.clone()), Arc::new(Observed::default()), Arc::new(policy()));
         let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
         let intake_deps = IntakeDeps {
             vault: vault.clone(),
@@ -218,7 +224,7 @@ impl Harness {
             digests: store.clone(),
             clock: clock.clone(),
             rng: Arc::new(SystemRng),
-            telemetry: accepted_ids.clone(),
+            telemetry: observed.clone(),
             policy: Arc::new(move || policy.clone()),
         };
         let records = Arc::new(FailingStore {
@@ -238,7 +244,7 @@ impl Harness {
             holds: store.clone(),
             throttle_after_urgent: Duration::from_secs(10),
         });
-        let harness = Self { service, intake, store, records, clock, accepted_ids };
+        let harness = Self { service, intake, store, records, clock, observed };
         harness.define(steps).await;
         harness.put_profile("ann", &[]).await;
         harness
@@ -308,7 +314,7 @@ impl Harness {
     }
 
     pub fn accepted(&self) -> Vec<NotificationId> {
-        self.accepted_ids.0.lock().unwrap().clone()
+        self.observed.accepted_ids.lock().unwrap().clone()
     }
 
     /// Returns the titles of the items in each accepted notification that has items.
