@@ -21,6 +21,9 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     eprintln!("workflows: starting {count} sleeping runs");
     let trigger = node.trigger(DELAYED_WORKFLOW, TOPIC, "sleep").await?;
     node.wait_for_runs(&trigger, "waiting", count).await?;
+    let label = format!("peak memory of a node that fans out to {count} subscribers");
+    let peak_mib = node.installation.nodes[0].peak_resident_mib()?;
+    report.add([ReportRow::informational(&label, "MiB").with_values([peak_mib])]);
     let bytes_per_run = per_item(node.installation.redis_bytes().await? - bytes_before, count);
     let label = format!("Redis memory per sleeping run, of {count}");
     report.add([ReportRow::lower_is_better(&label, "bytes", 600.0, 500.0).with_values([bytes_per_run])]);
