@@ -9,7 +9,7 @@ use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
 use belfry_service::accept::urgent_traffic::UrgentTraffic;
-use belfry_service::broadcasts::fan_out::backpressure::Backpressure;
+use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressure};
 
 use crate::WorkflowService;
 use crate::records::Result;
@@ -86,11 +86,18 @@ impl DutyCycle {
 
 /// Decides when the next step of bulk work starts, and how large it is. It applies the backpressure of broadcasts to
 /// each large trigger, by the lanes that its runs have sent to.
-#[derive(Default)]
 pub(crate) struct Pacer {
     backpressure: Backpressure,
     lanes: BTreeMap<TriggerId, BTreeSet<Lane>>,
     duty_cycle: DutyCycle,
+}
+
+impl Default for Pacer {
+    fn default() -> Self {
+        // Throttling cannot take back what is already queued, so the first urgent messages compete with all of it.
+        let backpressure = Backpressure::new(BacklogGoal::Short);
+        Self { backpressure, lanes: BTreeMap::new(), duty_cycle: DutyCycle::default() }
+    }
 }
 
 impl Pacer {

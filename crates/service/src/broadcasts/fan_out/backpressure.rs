@@ -15,15 +15,51 @@ use crate::background::with_store_timeout;
 
 /// Maximum number of due deliveries in a lane, from all broadcasts and other sources, before rows must wait.
 pub const MAX_LANE_BACKLOG: u64 = 20_000;
-/// How often lane depths are sampled.
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
+/// The rows allowed between two samples of the lane depths are spread over steps of this length.
+const STEP_INTERVAL: Duration = Duration::from_millis(10);
+/// Number of rows allowed per step however few deliveries were sent. Without it, a backlog that is blocked by something
+/// unrelated would stall the audience.
+const EXTRA_ROWS_PER_STEP: u64 = 2;
+/// A lane with at most this many due deliveries is nearly empty, however slowly it drains.
+const SMALL_BACKLOG: u64 = 100;
 
-/// The rows allowed between two samples are spread over this many steps.
-const STEPS_PER_SAMPLE: u32 = 50;
-const STEP_INTERVAL: Duration = SAMPLE_INTERVAL.checked_div(STEPS_PER_SAMPLE).expect("there is at least one step");
-/// Number of rows allowed between two samples in addition to the number of deliveries sent. Without it, a backlog that
-/// is blocked by something unrelated would stall this broadcast.
-const EXTRA_ROWS: u64 = 100;
+/// How much work is kept queued in a lane.
+#[derive(Clone, Copy, Default)]
+pub enum BacklogGoal {
+    /// At least half a second's worth, so that workers are never idle.
+    #[default]
+    Long,
+    /// Less than a tenth of a second's worth, so that workers are free soon after the rows stop.
+    Short,
+}
+
+impl BacklogGoal {
+    const fn steps_per_sample(self) -> u32 {
+        match self {
+            Self::Long => 50,
+            Self::Short => 10,
+        }
+    }
+
+    fn sample_interval(self) -> Duration {
+        STEP_INTERVAL * self.steps_per_sample()
+    }
+
+    /// Returns how many rows may be added between two samples.
+    fn rows_per_sample(self, LaneBacklog { due_count, drained_count, .. }: LaneBacklog) -> u64 {
+        let extra_rows = EXTRA_ROWS_PER_STEP * u64::from(self.steps_per_sample());
+        let steady_rows = drained_count + extra_rows;
+        match self {
+            Self::Long if due_count <= SMALL_BACKLOG.max(drained_count) => steady_rows * 2,
+            Self::Short if due_count <= SMALL_BACKLOG.max(drained_count / 4) => steady_rows * 3 / 2,
+            // A much larger backlog comes from other senders, and slowing down would only leave the lane to them.
+            Self::Short if due_count <= drained_count * 8 => {
+                drained_count.saturating_sub(due_count / 2).max(extra_rows)
+            }
+            Self::Long | Self::Short => steady_rows,
+        }
+    }
+}
 
 /// The backlog of one lane.
 #[derive(Clone, Copy, Default)]
@@ -42,12 +78,9 @@ impl LaneBacklog {
     }
 
     /// Returns how many more deliveries may be added by `step`, which counts from 1.
-    fn remaining_capacity(self, step: u32) -> u64 {
-        let is_nearly_empty = self.due_count <= self.drained_count.max(EXTRA_ROWS);
-        let target =
-            if is_nearly_empty { 2 * (self.drained_count + EXTRA_ROWS) } else { self.drained_count + EXTRA_ROWS };
-        let allowed_so_far =
-            target.min(MAX_LANE_BACKLOG.saturating_sub(self.due_count)) * u64::from(step) / u64::from(STEPS_PER_SAMPLE);
+    fn remaining_capacity(self, goal: BacklogGoal, step: u32) -> u64 {
+        let target = goal.rows_per_sample(self).min(MAX_LANE_BACKLOG.saturating_sub(self.due_count));
+        let allowed_so_far = target * u64::from(step) / u64::from(goal.steps_per_sample());
         allowed_so_far.saturating_sub(self.added_count)
     }
 }
@@ -55,11 +88,17 @@ impl LaneBacklog {
 /// Tracks the backlog per lane, so that a slow provider does not delay broadcasts to another.
 #[derive(Default)]
 pub struct Backpressure {
+    goal: BacklogGoal,
     backlogs: BTreeMap<Lane, LaneBacklog>,
     sampled_at: Option<MonotonicTime>,
 }
 
 impl Backpressure {
+    #[must_use]
+    pub fn new(goal: BacklogGoal) -> Self {
+        Self { goal, ..Self::default() }
+    }
+
     /// Returns how many more deliveries may be added or, if none, when to check again.
     pub async fn available_capacity(
         &mut self,
@@ -68,7 +107,7 @@ impl Backpressure {
         lanes: &BTreeSet<Lane>,
     ) -> Result<Result<u64, MonotonicTime>, StoreError> {
         let now = clock.monotonic();
-        let fresh_sample = self.sampled_at.filter(|sample_time| now < *sample_time + SAMPLE_INTERVAL);
+        let fresh_sample = self.sampled_at.filter(|sample_time| now < *sample_time + self.goal.sample_interval());
         let sample_time = match fresh_sample {
             Some(sample_time) => sample_time,
             None => {
@@ -78,10 +117,10 @@ impl Backpressure {
             }
         };
         Ok(match self.capacity_at(now, lanes) {
-            0 => Err((0..STEPS_PER_SAMPLE)
+            0 => Err((0..self.goal.steps_per_sample())
                 .map(|step| sample_time + STEP_INTERVAL * step)
                 .find(|step_start| self.capacity_at(*step_start, lanes) > 0)
-                .unwrap_or(sample_time + SAMPLE_INTERVAL)),
+                .unwrap_or(sample_time + self.goal.sample_interval())),
             capacity => Ok(capacity),
         })
     }
@@ -90,8 +129,9 @@ impl Backpressure {
     #[must_use]
     pub fn capacity_at(&self, time: MonotonicTime, lanes: &BTreeSet<Lane>) -> u64 {
         let elapsed = time.saturating_sub(self.sampled_at.unwrap_or(time));
-        let step = (1..=STEPS_PER_SAMPLE).rfind(|step| STEP_INTERVAL * (step - 1) <= elapsed).unwrap_or(1);
-        let capacities = lanes.iter().filter_map(|lane| Some(self.backlogs.get(lane)?.remaining_capacity(step)));
+        let step = (1..=self.goal.steps_per_sample()).rfind(|step| STEP_INTERVAL * (step - 1) <= elapsed).unwrap_or(1);
+        let capacities =
+            lanes.iter().filter_map(|lane| Some(self.backlogs.get(lane)?.remaining_capacity(self.goal, step)));
         capacities.min().unwrap_or(MAX_LANE_BACKLOG)
     }
 
@@ -116,6 +156,7 @@ impl Backpressure {
 
 #[cfg(test)]
 mod tests {
+    use super::BacklogGoal::{Long, Short};
     use super::*;
 
     #[test]
@@ -123,18 +164,36 @@ mod tests {
         let sampled_backlog = |added_count, due_count| {
             LaneBacklog { due_count: 3_000, drained_count: 0, added_count }.with_sample(due_count)
         };
-        assert_eq!(
-            [1, 25, STEPS_PER_SAMPLE].map(|step| sampled_backlog(400, 3_000).remaining_capacity(step)),
-            [10, 250, 500]
-        );
-        assert_eq!(LaneBacklog { added_count: 250, ..sampled_backlog(400, 3_000) }.remaining_capacity(25), 0);
-        assert_eq!(sampled_backlog(0, 1_000).remaining_capacity(STEPS_PER_SAMPLE), 4_200);
-        assert_eq!(LaneBacklog::default().remaining_capacity(1), 4);
-        assert_eq!(
-            sampled_backlog(0, 3_000).remaining_capacity(STEPS_PER_SAMPLE),
-            EXTRA_ROWS,
-            "no deliveries left the lane"
-        );
-        assert_eq!(sampled_backlog(MAX_LANE_BACKLOG, MAX_LANE_BACKLOG).remaining_capacity(STEPS_PER_SAMPLE), 0);
+        assert_eq!([1, 25, 50].map(|step| sampled_backlog(400, 3_000).remaining_capacity(Long, step)), [10, 250, 500]);
+        assert_eq!(LaneBacklog { added_count: 250, ..sampled_backlog(400, 3_000) }.remaining_capacity(Long, 25), 0);
+        assert_eq!(sampled_backlog(0, 1_000).remaining_capacity(Long, 50), 4_200);
+        assert_eq!(LaneBacklog::default().remaining_capacity(Long, 1), 4);
+        assert_eq!(sampled_backlog(0, 3_000).remaining_capacity(Long, 50), 100, "no deliveries left the lane");
+        assert_eq!(sampled_backlog(MAX_LANE_BACKLOG, MAX_LANE_BACKLOG).remaining_capacity(Long, 50), 0);
+    }
+
+    /// Returns the due count and the number sent after each sample of a lane that sends up to 250 between two samples.
+    fn simulate_short_goal(initial_due_count: u64) -> Vec<(u64, u64)> {
+        let mut backlog = LaneBacklog { due_count: initial_due_count, ..LaneBacklog::default() };
+        let next_sample = || {
+            backlog.added_count = backlog.remaining_capacity(Short, Short.steps_per_sample());
+            backlog = backlog.with_sample((backlog.due_count + backlog.added_count).saturating_sub(250));
+            (backlog.due_count, backlog.drained_count)
+        };
+        std::iter::repeat_with(next_sample).take(100).collect()
+    }
+
+    #[test]
+    fn a_short_backlog_keeps_the_lane_busy_and_does_not_grow() {
+        for initial_due_count in [0, 1_500] {
+            for (due_count, sent_count) in simulate_short_goal(initial_due_count).into_iter().skip(20) {
+                assert!(due_count <= 255 && sent_count == 250, "{due_count} due, {sent_count} sent");
+            }
+        }
+    }
+
+    #[test]
+    fn the_backlog_of_other_senders_does_not_slow_a_short_goal_down() {
+        assert_eq!(Short.rows_per_sample(LaneBacklog { due_count: 5_000, drained_count: 100, added_count: 0 }), 120);
     }
 }
