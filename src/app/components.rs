@@ -72,8 +72,8 @@ impl AppComponents {
         keys::create_first_key(config, &self.stores, self.clock.as_ref()).await
     }
 
-    /// Registers this node with the others. Only a worker node is assigned preferred shards, which the other nodes
-    /// leave to it.
+    /// Registers this node in the cluster. Only worker nodes are assigned preferred shards, which other nodes leave to
+    /// their assigned worker.
     pub(super) async fn join_cluster(&self) {
         self.stores.join_cluster(&self.node_name, self.roles.has(Role::Worker)).await;
     }

@@ -1,5 +1,5 @@
-//! The HTTP listener, from the moment its port is bound. While startup waits for the store, it reports that; afterwards
-//! the same listener, with the same connections, serves the API.
+//! The HTTP listener. While startup waits for the store, the listener reports the wait; afterwards the same listener,
+//! with the same connections, serves the API.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -16,8 +16,8 @@ pub(super) async fn bind(config: &Config, options: StartOptions, address: Socket
     }
 }
 
-/// Explains why binding `address` failed. A second server started in the same directory hits the first one's address
-/// before its store, so that case gets its own message.
+/// Explains why binding `address` failed. A second server started in the same directory fails on the address before it
+/// tries the locked store, so that case gets its own message.
 async fn explain_bind_error(
     config: &Config,
     options: StartOptions,

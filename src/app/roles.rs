@@ -31,7 +31,7 @@ impl Role {
     }
 }
 
-/// The non-empty set of a node's roles.
+/// The non-empty set of a node's roles, as one flag per [`Role`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Roles([bool; 3]);
 

@@ -10,7 +10,8 @@ use belfry_engine::Engine;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs only on workers, because a node that makes no provider calls could never close the circuit breakers again.
+/// Polls the stored refusals and passes new ones to the engine. Runs only on workers, because a node that makes no
+/// provider calls could never close the circuit breakers again.
 pub(super) async fn poll_sender_refusals(vault: Arc<Vault>, engine: Engine, clock: Arc<dyn Clock>) {
     let mut previous_refusals = SenderRefusals::default();
     loop {

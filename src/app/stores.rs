@@ -99,7 +99,7 @@ pub struct StoreNotInitializedError {
     pub prefix: String,
     /// Reasons why starting on these servers would cause problems.
     pub problems: Vec<String>,
-    /// As [`Stores::limitations`].
+    /// Checks that are weaker or impossible on these servers; see [`Stores::limitations`].
     pub limitations: Vec<String>,
 }
 

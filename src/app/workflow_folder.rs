@@ -8,8 +8,8 @@ use crate::config::{Config, ConfigErrors, ConfigProblem, ConfigWarning, Origin};
 
 const PATH_KEY: &str = "workflows.path";
 
-/// Loads the workflows folder. A folder at the default path is ignored if it looks unrelated to Belfry, unless
-/// `is_in_use` says that this node already has workflows from it, which a mistake must not remove.
+/// Loads the workflows folder. A folder at the default path is ignored if it looks unrelated to Belfry. This does not
+/// apply if the node already has workflows from it (`is_in_use`), so that a faulty edit cannot silently remove them.
 pub(super) fn load_workflows(config: &Config, is_in_use: bool) -> Result<WorkflowFolder, ConfigErrors> {
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
     let to_problem = |message| ConfigProblem { key: PATH_KEY.to_owned(), origin: config.origin(PATH_KEY), message };

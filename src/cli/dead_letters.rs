@@ -150,7 +150,7 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
     Ok(())
 }
 
-/// Any error counts as no, because a server of an earlier version does not have the route.
+/// Whether there are failed workflow runs. Returns false on any error, because older servers do not have the route.
 async fn has_failed_runs(client: &Client) -> bool {
     client.get("/v1/failed-runs?limit=1").await.is_ok_and(|response| response.body["data"][0].is_object())
 }

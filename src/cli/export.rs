@@ -60,7 +60,7 @@ impl ExportWriter {
         let mut temp_path = path.as_os_str().to_owned();
         temp_path.push(".part");
         let temp_path = PathBuf::from(temp_path);
-        // Replaces a partial file from an earlier export. Reopening it would keep its mode, or follow a link.
+        // Delete any partial file from an earlier export. Reopening it would keep its permissions, or follow a symlink.
         let file = match std::fs::remove_file(&temp_path) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
             _ => OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temp_path),

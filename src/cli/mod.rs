@@ -76,7 +76,7 @@ struct Cli {
 const AFTER_HELP: &str =
     "Exit codes: 0 ok, 1 failed, 2 usage, 3 findings, 75 retry later (the server is unavailable), 78 configuration.";
 
-/// The file that `init` writes. Like any other, it is read only if `--config` or `BELFRY_CONFIG` names it.
+/// The configuration file that `init` writes. It is not read automatically: `--config` or `BELFRY_CONFIG` must name it.
 const CONVENTIONAL_CONFIG_FILE: &str = "belfry.toml";
 
 #[derive(Subcommand)]

@@ -214,7 +214,7 @@ async fn print_startup_info(
         roles: app.roles,
     };
     match (context.output.format, config.log.format) {
-        // A test that starts a server reads this one line and continues.
+        // A single JSON line, which a test that starts a server can wait for.
         (Format::Json, _) => print_json(&info.to_json(app))?,
         (Format::Table, LogFormat::Pretty) => print(&info.format_banner(&context.output))?,
         // With JSON logs, print only when there is a key that is available nowhere else.

@@ -4,7 +4,8 @@ use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::system::{SystemClock, SystemTasks};
 use sd_notify::NotifyState;
 
-/// Errors are ignored: they surface anyway, because systemd stops a service that does not report in.
+/// Sends a status to systemd. Errors are ignored: they surface anyway, because systemd stops a service that sends no
+/// status.
 fn notify(state: &[NotifyState<'_>]) {
     sd_notify::notify(state).ok();
 }

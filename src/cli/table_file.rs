@@ -37,7 +37,8 @@ pub struct TableArgs {
 impl TableArgs {
     /// Returns the given flags as the reader's options, by name.
     fn option_pairs(&self) -> Vec<(&'static str, String)> {
-        // Commas separate the mappings. They can be dropped from a column's name, because punctuation is not compared.
+        // Commas separate the mappings, so remove them from column names. This is safe because column names are matched
+        // without punctuation.
         let mappings: Vec<String> = self.map.iter().map(|mapping| remove_commas_from_mapping(mapping)).collect();
         let values = [
             ("map", (!mappings.is_empty()).then(|| mappings.join(","))),
@@ -84,7 +85,7 @@ pub struct TableFile {
     pub file: File,
     pub length: u64,
     pub is_gzip: bool,
-    /// Whether the name says that the file is JSON.
+    /// Whether the file name's extension indicates JSON.
     pub is_json: bool,
 }
 

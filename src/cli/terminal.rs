@@ -111,8 +111,8 @@ fn layout_table(
     let last_index = headers.len() - 1;
     let headers: Vec<String> = headers.iter().map(|name| style.paint(Colour::Faint, name)).collect();
     let rows = || std::iter::once(&headers).chain(rows);
-    // comfy-table would count colour codes as width, so it aligns plain text. It also gets one line per row: the last
-    // column, which may wrap, is appended afterwards.
+    // comfy-table would count colour codes as width, so give it plain text. Also give it only one line per row: the
+    // last column, which may wrap, is appended afterwards.
     let mut grid = Table::new();
     grid.load_preset(presets::NOTHING);
     for row in rows() {
@@ -136,7 +136,7 @@ fn layout_table(
     text
 }
 
-/// Replaces the plain text of each cell in an aligned line with the cell as it was painted.
+/// Replaces the plain text of each cell in an aligned line with the cell's coloured text.
 fn restore_colours<'a>(line: &str, cells: impl Iterator<Item = &'a String>) -> String {
     let (mut coloured_line, mut remaining_line) = (String::new(), line);
     for cell in cells {

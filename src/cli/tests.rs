@@ -23,7 +23,7 @@ fn append_help(command: &clap::Command, path: &str, text: &mut String) {
 #[test]
 fn help_wording() {
     let mut text = String::new();
-    // The command is not built, so the global options appear once instead of under every subcommand.
+    // Skip clap's `Command::build`, so that the global options appear once instead of under every subcommand.
     append_help(&Cli::command(), "belfry", &mut text);
     insta::assert_snapshot!("help_wording", text);
 }

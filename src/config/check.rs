@@ -168,10 +168,10 @@ impl ConfigValidator<'_> {
         }
     }
 
-    /// Validates `[store.redis]` whichever store is in use: an invalid key is never accepted.
+    /// Validates `[store.redis]` even if another store is in use, so that an invalid setting is never accepted.
     fn check_redis(&mut self, redis: &RedisConfig) {
         let settings = RedisClientSettings::from_config(redis);
-        // The system's root certificates are not checked until they are needed.
+        // Check only a configured CA file. The system's root certificates are checked when they are first needed.
         if let (Ok(settings), Some(_)) = (&settings, &redis.ca_file)
             && !self.has_problem("store.redis.ca_file")
             && let Err(reason) = check_ca_file(settings)

@@ -318,8 +318,8 @@ impl Config {
         }
     }
 
-    /// The base URL for links, without a trailing slash. `bound_address` differs from the configured address for port
-    /// 0.
+    /// The base URL for links, without a trailing slash. Defaults to `bound_address`, which differs from the configured
+    /// address if the configured port is 0.
     #[must_use]
     pub fn public_url(&self, bound_address: std::net::SocketAddr) -> String {
         self.http

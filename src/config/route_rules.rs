@@ -81,8 +81,8 @@ fn as_default_route(route: &RouteConfig, channel: &ChannelConfig) -> ChannelConf
     }
 }
 
-/// Validates a channel's routes, except that their providers exist. Returns the invalid keys, relative to the channel,
-/// with what is expected.
+/// Validates a channel's routes, but does not check that their providers exist. Returns the invalid keys, relative to
+/// the channel, with what is expected.
 pub(super) fn validate(config: &Config, kind: ChannelKind, channel: &ChannelConfig) -> Vec<(String, String)> {
     if channel.routes.is_empty() {
         return Vec::new();

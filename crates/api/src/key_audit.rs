@@ -1,5 +1,5 @@
-//! Writes the actions of API keys to the audit log, for the routes that change what messages say. The session
-//! middleware does the same for dashboard users.
+//! Writes the actions of API keys to the audit log, for the routes that change templates, brands and workflows. The
+//! session middleware does the same for dashboard users.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::state::{Api, SharedApi};
 pub const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
 
 pub struct KeyAudit {
-    /// `None` if the request is audited already, or the node has no audit log.
+    /// `None` if the session middleware already audits the request, or the node has no audit log.
     admin: Option<Arc<Admin>>,
     /// The request's method and path.
     action: String,
@@ -44,8 +44,8 @@ impl KeyAudit {
         self.user.as_deref().unwrap_or(&key.id)
     }
 
-    /// Performs an action between two writes of its audit entry. An action that cannot be audited is not performed.
-    /// `success` is the status to record if it succeeds.
+    /// Writes an audit entry, performs the action, then adds the resulting status to the entry. An action that cannot
+    /// be audited is not performed. `success` is the status to record if the action succeeds.
     ///
     /// # Errors
     /// The action's problem, or 503.

@@ -11,12 +11,12 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use crate::state::SharedApi;
 
 /// Builds the description of one operation.
-type Describe = fn() -> UtoipaMethodRouter<SharedApi>;
+type DescribeOperationFn = fn() -> UtoipaMethodRouter<SharedApi>;
 
 #[derive(Default)]
 pub(crate) struct Routes {
     router: Router<SharedApi>,
-    operations: Vec<Describe>,
+    operations: Vec<DescribeOperationFn>,
 }
 
 impl Routes {
@@ -24,7 +24,7 @@ impl Routes {
     pub(crate) fn with_operation<O: utoipa::Path, T: 'static, H: Handler<T, SharedApi>>(
         mut self,
         handler: H,
-        describe: Describe,
+        describe: DescribeOperationFn,
     ) -> Self {
         for method in O::methods() {
             self.router = self.router.route(&O::path(), on(method.to_method_filter(), handler.clone()));
@@ -51,7 +51,7 @@ impl Routes {
 
     /// Returns `base` with every operation and the schemas that they use.
     pub(crate) fn into_document(self, base: OpenApi) -> OpenApi {
-        let add = |document: OpenApiRouter<SharedApi>, describe: Describe| document.routes(describe());
+        let add = |document: OpenApiRouter<SharedApi>, describe: DescribeOperationFn| document.routes(describe());
         self.operations.into_iter().fold(OpenApiRouter::with_openapi(base), add).into_openapi()
     }
 }

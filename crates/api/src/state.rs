@@ -151,8 +151,8 @@ impl Api {
         }
     }
 
-    /// Charges `cost` calls to the rate limit of `subject`, which identifies an API key by its hash or a recipient's
-    /// tokens. Records the remaining quota for the response headers.
+    /// Charges `cost` calls to the rate limit of `subject`: an API key's hash, or the id that all of a recipient's
+    /// tokens share. Records the remaining quota for the response headers.
     ///
     /// # Errors
     /// 429 if the limit is exceeded for now; 422 for a batch that costs more than the key's burst size.
@@ -206,7 +206,8 @@ impl Api {
         operation: &'static str,
         call: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> impl Future<Output = Result<T, StoreError>> {
-        // Not an async function, whose future would reserve space for `call` twice and be copied with every request.
+        // This is not an `async fn`, because its future would reserve space for `call` twice and be copied with every
+        // request.
         tokio::time::timeout(self.deps.limits.store_deadline, call).map(move |result| {
             let result = result.unwrap_or_else(|_| Err(self.timeout_error()));
             if let Err(error @ StoreError::Unavailable(_)) = &result {
@@ -216,8 +217,8 @@ impl Api {
         })
     }
 
-    /// Builds the error for a timed-out store call. It is attributed to the history store if a call to that store has
-    /// just been found to be slow.
+    /// Builds the error for a timed-out store call. It is attributed to the history store if a recent call to that
+    /// store failed or was slow and its health probe has not finished yet.
     fn timeout_error(&self) -> StoreError {
         match self.deps.deliveries.history_status() {
             Some(HistoryStatus::Suspect) => HistoryFault::Outage.error("the call timed out"),

@@ -62,8 +62,9 @@ fn parse_ids(object: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems)
     ids
 }
 
-/// Whether the query filters on something that changes after a notification is accepted.
-const fn can_start_to_match(query: &SearchQuery) -> bool {
+/// Whether the query filters on a field that changes after a notification is accepted, so that an existing notification
+/// can become a match.
+const fn filters_on_mutable_field(query: &SearchQuery) -> bool {
     query.state.is_some() || query.provider.is_some() || query.provider_ref.is_some()
 }
 
@@ -97,7 +98,7 @@ pub(crate) async fn list(
     // poll and is not missed.
     let newest = api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered() })).await?;
     let head = newest.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
-    let is_unchanged = request.known_head.as_ref() == Some(&head) && !can_start_to_match(&request.query);
+    let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.query);
     let page = if is_unchanged {
         NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
     } else {

@@ -23,7 +23,7 @@ struct Asset {
     /// Relative to `dashboard/dist`.
     path: &'static str,
     content_type: &'static str,
-    /// Weak, because both encodings share it.
+    /// A weak ETag, because the plain and gzipped bodies share it.
     etag: &'static str,
     body: &'static [u8],
     gzip: Option<&'static [u8]>,
@@ -31,7 +31,8 @@ struct Asset {
 
 static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
-/// The hashed files share one route, so that their number adds nothing to the router's size or start-up time.
+/// Returns the routes for the embedded files. Those in [`HASHED_FOLDER`] share one route, so that their number does not
+/// affect the router's size or start-up time.
 pub(crate) fn routes() -> Router<SharedApi> {
     let serve_hashed =
         async |Path(name): Path<String>, headers: HeaderMap| serve_asset(&format!("{HASHED_FOLDER}{name}"), &headers);

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::{AdminExtension, JsonResult};
 
 const EVENT_INTERVAL: Duration = Duration::from_secs(2);
-/// Events per stream. The browser then reconnects, which checks its session again.
+/// Number of events after which a stream ends. The browser then reconnects, so its session is checked again.
 const EVENTS_PER_STREAM: u32 = 15;
 
 pub(crate) async fn stream_overview(State(api): State<SharedApi>, admin: AdminExtension) -> impl IntoResponse {

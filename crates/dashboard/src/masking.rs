@@ -9,8 +9,8 @@ use serde_json::Value;
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
-/// Returns whether a route's responses are what an editor wrote, rather than records about recipients. They are not
-/// masked, because the editor would save the masked values back.
+/// Whether a route returns editable content (brands and templates) rather than records about recipients. Such responses
+/// are not masked, because the editor would save the masked values back.
 pub(crate) fn is_authored_content(route: &str) -> bool {
     ["/v1/brands", "/v1/templates"].iter().any(|prefix| route.starts_with(prefix))
 }
@@ -35,7 +35,7 @@ fn mask_json(json: &mut Value) {
             members.remove("metadata");
             for (name, value) in members {
                 match value {
-                    // A digest's name usually identifies its recipient.
+                    // `digest` is masked too, because a digest key usually identifies its recipient.
                     Value::String(text) if matches!(name.as_str(), "recipient" | "actor" | "digest") => {
                         *text = text.chars().take(1).chain(['…']).collect();
                     }

@@ -1,4 +1,4 @@
-//! What pauses hold or would hold, including the rows that broadcasts have yet to send.
+//! Counts the deliveries that pauses hold or would hold, including the rows that broadcasts have yet to send.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,13 +20,14 @@ use crate::JsonResult;
 use crate::names::find_names;
 
 /// The started broadcasts of all tenants that have rows left.
-struct Unfinished {
+struct UnfinishedBroadcasts {
     broadcasts: Vec<UnfinishedBroadcast>,
     is_complete: bool,
 }
 
-impl Unfinished {
-    /// If they cannot be read, counts are lower bounds: an operator must be able to pause and resume regardless.
+impl UnfinishedBroadcasts {
+    /// Loads the broadcasts. A store error gives an empty, incomplete list, which makes the counts lower bounds: an
+    /// operator must be able to pause and resume regardless.
     async fn load(api: &Api) -> Self {
         let (broadcasts, is_complete) =
             api.call_store("broadcasts", api.deps.broadcasts.list_unfinished()).await.unwrap_or_default();
@@ -59,7 +60,7 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
     if pauses.is_empty() {
         return Ok(Json(json!({"data": [], "names": {}})));
     }
-    let (unfinished, mut ids, mut rows) = (Unfinished::load(&api).await, BTreeSet::new(), Vec::new());
+    let (unfinished, mut ids, mut rows) = (UnfinishedBroadcasts::load(&api).await, BTreeSet::new(), Vec::new());
     for mut counted in pauses {
         ids.insert(counted.record.set_by.clone());
         ids.extend(counted.record.pause.target.name().map(str::to_owned));
@@ -76,7 +77,7 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
 pub(crate) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let record = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
-    let (waiting, unfinished) = join(api.deps.pauses.preview_pause(record), Unfinished::load(&api)).await;
+    let (waiting, unfinished) = join(api.deps.pauses.preview_pause(record), UnfinishedBroadcasts::load(&api)).await;
     let pause = &waiting.record.pause;
     let ids = BTreeSet::from_iter(pause.target.name().map(str::to_owned));
     let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;

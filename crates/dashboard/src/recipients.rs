@@ -70,9 +70,9 @@ pub(crate) async fn list(
         address_hashes: address::all_hashes_inferring_channel(api.deps.intake.secret(), text),
         matches_partial_addresses: is_revealed,
     });
-    let found = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
-    let rows = Value::from_iter(found.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, is_revealed)));
-    Ok(Json(json!({"data": rows, "next_cursor": found.next_cursor, "revealed": is_revealed})))
+    let page = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
+    let rows = Value::from_iter(page.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, is_revealed)));
+    Ok(Json(json!({"data": rows, "next_cursor": page.next_cursor, "revealed": is_revealed})))
 }
 
 fn to_row(id: &str, profile: Option<Profile>, is_revealed: bool) -> Value {

@@ -129,7 +129,8 @@ fn record_send_outcome(admin: &Admin, route: &str, bearer: &str, response: &Resp
         admin.record_duplicate(&sender());
     }
     if let Some(problem) = response.extensions().get::<Problem>().filter(|_| response.status().is_client_error()) {
-        // An unknown field is reported under the name the caller used, which may be an address, so leave those out.
+        // Omit errors whose pointer looks like an address: an unknown field is reported under the name that the caller
+        // used, which may be one.
         let fields = problem
             .errors
             .iter()
@@ -234,7 +235,7 @@ async fn summarize_body(
     let body = api.any_body(Request::from_parts(parts.clone(), body), max_bytes).await?.bytes.to_vec();
     // The handler gets the body already decompressed.
     parts.headers.remove(header::CONTENT_ENCODING);
-    // Decoded like the handler's body, so that no encoding hides an action's fields from the audit log.
+    // Decode the body as the handler does, so that no text encoding can hide an action's fields from the audit log.
     let fields = text::decode(&body).ok().and_then(|text| serde_json::from_str::<Value>(&text).ok());
     Ok((fields.map(audit_summary).unwrap_or_default(), Body::from(body)))
 }

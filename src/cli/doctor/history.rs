@@ -45,7 +45,7 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
     Some(CheckResult::new("history", verdict, message))
 }
 
-/// Fails if the database is the wrong one. Returns a caveat if that could not be determined.
+/// Checks that the history database belongs to this store. Returns a caveat if that could not be determined.
 async fn check_pairing(
     config: &Config,
     store: &Result<Stores, OpenStoreError>,

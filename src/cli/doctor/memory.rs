@@ -14,14 +14,14 @@ const BYTES_WITH_CONTENT: f64 = 1_700.0;
 const BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
-/// Without its runs.
+/// Size of a trigger, excluding its runs.
 const BYTES_PER_TRIGGER: f64 = 1_670.0;
 const BYTES_PER_RUN: f64 = 230.0;
 /// The fraction of the memory limit above which `doctor` reports a problem. The remainder is headroom for backlogs, and
 /// for data that is not projected, such as recipients and inboxes.
-const MAX_SHARE: f64 = 0.8;
+const MAX_MEMORY_FRACTION: f64 = 0.8;
 
-/// The notifications of one class.
+/// The notification rate and retention periods of one class.
 struct ClassLoad {
     per_second: f64,
     content_retention: Duration,
@@ -72,7 +72,7 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
         Some(ClassLoad { per_second, content_retention: class.content_retention, dedup_window: class.dedup_window })
     });
     let loads: Vec<ClassLoad> = loads.collect();
-    // Triggers are not counted by class, so the longest window that is in use stands in for each workflow's own.
+    // Triggers are not counted by class, so assume the longest deduplication window in use for every workflow.
     let window_in_use = loads.iter().map(|load| load.dedup_window).max();
     let lifetime = window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
     let workflows = WorkflowLoad {
@@ -116,24 +116,26 @@ impl Projection {
         self.steady_bytes(self.move_after.min(self.record_retention), BYTES_PER_MOVED_RECORD)
     }
 
-    fn describe_need(&self) -> String {
+    fn describe_required_memory(&self) -> String {
         if self.loads.is_empty() && self.workflows.is_idle() {
             return "No notifications were accepted in the last 24 hours.".into();
         }
         let [with_history, without_history] =
             [self.bytes_with_history(), self.bytes_without_history()].map(|bytes| format_size(bytes as u64));
-        let need = match self.has_history {
+        let required_size = match self.has_history {
             true => format!("{with_history} with history ({without_history} without)"),
             false => format!("{without_history} ({with_history} with [history])"),
         };
-        // The sum of no rates is negative zero.
+        // `abs` avoids printing "-0": an empty sum of floats is negative zero.
         let notifications = self.per_second().abs() * 86_400.0;
         if self.workflows.is_idle() {
-            return format!("At the recent rate of {notifications:.0} notifications a day, they need about {need}.");
+            return format!(
+                "At the recent rate of {notifications:.0} notifications a day, they need about {required_size}."
+            );
         }
         format!(
             "At the recent rate of {notifications:.0} notifications, {:.0} workflow triggers and {:.0} runs a day, \
-             they need about {need}. Of that, {} is for the triggers and runs, which do not move to history.",
+             they need about {required_size}. Of that, {} is for the triggers and runs, which do not move to history.",
             self.workflows.triggers_per_second * 86_400.0,
             self.workflows.runs_per_second * 86_400.0,
             format_size(self.workflows.steady_bytes() as u64)
@@ -143,26 +145,28 @@ impl Projection {
     fn assess(&self, servers: &[ServerMemory]) -> CheckResult {
         let used: u64 = servers.iter().map(|server| server.used).sum();
         let Some(limit) = servers.iter().map(|server| server.limit).sum::<Option<u64>>() else {
-            let message = format!("Redis uses {} and reports no limit. {}", format_size(used), self.describe_need());
+            let message =
+                format!("Redis uses {} and reports no limit. {}", format_size(used), self.describe_required_memory());
             return CheckResult::new("memory", CheckVerdict::Note, message);
         };
         let mut message =
-            format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_need());
+            format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_required_memory());
         // The estimate assumes that no record expires before memory is full.
         let time_to_fill = |bytes_each: f64| {
             let bytes_per_second = bytes_each * self.per_second() + self.workflows.bytes_per_second();
             format_time(limit.saturating_sub(used) as f64 / bytes_per_second)
         };
-        let (need, bytes_each, advice) = match self.has_history {
+        let (required_bytes, bytes_each, advice) = match self.has_history {
             true => (self.bytes_with_history(), BYTES_PER_MOVED_RECORD, "Add memory"),
             false => (self.bytes_without_history(), BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
         };
         // In a cluster, one full primary is enough for requests to fail.
-        let is_nearly_full =
-            |server: &ServerMemory| server.limit.is_some_and(|limit| server.used as f64 > limit as f64 * MAX_SHARE);
+        let is_nearly_full = |server: &ServerMemory| {
+            server.limit.is_some_and(|limit| server.used as f64 > limit as f64 * MAX_MEMORY_FRACTION)
+        };
         let problem = if servers.iter().any(is_nearly_full) {
-            format!("A server has used more than {:.0}% of its memory", MAX_SHARE * 100.0)
-        } else if need > limit as f64 * MAX_SHARE {
+            format!("A server has used more than {:.0}% of its memory", MAX_MEMORY_FRACTION * 100.0)
+        } else if required_bytes > limit as f64 * MAX_MEMORY_FRACTION {
             format!("Memory may run out in {}", time_to_fill(bytes_each))
         } else {
             if self.has_history && self.bytes_without_history() > limit as f64 {

@@ -72,8 +72,8 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     }));
     let open_result = open_store(&config).await;
     let history_check = history::check_database(&config, &open_result).await;
-    // The store's lock shows whether a server is using it; the process responding at the address may be a different
-    // one.
+    // Use the store's lock to tell whether a server is using it, because the process that responds at the address may
+    // be a different server.
     match open_result {
         open_result if config.store.kind == StoreKind::Redis => {
             checks.push(server::check_redis_node(&config).await);

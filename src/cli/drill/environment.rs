@@ -19,7 +19,7 @@ use crate::app::render::Templates;
 use crate::app::{StoreOptions, Stores};
 use crate::config::{Config, StoreKind};
 
-/// A small number keeps runs fast; guards behave the same with any number of shards.
+/// Number of Redis store shards. A small number keeps runs fast, and guards behave the same with any number.
 const SHARDS: u16 = 2;
 
 /// A directory that is removed on drop, even if the drill fails.

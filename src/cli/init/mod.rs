@@ -62,7 +62,7 @@ pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
     let template_files = write_config(context, &path, &section, is_enabled)
         .and_then(|templates_path| create_starter_template(&templates_path))
         .inspect_err(|_| {
-            // Leave nothing behind, so that the corrected command can run.
+            // Remove the new configuration file, so that the command can be run again with corrected flags.
             fs::remove_file(&path).ok();
         })?;
     print_result(context, args, &path, &template_files, is_enabled.then_some(&section))?;
@@ -93,7 +93,8 @@ fn write_config(
     let commented_lines: Vec<String> =
         provider_text.lines().map(|line| format!("# {line}").trim_end().to_owned()).collect();
     write(&commented_lines.join("\n"))?;
-    // Ignore the provider's environment variables, which would be an incomplete configuration without its section.
+    // The provider's section is commented out here, so ignore its environment variables, which alone would define an
+    // incomplete provider.
     let mut sources = sources;
     sources.env.retain(|name, _| !is_enabled || !name.starts_with("BELFRY__PROVIDERS__MAIN__"));
     let templates_path = Config::load(&sources)?.templates.path;

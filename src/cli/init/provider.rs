@@ -12,7 +12,7 @@ use crate::config::PROVIDER_KINDS;
 /// The prefix of the provider's configuration keys.
 pub(super) const KEY_PREFIX: &str = "providers.main.";
 
-/// Returns the name, channel and starter of each kind that `init` offers.
+/// Returns the name, channel and starter settings of each provider kind that `init` offers.
 fn offered_kinds() -> impl Iterator<Item = (&'static str, ChannelKind, Starter)> {
     PROVIDER_KINDS.iter().filter_map(|kind| Some((kind.name, (kind.channel)()?, (kind.starter)()?)))
 }

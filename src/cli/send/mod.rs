@@ -225,15 +225,15 @@ fn print_result(
             let note = "Duplicate request: this is the original response, and nothing new was sent.\n";
             super::status::format_notification(&context.output, &view) + if is_replayed { note } else { "" }
         }
-        Err(error) => format_short_answer(&context.output, &latest_response.body, is_replayed).ok_or(error)?,
+        Err(error) => format_tombstone_response(&context.output, &latest_response.body, is_replayed).ok_or(error)?,
     };
     let in_progress_note = if exit == Exit::RetryLater { "Delivery is still in progress.\n" } else { "" };
     print(&format!("{text}{in_progress_note}"))?;
     Ok(exit)
 }
 
-/// Formats the answer that the server gives if it has only a tombstone. Returns `None` for any other body.
-fn format_short_answer(style: &OutputStyle, body: &Value, is_replayed: bool) -> Option<String> {
+/// Formats the response for a notification of which only the tombstone remains. Returns `None` for any other body.
+fn format_tombstone_response(style: &OutputStyle, body: &Value, is_replayed: bool) -> Option<String> {
     let (id, state, until) = (body["id"].as_str()?, body["state"].as_str()?, body["remembered_until"].as_str()?);
     let duplicate_note = if is_replayed { "Duplicate request: nothing new was sent.\n" } else { "" };
     Some(format!(
@@ -258,13 +258,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_answer_is_explained() {
+    fn a_tombstone_response_is_explained() {
         let style = OutputStyle { format: Format::Table, colour: false, width: None };
         let body = json!({"id": "ntf_1", "state": "delivered", "remembered_until": "2030-01-01T00:00:00Z"});
-        let text = format_short_answer(&style, &body, true).unwrap();
+        let text = format_tombstone_response(&style, &body, true).unwrap();
         assert!(text.starts_with("ntf_1  delivered\nDuplicate request: nothing new was sent.\nNo details"), "{text}");
         assert!(text.ends_with("until 2030-01-01T00:00:00Z.\n"), "{text}");
-        assert_eq!(format_short_answer(&style, &json!({"id": "ntf_1"}), true), None);
+        assert_eq!(format_tombstone_response(&style, &json!({"id": "ntf_1"}), true), None);
     }
 
     #[test]

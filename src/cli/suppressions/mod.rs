@@ -156,9 +156,9 @@ impl AddressArgs {
 }
 
 /// Returns the channel given with `--channel`, or else the one that the address looks like, as `import` does.
-fn channel_for<'a>(address: &str, given: Option<&'a str>) -> &'a str {
+fn channel_for<'a>(address: &str, channel_flag: Option<&'a str>) -> &'a str {
     let is_phone_number = phone::is_international(address) || phone::is_national(address);
-    given.unwrap_or(if is_phone_number { "sms" } else { "email" })
+    channel_flag.unwrap_or(if is_phone_number { "sms" } else { "email" })
 }
 
 impl AddArgs {

@@ -31,7 +31,8 @@ pub struct ImportReport {
     /// Number of valid rows that do not ask for a suppression.
     pub skipped_count: usize,
     invalid_count: usize,
-    /// Line number and error message of the invalid rows that will be printed. Requests complete out of order.
+    /// Line number and error message of the invalid rows that will be printed. A heap, because requests complete out of
+    /// order and the lowest line numbers are the ones to keep.
     errors: BinaryHeap<(u64, String)>,
     warnings: Vec<Warning>,
     /// Each named column with the field that it was read as.

@@ -140,7 +140,7 @@ impl<'o> RowParser<'o> {
     fn parse_address(&self, row: &Row) -> Result<(ChannelKind, String), String> {
         let [channel, generic_address, email, phone] = ["channel", "address", "email", "phone"]
             .map(|field| self.cell(row, field).map(|(_, address_text)| address_text));
-        // Beside an email column, `Address` is usually a postal address.
+        // If the file also has an email column, `Address` is usually a postal address.
         let has_email_column = self.header.column_index("email").is_some();
         let generic_address = generic_address
             .filter(|address_text| !has_email_column || channel.is_some() || email::is_one_address(address_text));

@@ -1,4 +1,4 @@
-//! Finds the rows of an export that do not ask for a lasting suppression: contacts who have not opted out, and
+//! Finds the rows of an export that should not become permanent suppressions: contacts who have not opted out, and
 //! temporary failures.
 
 use belfry_core::text::column_name;
@@ -15,12 +15,12 @@ const STATUS_LABEL: &str = "status";
 /// Columns besides the kind and the reason in which providers classify a failure.
 const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "bouncetype", "severity"];
 /// Kinds that clearly mean a permanent suppression, unlike `bounce` or `blocked`.
-const LASTING_KINDS: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
+const PERMANENT_KINDS: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
 
 const NOT_OPTED_OUT_WARNING: &str = "says that the contact has not opted out, so the row was skipped";
 const TEMPORARY_SKIPPED_WARNING: &str = "reports a temporary failure and the row has no end, so it was skipped";
 const TEMPORARY_KEPT_WARNING: &str = "reports a temporary failure, but the row's kind suppresses it without an end";
-const UNREAD_EXPIRY_WARNING: &str =
+const IGNORED_EXPIRY_WARNING: &str =
     "looks like an expiry date but is ignored, so the address is suppressed without an end; use --map COLUMN=until";
 
 /// What to do with a row. Each warning begins with a column's name.
@@ -34,31 +34,32 @@ pub enum Verdict {
 pub struct RowScreen {
     opt_outs: Vec<OptOutColumn>,
     /// The indexes of the columns that may report a temporary failure.
-    failures: Vec<usize>,
+    failure_columns: Vec<usize>,
     /// The indexes of the ignored columns whose name suggests an expiry date.
-    unread_expiries: Vec<usize>,
+    ignored_expiry_columns: Vec<usize>,
 }
 
 impl RowScreen {
-    /// Also labels the columns that it reads, so that they are not reported as ignored.
+    /// Finds the opt-out, failure and expiry columns. Labels the opt-out and failure columns in `header`, so that they
+    /// are not reported as ignored.
     pub fn new(header: &mut Header, options: &Options) -> Self {
         let opt_outs = OptOutColumn::find_all(header, options);
-        let (mut failures, mut unread_expiries) = (Vec::new(), Vec::new());
+        let (mut failure_columns, mut ignored_expiry_columns) = (Vec::new(), Vec::new());
         for (index, column) in header.columns.iter_mut().enumerate() {
             match column.field {
-                Some("kind" | "reason") => failures.push(index),
+                Some("kind" | "reason") => failure_columns.push(index),
                 Some(_) => {}
                 None if column.is_dropped(options) => {}
                 None if FAILURE_COLUMNS.contains(&column_name::comparison_key(&column.name).as_str()) => {
-                    failures.push(index);
+                    failure_columns.push(index);
                     column.field = Some(STATUS_LABEL);
                 }
                 None if opt_outs.iter().any(|opt_out| opt_out.index == index) => column.field = Some(STATUS_LABEL),
-                None if suggests_expiry(&column.name) => unread_expiries.push(index),
+                None if suggests_expiry(&column.name) => ignored_expiry_columns.push(index),
                 None => {}
             }
         }
-        Self { opt_outs, failures, unread_expiries }
+        Self { opt_outs, failure_columns, ignored_expiry_columns }
     }
 
     pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
@@ -81,17 +82,18 @@ impl RowScreen {
         if request.until.is_some() {
             return Verdict::Import { warnings };
         }
-        if let Some(index) = self.failures.iter().copied().find(|index| kinds::is_temporary(row.cell(*index))) {
-            let is_lasting = has_opted_out
+        if let Some(index) = self.failure_columns.iter().copied().find(|index| kinds::is_temporary(row.cell(*index))) {
+            let is_permanent = has_opted_out
                 || matches!(request.kind, SuppressionKind::Unsubscribe | SuppressionKind::Complaint)
-                || LASTING_KINDS.contains(&column_name::comparison_key(cell("kind")).as_str());
-            if !is_lasting {
+                || PERMANENT_KINDS.contains(&column_name::comparison_key(cell("kind")).as_str());
+            if !is_permanent {
                 return Verdict::Skip { warning: describe(index, TEMPORARY_SKIPPED_WARNING) };
             }
             warnings.push(describe(index, TEMPORARY_KEPT_WARNING));
         }
-        let expiries = self.unread_expiries.iter().copied().filter(|index| time::read(row.cell(*index)).is_some());
-        warnings.extend(expiries.map(|index| describe(index, UNREAD_EXPIRY_WARNING)));
+        let expiries =
+            self.ignored_expiry_columns.iter().copied().filter(|index| time::read(row.cell(*index)).is_some());
+        warnings.extend(expiries.map(|index| describe(index, IGNORED_EXPIRY_WARNING)));
         Verdict::Import { warnings }
     }
 }
@@ -181,7 +183,7 @@ mod tests {
     #[test]
     fn an_ignored_expiry_date_is_a_warning() {
         for column in ["Expiration Date", "Blocked until", "Ablaufdatum"] {
-            assert_eq!(screen(column, "2098-01-01"), imported(&[format!("{column} {UNREAD_EXPIRY_WARNING}")]));
+            assert_eq!(screen(column, "2098-01-01"), imported(&[format!("{column} {IGNORED_EXPIRY_WARNING}")]));
             assert_eq!(screen(column, ""), imported(&[]));
         }
         assert_eq!(screen("Created", "2027-01-01"), imported(&[]));

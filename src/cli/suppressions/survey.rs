@@ -1,4 +1,5 @@
-//! The first pass over an import file. It infers what needs more than one row, such as the date format.
+//! The first pass over an import file. It counts the rows and infers the date format, which a single row may not
+//! reveal.
 
 use belfry_tables::Item;
 use belfry_tables::values::ConventionEvidence;

@@ -1,4 +1,4 @@
-//! Writes templates from a server to a folder, without losing edits that exist only there.
+//! Writes templates from a server to a folder, without losing local edits.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,13 +13,13 @@ use belfry_templates::{FilesByPath, check_submitted_files, read_folder_files};
 #[derive(Default)]
 pub struct PulledFolder {
     names: Vec<String>,
-    /// Each file's template and content, by its path in the templates folder.
+    /// The template name and content of each file, by its path in the templates folder.
     files: BTreeMap<String, (String, String)>,
 }
 
 impl PulledFolder {
     pub fn add(&mut self, name: &str, files: FilesByPath) -> anyhow::Result<()> {
-        // Checked like an upload, so that no path from the server leads out of the folder.
+        // Validate the files as for an upload, so that no path from the server can escape the folder.
         let Ok(files) = check_submitted_files(name, files) else { bail!("the server sent invalid files for `{name}`") };
         for (path, content) in files {
             let path = if path.starts_with(SHARED) { path } else { format!("{name}/{path}") };

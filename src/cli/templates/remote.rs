@@ -85,7 +85,7 @@ async fn fetch(client: &Client, name: &str, version: &str) -> Result<Option<Remo
     response.error_for_status()?.parse("a template").map(Some)
 }
 
-/// Returns the names of the stored templates: those that have a `live` or a `latest` version.
+/// Returns the names of the stored templates that have the given `version`, which is `live` or `latest`.
 async fn stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>, CommandError> {
     let (mut names, mut path) = (BTreeSet::new(), "/v1/templates?limit=200".to_owned());
     loop {
@@ -98,11 +98,11 @@ async fn stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>
 }
 
 /// Returns the body of a successful response, or an error that locates each problem as `name/file:line:column`.
-fn saved_body(name: &str, response: ApiResponse) -> Result<Value, CommandError> {
+fn body_or_template_errors(name: &str, response: ApiResponse) -> Result<Value, CommandError> {
     let errors = response.body["errors"].as_array().cloned().unwrap_or_default();
     let describe = |error: &Value| {
-        let place = error["file"].as_str().map(|file| format!("/{file}:{}:{}", error["line"], error["column"]));
-        format!("\n  {name}{}: {}", place.unwrap_or_default(), error["detail"].as_str().unwrap_or_default())
+        let location = error["file"].as_str().map(|file| format!("/{file}:{}:{}", error["line"], error["column"]));
+        format!("\n  {name}{}: {}", location.unwrap_or_default(), error["detail"].as_str().unwrap_or_default())
     };
     response.error_for_status().map(|response| response.body).map_err(|error| {
         let message = match errors.is_empty() {
@@ -123,12 +123,13 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     let mut results = Vec::new();
     for (name, files) in &templates {
         let (path, body) = (format!("/v1/templates/{name}"), json!({ "files": files }).to_string());
-        results.push(saved_body(name, client.with_retries(|| client.put(&path, body.clone())).await?)?);
+        results.push(body_or_template_errors(name, client.with_retries(|| client.put(&path, body.clone())).await?)?);
     }
     for (name, result) in templates.keys().zip(&mut results) {
         let body = json!({"version": result["version"], "dry_run": !args.publish}).to_string();
         let path = format!("/v1/templates/{name}/publish");
-        let publication = saved_body(name, client.with_retries(|| client.post(&path, None, body.clone())).await?)?;
+        let publication =
+            body_or_template_errors(name, client.with_retries(|| client.post(&path, None, body.clone())).await?)?;
         let is_unchanged = publication["previous"] == result["version"];
         result["state"] = json!(if is_unchanged {
             "unchanged"
@@ -158,7 +159,7 @@ fn format_pushed(name: &str, result: &Value) -> String {
         let line = if finding["line"] == 0 { String::new() } else { format!(":{}", finding["line"]) };
         output += &format!("  {level}: {file}{line}: {message}\n");
     }
-    // A sample that fails is already among the lint findings.
+    // Skip `sample_fails` warnings: the lint findings already report them.
     for warning in result["warnings"].as_array().into_iter().flatten().filter(|item| item["rule"] != "sample_fails") {
         output += &format!("  warning: {}\n", text(&warning["message"]));
     }
@@ -214,7 +215,7 @@ pub async fn diff(
     for name in names {
         let mut new_files = local.remove(&name).unwrap_or_default();
         let remote = fetch(&client, &name, if published.contains(&name) { "live" } else { "base" }).await?;
-        // The server does not show the shared files of its own folder.
+        // The server does not return the shared files of its own templates folder, so exclude them from the comparison.
         if remote.as_ref().is_some_and(|remote| remote.source != "stored") {
             new_files.retain(|path, _| !path.starts_with(SHARED));
         }

@@ -56,7 +56,7 @@ pub(super) fn workflow_path(name: &str) -> Result<String, CommandError> {
     Ok(format!("{WORKFLOWS_PATH}/{name}"))
 }
 
-/// Like [`workflow_path`], but also accepts the name under which topic notifications appear.
+/// Like [`workflow_path`], but also accepts `@topic`, the workflow name of topic notifications.
 pub(super) fn triggered_workflow_path(name: &str) -> Result<String, CommandError> {
     if name == TOPIC_NOTIFICATION_WORKFLOW { Ok(format!("{WORKFLOWS_PATH}/{name}")) } else { workflow_path(name) }
 }

@@ -1,4 +1,4 @@
-//! `workflows test`: plays a scenario and prints the messages and each run's steps.
+//! `workflows test`: simulates a scenario and prints the messages and each run's steps.
 
 use std::path::{Path, PathBuf};
 

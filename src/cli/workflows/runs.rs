@@ -128,10 +128,11 @@ pub async fn list(context: &CommandContext, client: &Client, args: &ListArgs) ->
 }
 
 impl FailedRunArgs {
-    /// A run that failed because of a restore may already have been sent, so it is never selected by default.
+    /// Whether the flags select this failed run. A run that failed because of a restore may already have sent its
+    /// message, so it is never selected by default.
     fn selects(&self, run: &Value) -> bool {
         let code = run["error"]["code"].as_str();
-        let has_error = self.error.as_deref().map_or(code != Some("restored"), |wanted| code == Some(wanted));
+        let has_error = self.error.as_deref().map_or(code != Some("restored"), |error_code| code == Some(error_code));
         has_error && run["workflow"].as_str() == self.workflow.as_deref()
     }
 

@@ -14,8 +14,7 @@ const IMAP_CONFIG: &str = "[providers.p]\nkind = 'smtp'\nurl = 'smtp://127.0.0.1
                     [providers.p.receipts]\nkind = 'mail'\n\
                     [providers.p.receipts.imap]\nurl = 'imaps://u@mail.example.com'\npassword_file = '{dir}/password'\n";
 
-/// A key in legacy names, the same key in current names, a value that is not its default, and the rest of a valid
-/// configuration.
+/// Each case is (legacy key, current key, a non-default value, the rest of a valid configuration).
 const CASES: &[(&str, &str, &str, &str)] = &[
     ("doors.smtp.max_connections", "integrations.smtp.max_connections", "7", ""),
     ("doors.alerts.same_within", "integrations.alerts.dedup_window", "'7s'", ""),

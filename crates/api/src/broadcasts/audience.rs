@@ -32,7 +32,8 @@ const WORKBOOK_READER_BYTES: usize = 24 * 1024 * 1024;
 /// Media types of JSON records.
 const JSON_MEDIA_TYPES: &[&str] =
     &["application/json", "application/x-ndjson", "application/ndjson", "application/jsonl"];
-/// Media types that clients give to tables. The content decides the format: Windows labels CSV as an Excel workbook.
+/// Media types accepted for delimited text and workbooks. The format is detected from the content, because Windows
+/// labels CSV as an Excel workbook.
 const TABLE_MEDIA_TYPES: &[&str] = &[
     "text/csv",
     "text/plain",
@@ -138,7 +139,7 @@ async fn stream_upload(
     let (is_workbook, mut received_bytes) = (body.peek(ZIP_SIGNATURE.len()).await?.starts_with(ZIP_SIGNATURE), 0);
     while let Some(bytes) = body.next_chunk().await? {
         if is_workbook {
-            // A workbook cannot be streamed: it is held whole.
+            // A workbook cannot be streamed, so reserve memory to buffer the whole file.
             received_bytes += bytes.len();
             body.reserve(WORKBOOK_READER_BYTES + received_bytes)?;
         }

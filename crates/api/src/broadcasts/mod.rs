@@ -70,7 +70,8 @@ pub async fn create(
         Ok((new_broadcast, content)) => {
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?
         }
-        // The request may have been accepted earlier, before its brand or template was deleted.
+        // An invalid request may still be a duplicate of one that was accepted before its brand or template was
+        // deleted.
         Err(problems) => {
             let content = to_canonical_json(&parse_json(&body.bytes)?);
             let earlier = api.deps.broadcasts.find_duplicate(&auth.caller, &key, &content);

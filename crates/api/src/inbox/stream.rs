@@ -32,7 +32,8 @@ pub(crate) struct InboxWatchers(Mutex<WatchState>);
 
 #[derive(Default)]
 struct WatchState {
-    /// The last seen change stamp of each inbox. `None` before the first poll.
+    /// The latest change stamp of each inbox: a few bytes that change whenever the inbox does. `None` before the first
+    /// poll.
     by_inbox: HashMap<Key, watch::Sender<Option<Vec<u8>>>>,
     next_poll: MonotonicTime,
 }
@@ -174,6 +175,6 @@ pub(super) async fn stream_events(
         .chain(stream::unfold(inbox_stream, InboxStream::next_events))
         .flat_map(stream::iter);
     let events = Sse::new(events.map(Ok::<_, Infallible>)).keep_alive(KeepAlive::default());
-    // Without this header, nginx holds events back until its buffer is full.
+    // Without this header, nginx delays events until its buffer is full.
     Ok(([("x-accel-buffering", "no")], events).into_response())
 }

@@ -259,7 +259,8 @@ fn sections() -> impl Iterator<Item = &'static Section> {
     GROUPS.iter().flat_map(|(_, sections)| sections.iter())
 }
 
-/// utoipa writes an object's extensions in random order, so a second one would make the document differ between runs.
+/// Builds a set with a single extension. utoipa writes an object's extensions in random order, so a second extension
+/// would make the document differ between runs.
 fn extension(name: &str, value: Value) -> Extensions {
     Extensions::from_iter([(name, value)])
 }

@@ -1,5 +1,5 @@
-//! Example requests for the common operations. Each succeeds on a server without configuration, which a request that a
-//! viewer generates from the schema would not.
+//! Example requests for the common operations. Each succeeds on a server with the default configuration, unlike the
+//! requests that an API viewer generates from the schema.
 
 use std::collections::BTreeMap;
 

@@ -212,7 +212,8 @@ impl PreferencesView {
         })
     }
 
-    /// Builds the view in the caller's language. A recipient is not told the names of API keys.
+    /// Builds the view in the caller's language. Omits `changed_by` for a recipient's token, because it can name an API
+    /// key.
     async fn for_caller<P: Permission>(
         api: &Api,
         (auth, headers): (&KeyOrToken<P, OwnPreferences>, &HeaderMap),

@@ -1,8 +1,8 @@
 //! The memory that all request bodies in flight may use together, over HTTP and SMTP.
 //!
-//! A body draws on the budget twice. While it arrives it is charged for the bytes actually received, so a slow sender
-//! holds only what it has sent. Once it is complete it waits for the memory that processing it will take, which it
-//! holds for a time that the sender does not control.
+//! A body is charged to the budget in two phases. While it arrives, it is charged for the bytes actually received, so a
+//! slow sender holds only as much memory as it has sent. Once complete, it waits to reserve the memory needed to
+//! process it. The sender cannot prolong this second phase.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,14 +12,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The default size of the budget, which leaves half of a 512 MiB container to the rest of the server.
 pub const DEFAULT_BUDGET_BYTES: usize = 256 * 1024 * 1024;
-/// The first bytes of a body are received free of charge, so that a login code or a STOP is never refused because of
-/// other requests. The limit on connections bounds their total.
-const FREE_BYTES: usize = 16 * 1024;
+/// Bytes at the start of each body that are not charged to the budget, so that a login code or an SMS STOP is never
+/// refused because of other requests. The connection limit bounds their total.
+const UNCHARGED_BYTES: usize = 16 * 1024;
 /// Memory per byte of a body while it is processed: its text is copied to be hashed, rendered and stored.
 const COST_PER_BYTE: usize = 8;
-/// Memory per element of a body, for the value, header or error that may be built from it.
+/// Memory per element (JSON value or header line) of a body, for the value, header or error that may be built from it.
 const COST_PER_ELEMENT: usize = 512;
-/// The highest processing cost of a small body.
+/// Maximum processing cost, in bytes, of a body that uses the pool for small bodies.
 const MAX_SMALL_COST: usize = 2 * 1024 * 1024;
 /// Bytes per semaphore permit.
 const PERMIT_BYTES: usize = 1024;
@@ -56,7 +56,7 @@ impl BodySize {
 
     pub fn add_chunk(&mut self, chunk: &[u8]) {
         self.bytes += chunk.len();
-        // Counted in blocks whose total fits a byte, so that the compiler compares many bytes at once.
+        // Count in blocks small enough for the sum to fit in a `u8`, so that the compiler can vectorize the loop.
         for block in chunk.chunks(128) {
             let count: u8 = block.iter().map(|byte| u8::from(matches!(*byte, b',' | b'{' | b'[' | b'\n'))).sum();
             self.element_count += usize::from(count);
@@ -70,7 +70,7 @@ impl BodySize {
     }
 }
 
-/// The budget. Clones share it.
+/// The memory budget for request bodies. Clones share the same budget.
 #[derive(Clone, Debug)]
 pub struct BodyBudget(Arc<Pools>);
 
@@ -176,14 +176,14 @@ impl ReceiveReservation {
     /// Grows the reservation to `bytes`. It never waits: bodies that hold memory while waiting for more could block
     /// each other.
     ///
-    /// A sender's share is relative to what is still free: an API key may hold twice as much, and anonymous senders
-    /// together half as much. So however many senders stall, some room is left for the next. A body that is alone
-    /// always fits.
+    /// A sender's limit depends on the free capacity: an API key may hold twice the free capacity, and all anonymous
+    /// senders together half of it. Some capacity therefore remains however many senders stall. A body always fits if
+    /// no other body holds any of the capacity.
     ///
     /// # Errors
     /// [`OverBudget`]; the reservation is unchanged.
     pub fn grow_to(&mut self, bytes: usize) -> Result<(), OverBudget> {
-        let extra_bytes = bytes.saturating_sub(FREE_BYTES + self.charged_bytes);
+        let extra_bytes = bytes.saturating_sub(UNCHARGED_BYTES + self.charged_bytes);
         if extra_bytes == 0 {
             return Ok(());
         }
@@ -274,7 +274,7 @@ mod tests {
         assert!(budget.received_bytes() < DEFAULT_BUDGET_BYTES * 3 / 8);
         assert_eq!(budget.start_receiving(key_sender("b")).grow_to(8 * MIB), Ok(()));
         assert_eq!(budget.start_receiving(BodySender::Anonymous).grow_to(MIB), Err(OverBudget));
-        assert_eq!(budget.start_receiving(BodySender::Anonymous).grow_to(FREE_BYTES), Ok(()));
+        assert_eq!(budget.start_receiving(BodySender::Anonymous).grow_to(UNCHARGED_BYTES), Ok(()));
         drop(stalled_reservations);
         assert_eq!(budget.received_bytes(), 0);
         assert!(budget.lock_received().by_sender.is_empty());

@@ -15,9 +15,9 @@ const CHUNK_BYTES: usize = 16 * 1024;
 /// The first byte of a Brotli stream that uses the large-window extension. The low six bits of the next byte are the
 /// logarithm of its window, which can be 1 GiB.
 const BROTLI_LARGE_WINDOW: u8 = 0x11;
-/// The logarithm of the largest window that is allocated, which is also the largest in standard Brotli.
+/// Base-2 logarithm of the largest window that is allocated, which is also the largest in standard Brotli.
 const MAX_WINDOW_BITS: u8 = 24;
-/// The size of that window (RFC 7932, 9.1).
+/// Size of the largest window (RFC 7932, 9.1).
 const MAX_WINDOW_BYTES: usize = (1 << MAX_WINDOW_BITS) - 16;
 
 /// The compression that a Content-Encoding header names.
@@ -46,8 +46,9 @@ impl Compression {
         }
     }
 
-    /// Decompresses `input`, which may be a series of members (RFC 1952, 2.2). Stopping after the first would truncate
-    /// an audience upload. The stream fails with [`io::ErrorKind::OutOfMemory`] where it needs too large a window.
+    /// Decompresses `input`, which may be several concatenated streams, called members (RFC 1952, 2.2). Stopping after
+    /// the first would truncate an audience upload. The output fails with [`io::ErrorKind::OutOfMemory`] at the point
+    /// where decoding needs a window above the limit.
     pub(crate) fn decompress<'a>(
         self,
         input: impl AsyncBufRead + Send + Unpin + 'a,
@@ -63,7 +64,7 @@ impl Compression {
     }
 }
 
-/// Starts a decoder for each member, so that the window of every one is limited.
+/// Decompresses Brotli with a new decoder for each member, so that the window limit applies to every member.
 fn decompress_brotli<R: AsyncBufRead + Send + Unpin>(input: R) -> impl Stream<Item = io::Result<Bytes>> + Send {
     stream::once(BrotliMember::open(input))
         .map_ok(|first_member| stream::try_unfold(first_member, next_brotli_chunk))
@@ -72,7 +73,7 @@ fn decompress_brotli<R: AsyncBufRead + Send + Unpin>(input: R) -> impl Stream<It
 
 struct BrotliMember<R> {
     decoder: BrotliDecoder<Chain<io::Cursor<Vec<u8>>, R>>,
-    /// How many more bytes can be decoded correctly.
+    /// How many more bytes can be decoded correctly with a reduced window. Effectively unlimited if it was not reduced.
     remaining_bytes: usize,
 }
 

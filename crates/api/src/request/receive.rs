@@ -15,8 +15,8 @@ use super::decoding::Compression;
 use crate::problem::{Code, Problem};
 use crate::state::Api;
 
-/// How long the rest of a body that is over budget is discarded. Most clients read the response only after they have
-/// sent everything, and would otherwise see a reset connection instead of Retry-After.
+/// How long to read and discard the rest of a body that is over budget. Most clients read the response only after they
+/// have sent everything, and would otherwise see a reset connection instead of Retry-After.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The decompressed bytes of a body. They keep their share of the budget for as long as they exist, also in a blocking

@@ -35,8 +35,9 @@ impl Scope for OwnTopics {
     const SCOPE: TokenScope = TokenScope::Topics;
 }
 
-/// An API key with permission `P`, or a token with scope `S` of the recipient whom the route's first path parameter
-/// names. Issuing a token requires `send`, so `P` must be a permission that `send` grants.
+/// Authenticates either an API key with permission `P` or a recipient's token with scope `S`. The token must belong to
+/// the recipient in the route's first path parameter. Issuing a token requires `send`, so `P` must be a permission that
+/// `send` grants.
 pub struct KeyOrToken<P, S> {
     pub owner: Owner,
     /// The public id of the API key, or `None` for a recipient's token.

@@ -73,7 +73,8 @@ impl Api {
     /// Checks that the key's tenant, or the recipient in the path, belongs to this region.
     pub(super) fn check_region(&self, key: &ApiKey, parts: &Parts) -> Result<(), Problem> {
         let regions = &(self.deps.policy)().regions;
-        // The dashboard shows this region's data, which includes whatever a tenant left behind after moving.
+        // Skip the check for dashboard sessions (which set the `ApiKey` extension): the dashboard shows all of this
+        // region's data, including that of tenants that have moved.
         if !regions.is_enabled() || parts.extensions.get::<ApiKey>().is_some() {
             return Ok(());
         }

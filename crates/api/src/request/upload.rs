@@ -74,7 +74,7 @@ impl StreamedBody {
         Ok(&self.peeked)
     }
 
-    /// Returns the rest of a body that turns out to be a small document.
+    /// Reads the rest of the body into memory, for a body that is a small document rather than a file.
     ///
     /// # Errors
     /// 400, 408 or 413.

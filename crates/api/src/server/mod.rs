@@ -83,7 +83,7 @@ impl SwappableRouter {
     }
 }
 
-/// The address of a connection's other end. Only sign-in requests carry it as an extension.
+/// The client's IP address. It is added as a request extension only for dashboard sign-in.
 #[derive(Clone, Copy)]
 pub struct PeerAddress(pub IpAddr);
 
@@ -183,8 +183,8 @@ async fn serve_connection(
     });
     let connection_future = http1::Builder::new()
         .timer(TokioTimer::new())
-        // hyper counts this from the last response, so it acts as the idle timeout. `GuardedIo` enforces the header
-        // timeout.
+        // hyper starts this timer after the last response, so it acts as the idle timeout. `GuardedIo` enforces the
+        // header timeout.
         .header_read_timeout(limits.idle_timeout)
         .max_header_size(limits.max_header_bytes)
         .max_buf_size(CONNECTION_BUFFER_BYTES.max(limits.max_header_bytes))

@@ -11,7 +11,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_service::request::fields::single_line;
 use belfry_templates::stored::{Change, ListCursor, TemplateRecord, WriteError, publish_warnings};
 
-use self::request::{Expected, TemplateName, authoring_problem, find_version, read_record, write_problem};
+use self::request::{ExpectedVersion, TemplateName, authoring_problem, find_version, read_record, write_problem};
 use self::view::{
     PublishedTemplate, SavedTemplate, TemplateHistory, TemplateList, TemplateSummary, TemplateView, TemplateWarning,
     lint_view,
@@ -108,8 +108,8 @@ pub async fn read(
     params.finish()?;
     let owner = auth.caller.owner();
     let record = read_record(&api, &owner, &name).await?;
-    let found = find_version(&api, (&owner, &name), record.as_ref(), &selector).await?;
-    let (draft, source) = found.ok_or_else(Problem::not_found)?;
+    let draft_and_origin = find_version(&api, (&owner, &name), record.as_ref(), &selector).await?;
+    let (draft, source) = draft_and_origin.ok_or_else(Problem::not_found)?;
     Ok(Json(TemplateView {
         summary: TemplateSummary::new(&name, record.as_ref(), &api.deps.templates.folder()),
         version: draft.version.version,
@@ -148,7 +148,7 @@ pub async fn put(
         if !object.has("files") {
             problems.add("/files", "is required");
         }
-        let expected = Expected::read(object, problems);
+        let expected = ExpectedVersion::read(object, problems);
         Some((request::read_files(object, problems)?, expected))
     })
     .await?;
@@ -189,7 +189,7 @@ pub async fn publish(
         .parse_fields(request, &["version", "expected", "dry_run"], |object, problems| {
             let dry_run = object.get("dry_run").map_or("false", |node| node.raw).parse::<bool>();
             let dry_run = dry_run.map_err(|_| problems.add("/dry_run", "must be true or false")).ok();
-            let expected = Expected::read(object, problems);
+            let expected = ExpectedVersion::read(object, problems);
             Some((object.required_text("version", single_line(64), problems)?, expected, dry_run?))
         })
         .await?;

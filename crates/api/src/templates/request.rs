@@ -58,17 +58,18 @@ pub(super) fn read_files(object: &ObjectReader<'_, '_>, problems: &mut Problems)
 
 /// The `expected` member: the version that the caller believes is current, for optimistic locking. `null` means that
 /// the caller expects no version to exist.
-pub(super) enum Expected {
+pub(super) enum ExpectedVersion {
     Anything,
     Version(Option<String>),
 }
 
-impl Expected {
+impl ExpectedVersion {
     pub fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
         let is_present = object.members_with_nulls().any(|(name, _)| name == "expected");
         if is_present { Self::Version(object.text("expected", single_line(64), problems)) } else { Self::Anything }
     }
 
+    /// Returns `None` if any version is acceptable, and `Some(None)` if no version may exist.
     pub fn as_condition(&self) -> Option<Option<&str>> {
         match self {
             Self::Anything => None,
@@ -80,7 +81,7 @@ impl Expected {
 /// What a preview or a test renders.
 pub(super) enum Source {
     Files(FilesByPath),
-    /// As for [`find_version`].
+    /// A version selector; see [`find_version`].
     Version(String),
 }
 
@@ -99,8 +100,8 @@ impl Source {
             Self::Files(files) => compile(api, owner, name, files).await,
             Self::Version(version) => {
                 let record = read_record(api, owner, name).await?;
-                let found = find_version(api, (owner, name), record.as_ref(), &version).await?;
-                found.map(|(draft, _)| draft).ok_or_else(Problem::not_found)
+                let draft_and_origin = find_version(api, (owner, name), record.as_ref(), &version).await?;
+                draft_and_origin.map(|(draft, _)| draft).ok_or_else(Problem::not_found)
             }
         }
     }
@@ -133,8 +134,8 @@ pub(super) async fn find_version(
         || folder.freeze(name, None).is_ok_and(|template| template.version == selector);
     let Some(origin) = base_origin.filter(|_| is_base) else { return Ok(None) };
     let (name, classes) = (name.to_owned(), unsubscribe_by_class(api));
-    let describe = api.deps.templates.run_for_author(owner, move || Draft::from_folder(&folder, &name, &classes));
-    Ok(describe.await.map_err(authoring_problem)?.map(|draft| (draft, origin.name())))
+    let draft_future = api.deps.templates.run_for_author(owner, move || Draft::from_folder(&folder, &name, &classes));
+    Ok(draft_future.await.map_err(authoring_problem)?.map(|draft| (draft, origin.name())))
 }
 
 pub(super) async fn compile(api: &Api, owner: &Owner, name: &str, files: FilesByPath) -> Result<Draft, Problem> {

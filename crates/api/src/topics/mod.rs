@@ -235,8 +235,8 @@ async fn mute(
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
     let (store, owner) = (&*api.deps.topics, &auth.owner);
-    // A recipient's token may only mute topics that the recipient has; otherwise its holder could store mutes without
-    // limit.
+    // A recipient's token may only mute topics in the recipient's own list; otherwise its holder could store mutes
+    // without limit.
     if auth.key_id.is_none() && !api.call_store("mute_topic", has_topic(store, owner, &recipient, &topic)).await? {
         return Err(Problem::new(Code::NotFound, "The recipient does not subscribe to this topic."));
     }

@@ -23,7 +23,7 @@ pub(crate) const RUN_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "time_zone"
 pub(crate) const RUN_PARAMETERS: &[&str] = &["time_zone"];
 const DEFAULT_PAGE_SIZE: u16 = 50;
 
-/// Extracts a workflow's name from the path, or the name under which topic notifications appear.
+/// Extracts a workflow's name from the path. Also accepts `@topic`, the workflow name of topic notifications.
 pub(super) struct TriggeredWorkflowName(pub String);
 
 impl FromRequestParts<SharedApi> for TriggeredWorkflowName {

@@ -15,6 +15,7 @@ async fn upload_bytes(app: &TestApp, url: &str, content_type: &str, file: impl I
     request.send().await
 }
 
+/// Runs the broadcast to its end, and returns its row counts as `[accepted, repeats, differing]`.
 async fn run_and_count_rows(app: &TestApp, path: &str) -> Value {
     let tasks = Arc::default();
     let fan_out = start_fan_out(app, &tasks);

@@ -57,7 +57,7 @@ async fn brands_belong_to_one_tenant_and_environment_and_a_send_key_cannot_write
 }
 
 #[tokio::test]
-async fn every_kind_of_request_needs_its_brand_and_a_retry_outlives_it() {
+async fn requests_need_an_existing_brand_but_retries_replay_after_it_is_deleted() {
     let app = start_app().await;
     let notification = with_brand(marketing_email(ann_addresses()), "a");
     let code = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "a"});

@@ -244,7 +244,7 @@ async fn an_intent_older_than_the_deduplication_window_is_not_accepted_as_new() 
     let first_response = app.send("k", &body).await;
     assert_eq!(first_response.status, 202);
     app.clock.advance(2 * DAY);
-    // Too old by now, but already known, so it is an ordinary duplicate.
+    // The intent is now too old to be accepted as new, but it is already stored, so this is an ordinary duplicate.
     let duplicate_response = app.send("k", &body).await;
     assert_eq!(
         (duplicate_response.status, duplicate_response.is_replayed(), &duplicate_response.text),

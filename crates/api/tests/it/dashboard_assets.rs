@@ -12,7 +12,7 @@ use crate::test_dashboard::dashboard_app;
 const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../dashboard/dist");
 
 #[tokio::test]
-async fn hashed_files_are_served_unchanged_and_cached_for_good() {
+async fn hashed_files_are_served_unchanged_and_cached_as_immutable() {
     let app = dashboard_app().await;
     let files: Vec<_> = fs::read_dir(Path::new(DIST).join("assets")).unwrap().map(Result::unwrap).collect();
     assert!(!files.is_empty());

@@ -1,4 +1,4 @@
-//! Creating a broadcast from a dashboard session, and what a pause of it holds.
+//! Creating a broadcast from a dashboard session, and counting the rows that a pause holds.
 
 use belfry_admin::users::Role;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _};

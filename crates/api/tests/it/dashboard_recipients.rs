@@ -29,7 +29,7 @@ fn ids(page: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn support_cannot_spell_out_an_address_and_operators_are_audited() {
+async fn only_operators_match_partial_addresses_or_reveal_them_and_this_is_audited() {
     let app = dashboard_app().await;
     store_recipient(&app, "user-1", "ann@example.com").await;
     store_recipient(&app, "user-2", "bob@example.org").await;

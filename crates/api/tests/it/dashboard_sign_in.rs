@@ -38,7 +38,7 @@ async fn guessing_from_many_addresses_is_limited_and_locks_nobody_else_out() {
         assert_eq!(sign_in_from(&app, host, PASSWORD).await, 429, "a throttled client learns nothing");
     }
     assert_eq!(sign_in_from(&app, 100, PASSWORD).await, 204);
-    // After 30 wrong passwords for the name, each address has one guess in 15 minutes.
+    // After 30 wrong passwords for a user name, each IP address gets one attempt per 15 minutes.
     app.clock.advance(Duration::from_secs(60));
     assert_eq!(sign_in_from(&app, 1, "a guess").await, 403);
     app.clock.advance(Duration::from_secs(14 * 60));

@@ -69,7 +69,7 @@ async fn a_page_shows_what_is_blocked_and_what_is_still_sent() {
             expected_queued[1],
             "the save button is shown only if there is a choice, {case_name}: {page}"
         );
-        // A form loaded before the suppression: the page must not report a blocked category as saved.
+        // Submit a form that was loaded before the suppression. The page must not report a blocked category as saved.
         let form = "shown=marketing%2Femail&on=marketing%2Femail";
         let page_after_save = visit(&app, Method::POST, &format!("{path}/preferences"), Some(form)).await.text;
         assert!(

@@ -34,7 +34,7 @@ async fn publish(app: TestApp, name: &str, text: &str) -> (TestApp, String) {
 
 /// Asserts that there are `count` notifications, and that each was pinned to template `version` and the brand when it
 /// was accepted.
-async fn assert_frozen(app: &TestApp, count: usize, version: &str) {
+async fn assert_template_and_brand_pinned(app: &TestApp, count: usize, version: &str) {
     let list = app.get("/v1/notifications").await.json();
     assert_eq!(list["data"].as_array().unwrap().len(), count, "{list}");
     for summary in list["data"].as_array().unwrap() {
@@ -50,7 +50,7 @@ fn notification() -> Value {
 }
 
 #[tokio::test]
-async fn a_batch_uses_them_even_if_member_names_are_escaped() {
+async fn a_batch_uses_the_stored_template_and_brand_even_if_member_names_are_escaped() {
     let (app, version) = publish(TestApp::new().await, "note", "Hello").await;
     let mut item = notification();
     item["key"] = "k".into();
@@ -58,7 +58,7 @@ async fn a_batch_uses_them_even_if_member_names_are_escaped() {
         json!({"items": [item]}).to_string().replace("template", "\\u0074emplate").replace("brand", "br\\u0061nd");
     let response = app.request(Method::POST, "/v1/notifications/batch").body(body).send().await;
     assert!(response.json()["data"][0]["notification"].is_object(), "{}", response.text);
-    assert_frozen(&app, 1, &version).await;
+    assert_template_and_brand_pinned(&app, 1, &version).await;
 }
 
 #[tokio::test]
@@ -67,7 +67,7 @@ async fn a_login_code_uses_an_override_of_the_built_in_template() {
     let code = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "north"});
     let response = app.request(Method::POST, "/v1/codes").idempotency_key("k").json(&code).send().await;
     assert!(response.status.is_success(), "{}", response.text);
-    assert_frozen(&app, 1, &version).await;
+    assert_template_and_brand_pinned(&app, 1, &version).await;
 }
 
 #[tokio::test]
@@ -81,7 +81,7 @@ async fn the_rows_of_a_broadcast_use_the_version_that_is_live_when_it_runs() {
     let _fan_out = start_fan_out(&app, &tasks);
     broadcast_action(&app, &path, "start").await;
     wait_for_state(&app, &path, "done").await;
-    assert_frozen(&app, 2, &version).await;
+    assert_template_and_brand_pinned(&app, 2, &version).await;
 }
 
 #[tokio::test]
@@ -92,11 +92,11 @@ async fn a_schedule_uses_the_version_that_is_live_when_it_runs() {
     let (app, version) = publish(app, "note", "Hello").await;
     app.clock.advance(Duration::from_secs(60));
     run_due_schedules(&scheduler_deps(&app)).await.unwrap();
-    assert_frozen(&app, 1, &version).await;
+    assert_template_and_brand_pinned(&app, 1, &version).await;
 }
 
 #[tokio::test]
-async fn an_event_route_uses_them() {
+async fn an_event_route_uses_the_stored_template_and_brand() {
     let (app, version) = publish(TestApp::new().await, "note", "Hello").await;
     let route = EventRoute {
         kind: "*".into(),
@@ -120,5 +120,5 @@ async fn an_event_route_uses_them() {
     let received = ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
     let outcomes = EventService::new(&app.intake).accept("shop", &rules, &[received]).await.unwrap();
     assert_eq!(outcomes, [EventOutcome::Accepted]);
-    assert_frozen(&app, 1, &version).await;
+    assert_template_and_brand_pinned(&app, 1, &version).await;
 }

@@ -116,8 +116,8 @@ async fn unsaved_files_are_previewed_with_segments_and_errors() {
 async fn templates_need_their_permission_and_belong_to_one_tenant() {
     let app = editor_app().await;
     let version = save_and_publish(&app, "secret").await["version"].clone();
-    let others = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Admin];
-    let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &others).await, ..app };
+    let other_permissions = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Admin];
+    let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &other_permissions).await, ..app };
     assert_eq!(call(&app, Method::PUT, "note", json!({"files": files("x")})).await.status, 403);
     assert_eq!(call(&app, Method::POST, "note/preview", json!({"files": files("x")})).await.status, 403);
     let app = TestApp { api_key: app.create_api_key("other", "live", "main", &KeyPermission::ALL).await, ..app };

@@ -23,7 +23,7 @@ async fn put(app: &TestApp, path: &str, body: &Value) -> TestResponse {
 }
 
 #[tokio::test]
-async fn a_workflow_is_versioned_by_content_and_its_versions_outlive_it() {
+async fn a_workflow_is_versioned_by_content_and_versions_stay_readable_after_deletion() {
     let app = operator_app().await;
     let created = put(&app, PATH, &definition("1h")).await;
     assert_eq!(created.status, 201, "{}", created.text);

@@ -95,7 +95,7 @@ async fn bad_triggers_are_refused_with_the_reason_and_nothing_is_stored() {
 }
 
 #[tokio::test]
-async fn a_trigger_is_followed_from_its_audience_to_each_notification() {
+async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     let app = delayed_mail_app().await;
     let mut body = order();
     body["to"] = json!({"topics": ["buyers", "nobody"], "recipients": ["ann", "no spaces"]});
@@ -151,10 +151,10 @@ async fn a_cancellation_answers_with_counts_and_nothing_is_sent() {
     let cancel = async |body: Value| post(&app, "/v1/workflows/shipping/cancel", &body).await;
     assert_eq!(cancel(json!({"cancel_key": "other"})).await.json()["triggers"], 0);
     assert_eq!(cancel(json!({})).await.error_pointers(), ["/cancel_key"]);
-    let one = cancel(json!({"cancel_key": "order-42", "recipients": ["ann"]})).await.json();
-    assert_eq!((&one["triggers"], &one["runs_cancelled"]), (&json!(1), &json!(1)));
-    let rest = cancel(json!({"cancel_key": "order-42"})).await.json();
-    assert_eq!((&rest["runs_cancelled"], &rest["runs_already_ended"]), (&json!(1), &json!(1)));
+    let ann_counts = cancel(json!({"cancel_key": "order-42", "recipients": ["ann"]})).await.json();
+    assert_eq!((&ann_counts["triggers"], &ann_counts["runs_cancelled"]), (&json!(1), &json!(1)));
+    let remaining_counts = cancel(json!({"cancel_key": "order-42"})).await.json();
+    assert_eq!((&remaining_counts["runs_cancelled"], &remaining_counts["runs_already_ended"]), (&json!(1), &json!(1)));
 
     app.clock.advance(HOUR);
     run_until_idle(&app.workflows).await.unwrap();
@@ -200,8 +200,8 @@ async fn a_topic_notification_reaches_each_subscriber_but_the_actor_once() {
     }
     assert_eq!(app.get("/v1/notifications").await.json()["data"].as_array().unwrap().len(), 2);
     assert_eq!(app.get("/v1/workflows/@topic/steps").await.json()["data"][0]["outcomes"], json!({"accepted": 2}));
-    let elsewhere = post_with_key(&app, "/v1/topics/sellers/notifications", "k", &body).await;
-    assert_eq!(elsewhere.problem(), (422, "key_reused".into()));
+    let other_topic_response = post_with_key(&app, "/v1/topics/sellers/notifications", "k", &body).await;
+    assert_eq!(other_topic_response.problem(), (422, "key_reused".into()));
 }
 
 #[tokio::test]

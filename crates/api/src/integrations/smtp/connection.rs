@@ -28,7 +28,7 @@ pub(super) enum DataResult {
 
 impl SmtpConnection {
     pub fn new(stream: TcpStream) -> Self {
-        // A failure here only makes replies slower.
+        // Ignore a failure to set `TCP_NODELAY`: it only makes replies slower.
         stream.set_nodelay(true).ok();
         Self(BufReader::new(Box::new(stream)))
     }

@@ -46,7 +46,7 @@ struct Session {
     /// The API key. It is authenticated again for each email, so that a revoked key does not keep working on pooled
     /// connections.
     api_key: Option<SecretString>,
-    /// The sender against whose share of the body memory budget this connection's emails are counted.
+    /// The sender that this connection's emails are charged to in the body memory budget.
     sender: BodySender,
     failed_login_count: u8,
     command_count: usize,
@@ -101,8 +101,8 @@ async fn with_timeout<T>(
 }
 
 impl Session {
-    /// Returns the timeout for the next read or write. An unauthenticated client gets a single timeout for everything
-    /// before login; otherwise anyone could tie up all connections.
+    /// Returns the timeout for the next read or write. Until the client logs in, the timeout counts from when it
+    /// connected; otherwise anyone could tie up all connections.
     fn io_timeout(&self) -> Duration {
         let elapsed = if self.api_key.is_some() {
             Duration::ZERO

@@ -35,20 +35,21 @@ input{width:1.25rem;height:1.25rem;accent-color:var(--accent)}
 footer{margin-top:1.75rem;color:var(--quiet);font-size:.85rem;white-space:pre-line;overflow-wrap:anywhere}
 ";
 
-/// The page's URL is the recipient's credential, so it loads no other resources, except a brand's logo.
+/// Forbids loading other resources, because the page's URL is the recipient's credential. An exception is added for a
+/// brand's logo.
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The branding of a page: sender name, logo, colour and footer. All values are plain text, not HTML.
 #[derive(Clone, Copy, Default)]
-pub struct PageLook<'a> {
+pub struct PageBranding<'a> {
     sender: Option<&'a str>,
     logo_url: Option<&'a str>,
     color: Option<Color>,
     footer: Option<&'a str>,
 }
 
-impl<'a> PageLook<'a> {
+impl<'a> PageBranding<'a> {
     pub fn plain(sender: Option<&'a str>) -> Self {
         Self { sender, ..Self::default() }
     }
@@ -106,10 +107,10 @@ pub fn escape_html(text: &str) -> String {
 pub fn page_response(
     status: StatusCode,
     translations: Translations,
-    look: PageLook<'_>,
+    branding: PageBranding<'_>,
     (title, body): (&str, &str),
 ) -> Response {
-    let (sender, footer, accent) = (look.header_html(), look.footer_html(), look.accent_css());
+    let (sender, footer, accent) = (branding.header_html(), branding.footer_html(), branding.accent_css());
     let (language, title) = (translations.language, escape_html(title));
     let html = format!(
         "<!doctype html><html lang=\"{language}\"><head><meta charset=\"utf-8\">\
@@ -118,7 +119,7 @@ pub fn page_response(
          <body><main>{sender}<h1>{title}</h1>{body}{footer}</main></body></html>"
     );
     let mut response = (status, Html(html)).into_response();
-    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, look.content_security_policy());
+    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, branding.content_security_policy());
     // The page's URL is the recipient's credential, so send no referrer and forbid caching.
     let headers = [
         (header::REFERRER_POLICY, "no-referrer"),

@@ -12,17 +12,17 @@ use crate::state::Api;
 
 const TOPICS_PER_PAGE: u16 = 50;
 
-/// What a form in the list of topics asks for.
+/// A submitted form from the topic list: a request to mute or unmute a topic, or to show another page.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct TopicRequest {
-    /// The page of topics to show starts after this one.
+    /// Pagination cursor: the page to show starts after this topic.
     pub after: Option<String>,
     /// A topic on that page, and whether to mute it.
     pub change: Option<(String, bool)>,
 }
 
 impl TopicRequest {
-    /// Returns `None` unless the fields are exactly those of such a form.
+    /// Returns `None` if there are no fields, or if a field is unknown, repeated or invalid.
     pub fn parse(fields: &FormFields) -> Option<Self> {
         let mut request = Self::default();
         for (name, topic) in fields {

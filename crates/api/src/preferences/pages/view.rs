@@ -14,7 +14,7 @@ use belfry_service::preferences::pages::{
 };
 
 use super::form::{self, FormFields};
-use super::html::{PageLook, escape_html, page_response};
+use super::html::{PageBranding, escape_html, page_response};
 use super::topics::{TopicRequest, load_topics, render_topics};
 use super::translations::{Translations, localized_title};
 use crate::state::Api;
@@ -52,7 +52,7 @@ impl<'a> RecipientPage<'a> {
             return Err(Box::new(page_response(
                 StatusCode::NOT_FOUND,
                 translations,
-                PageLook::default(),
+                PageBranding::default(),
                 (title, &body),
             )));
         };
@@ -80,8 +80,9 @@ impl<'a> RecipientPage<'a> {
 
     fn render_page(&self, status: StatusCode, title: &str, body: &str) -> Response {
         let links = (self.api.deps.policy)().links.clone();
-        let look = self.brand.as_deref().map_or_else(|| PageLook::plain(links.sender.as_deref()), PageLook::branded);
-        page_response(status, self.translations, look, (title, body))
+        let branding =
+            self.brand.as_deref().map_or_else(|| PageBranding::plain(links.sender.as_deref()), PageBranding::branded);
+        page_response(status, self.translations, branding, (title, body))
     }
 
     pub fn is_expired(&self) -> bool {
