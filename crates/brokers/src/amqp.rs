@@ -19,7 +19,7 @@ use crate::config::config_transport_error;
 use crate::config::{TransportConfig, TransportConfigError};
 use crate::{SinkConnector, SourceConnector, Subscription, timestamp_if_plausible, transport_error};
 
-/// The server pushes messages one by one; a batch ends at a gap of this length.
+/// A batch ends when no further message arrives for this long. The server pushes messages one by one.
 const BATCH_GAP: Duration = Duration::from_millis(2);
 
 pub(super) fn parse_uri(config: &TransportConfig) -> Result<AMQPUri, TransportConfigError> {

@@ -184,8 +184,8 @@ impl Drop for RotatingWriter {
     }
 }
 
-/// Marks a file as closed by renaming it. If a power failure undoes the rename, the next node to find the file repeats
-/// it.
+/// Marks a file as closed by renaming it. If a power failure undoes the rename, the next node to find the file renames
+/// it again.
 fn mark_closed(path: &Path) -> io::Result<()> {
     fs::rename(path, path.with_extension(""))
 }

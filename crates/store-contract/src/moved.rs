@@ -22,10 +22,10 @@ use crate::harness::{AllStores, BackendAccess, Harness, ManualClock, RecordStore
 pub const RECORD_RETENTION: Duration = Duration::from_secs(5 * 86_400);
 
 /// A clock that shows the harness's time but whose sleeps never end, so that no call times out.
-struct NoTimeouts(Arc<ManualClock>);
+struct NoTimeoutClock(Arc<ManualClock>);
 
 #[async_trait]
-impl Clock for NoTimeouts {
+impl Clock for NoTimeoutClock {
     fn now(&self) -> UnixMs {
         self.0.now()
     }
@@ -53,7 +53,7 @@ pub enum Archive {
 
 /// How much of a notification can still be read. The variants are in the order in which the data expires.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Remains {
+enum RetentionStage {
     Content,
     Record,
     Tombstone,
@@ -67,7 +67,7 @@ pub struct HistoryParts {
     archive: ArchiveView,
     live: Arc<dyn LiveStore>,
     /// Every notification that was created, with what remained of it after the last purge.
-    notifications: Mutex<BTreeMap<NotificationId, (Owner, Remains)>>,
+    notifications: Mutex<BTreeMap<NotificationId, (Owner, RetentionStage)>>,
 }
 
 impl Harness {
@@ -111,7 +111,7 @@ impl Harness {
                 collapse_groups: vec![None; record.deliveries.len()],
             }),
             has_archive: archive == Archive::On,
-            clock: Arc::new(NoTimeouts(self.clock.clone())),
+            clock: Arc::new(NoTimeoutClock(self.clock.clone())),
             telemetry: Arc::new(NoopTelemetry),
         });
         let vault = Vault::new(self.store.clone(), self.clock.clone(), "", &[7; 32]);
@@ -170,7 +170,7 @@ impl Harness {
 
     pub(crate) fn note_created(&self, notification: &Notification) {
         if let Some(parts) = self.history_parts() {
-            let created = (Owner::from_notification(notification), Remains::Content);
+            let created = (Owner::from_notification(notification), RetentionStage::Content);
             parts.notifications.lock().unwrap().insert(notification.id, created);
         }
     }
@@ -184,26 +184,26 @@ impl Harness {
         let mut counts = PurgeCounts::default();
         let notifications = parts.notifications.lock().unwrap().clone();
         for (id, (owner, before)) in notifications {
-            let after = self.remains_of(&owner, id).await;
+            let after = self.retention_stage_of(&owner, id).await;
             assert!(before <= after, "{id} has come back");
-            counts.contents += u32::from(before == Remains::Content && after > Remains::Content);
-            counts.records += u32::from(before <= Remains::Record && after > Remains::Record);
-            counts.tombstones += u32::from(before == Remains::Tombstone && after == Remains::Nothing);
+            counts.contents += u32::from(before == RetentionStage::Content && after > RetentionStage::Content);
+            counts.records += u32::from(before <= RetentionStage::Record && after > RetentionStage::Record);
+            counts.tombstones += u32::from(before == RetentionStage::Tombstone && after == RetentionStage::Nothing);
             parts.notifications.lock().unwrap().insert(id, (owner, after));
         }
         counts
     }
 
-    async fn remains_of(&self, owner: &Owner, id: NotificationId) -> Remains {
+    async fn retention_stage_of(&self, owner: &Owner, id: NotificationId) -> RetentionStage {
         let store = self.records();
         if store.get_inputs(id).await.unwrap().is_some() {
-            Remains::Content
+            RetentionStage::Content
         } else if store.read(owner, id).await.unwrap().is_some() {
-            Remains::Record
+            RetentionStage::Record
         } else if store.get_tombstone(id).await.unwrap().is_some() {
-            Remains::Tombstone
+            RetentionStage::Tombstone
         } else {
-            Remains::Nothing
+            RetentionStage::Nothing
         }
     }
 }

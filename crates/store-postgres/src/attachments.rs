@@ -1,6 +1,7 @@
 //! Attachments, each stored once however many records use it.
 //!
-//! Adding a use and deleting an unused attachment both hold [`Lock::Attachments`], so neither misses the other.
+//! A *use* is a row that links a record to an attachment. Adding a use and deleting an unused attachment both hold
+//! [`Lock::Attachments`], so an attachment is never deleted while a use of it is being added.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,7 @@ fn decode_id(bytes: &[u8]) -> Result<AttachmentId> {
     bytes.try_into().map(AttachmentId::from_bytes).map_err(|_| Error::Corrupt("an attachment id"))
 }
 
-/// Records that the entries use their attachments, and stores those that are new.
+/// Links the entries to their attachments, and stores the attachments that are new.
 pub(crate) async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry]) -> Result<()> {
     let mut contents: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
     let (mut ids, mut created_at, mut expires_at, mut attachment_ids) = (vec![], vec![], vec![], vec![]);
@@ -48,7 +49,7 @@ pub(crate) async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEnt
         let stored_id: &[u8] = row.try_get(0)?;
         contents.retain(|id, _| *id != stored_id);
     }
-    // One statement each, because an attachment may have several megabytes.
+    // One statement per attachment, because each may be several megabytes.
     for (id, content) in contents {
         transaction.execute(sql::INSERT_ATTACHMENT, &[(&id, Type::BYTEA), (&content, Type::BYTEA)]).await?;
     }

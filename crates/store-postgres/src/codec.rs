@@ -10,13 +10,13 @@ use serde::de::DeserializeOwned;
 
 use crate::error::{Error, Result};
 
-/// The text itself.
+/// Format byte of uncompressed text.
 const FORMAT_PLAIN: u8 = 0;
-/// The text's length (four bytes, big endian) and an LZ4 block compressed with [`DICTIONARY`].
+/// Format byte of compressed text: its length (four bytes, big endian), then an LZ4 block that uses [`DICTIONARY`].
 const FORMAT_LZ4: u8 = 1;
-/// Text that most records share. It must never change; a new dictionary needs a new format.
+/// The compression dictionary: text that most records share. It must never change; a new one needs a new format byte.
 const DICTIONARY: &[u8] = include_bytes!("dictionary-1.txt");
-/// Longer texts are not compressed, so a greater length is corrupt.
+/// Maximum length of a text that is compressed. A greater length in a compressed value means corruption.
 const MAX_COMPRESSED_TEXT_BYTES: usize = 64 << 20;
 
 /// A duplicate request's time, entry point and requester.
@@ -51,7 +51,7 @@ fn encode_json(value: &impl Serialize) -> Result<Vec<u8>> {
     serde_json::to_string(value).map(|json| encode_text(&json)).map_err(|_| Error::Corrupt("a record"))
 }
 
-/// The parser's message is dropped, because it quotes values.
+/// Decodes stored JSON. The parser's error message is dropped, because it quotes stored values.
 fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     serde_json::from_str(&decode_text(bytes)?).map_err(|_| Error::Corrupt("a record"))
 }
@@ -64,7 +64,7 @@ pub(crate) fn decode_record(bytes: &[u8]) -> Result<NotificationRecord> {
     decode_json(bytes)
 }
 
-/// An empty log is stored as NULL.
+/// Encodes a record's log of duplicate requests. An empty log is stored as NULL.
 pub(crate) fn encode_duplicates(duplicates: &[DuplicateRequest]) -> Result<Option<Vec<u8>>> {
     let stored: Vec<StoredDuplicate> = duplicates
         .iter()
@@ -73,7 +73,7 @@ pub(crate) fn encode_duplicates(duplicates: &[DuplicateRequest]) -> Result<Optio
     (!stored.is_empty()).then(|| encode_json(&stored)).transpose()
 }
 
-/// Omits requests whose entry point only a newer version knows.
+/// Decodes a record's log of duplicate requests, omitting those whose entry point only a newer version knows.
 pub(crate) fn decode_duplicates(bytes: Option<&[u8]>) -> Result<Vec<DuplicateRequest>> {
     let stored: Vec<StoredDuplicate> = bytes.map(decode_json).transpose()?.unwrap_or_default();
     let to_request = |(at, entry_point, requested_by): StoredDuplicate| {
@@ -106,7 +106,7 @@ mod tests {
     fn stored_formats_never_change() {
         assert_eq!(hex(&sha256(DICTIONARY)[..8]), "7026d046f26cf20f");
         assert_eq!(decode(b"\x00text").unwrap(), "text");
-        // A copy of the dictionary's last eight bytes, and five literal ones.
+        // An LZ4 block that copies the dictionary's last eight bytes and appends five literal bytes.
         assert_eq!(decode(b"\x01\x00\x00\x00\x0d\x04\x08\x00\x50 more").unwrap(), "eats\":0} more");
 
         let log = decode_duplicates(Some(&b"\x00[[5,\"http\",\"key_1\"],[6,\"newer\",null]]"[..]));

@@ -12,11 +12,11 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 pub(crate) enum Error {
     Driver(tokio_postgres::Error),
-    /// What was being waited for.
+    /// A timeout, with the operation that timed out.
     Timeout(&'static str),
-    /// What could not be decoded or encoded.
+    /// A value that could not be decoded or encoded, with a description of its kind.
     Corrupt(&'static str),
-    /// The schema version that this build cannot use.
+    /// The database has this schema version, which is too new for this build.
     NewerSchema(i32),
     /// The database is no longer the one that the store was bound to.
     IdentityChanged,
@@ -50,7 +50,7 @@ impl From<Error> for StoreError {
     }
 }
 
-/// Leaves out the server's detail fields, which quote rows.
+/// Describes a driver error. Leaves out the server's detail fields, which quote rows.
 fn describe(error: &tokio_postgres::Error) -> String {
     let Some(db_error) = error.as_db_error() else {
         return error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));

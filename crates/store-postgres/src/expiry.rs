@@ -1,5 +1,5 @@
-//! Deletes expired data. Whole days are dropped; content is also deleted row by row, so that it never outlasts its time
-//! by more than one purge interval.
+//! Deletes expired data by dropping daily partitions. Content is also deleted row by row, so that it never outlasts its
+//! expiry time by more than one purge interval.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{attachments, sql};
 
 /// Approximate number of rows that one transaction deletes from one table.
 const DELETE_BATCH_ROWS: i32 = 5_000;
-/// The next call continues where this limit stopped the last.
+/// Maximum number of delete batches per call. The next call deletes the rest.
 const MAX_DELETE_BATCHES: usize = 200;
 
 impl PostgresHistory {
@@ -55,7 +55,8 @@ impl PostgresHistory {
         Ok(())
     }
 
-    /// Returns whether more rows may be left. Does nothing while another node is doing the same.
+    /// Deletes one batch each of expired contents, erasure markers and attachment uses. Returns whether more rows may
+    /// be left. Does nothing while another node is doing the same.
     async fn delete_expired_batch(&self, now: UnixMs) -> Result<bool> {
         let transaction = self.begin(Priority::Background).await?;
         let mut has_more = false;

@@ -37,26 +37,30 @@ impl PostgresHistory {
         identity.ok_or(Error::Corrupt("the database's identity"))
     }
 
-    pub(crate) async fn bind_identity(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
-        let wanted = HistoryIdentity { database: found.database.clone(), installation: Some(installation.to_owned()) };
-        if *found != wanted {
+    pub(crate) async fn bind_identity(&self, probed_identity: &HistoryIdentity, installation: &str) -> Result<bool> {
+        let new_identity =
+            HistoryIdentity { database: probed_identity.database.clone(), installation: Some(installation.to_owned()) };
+        if *probed_identity != new_identity {
             self.ensure_migrated().await?;
             let transaction = self.pool.begin(Priority::Request).await?;
-            let params: [Param<'_>; 3] =
-                [(&found.database, Type::TEXT), (&found.installation, Type::TEXT), (&installation, Type::TEXT)];
+            let params: [Param<'_>; 3] = [
+                (&probed_identity.database, Type::TEXT),
+                (&probed_identity.installation, Type::TEXT),
+                (&installation, Type::TEXT),
+            ];
             transaction.execute(SET_INSTALLATION, &params).await?;
-            let stored = read_identity(&transaction).await?;
+            let stored_identity = read_identity(&transaction).await?;
             transaction.commit().await?;
-            if stored.as_ref() != Some(&wanted) {
+            if stored_identity.as_ref() != Some(&new_identity) {
                 return Ok(false);
             }
         }
-        *self.lock_bound_identity() = Some(wanted);
+        *self.lock_bound_identity() = Some(new_identity);
         Ok(true)
     }
 
-    /// Runs in every transaction, because a new connection, a proxy or a restore can change the database behind a URL
-    /// without any call failing.
+    /// Fails if the database is not the one that the store was bound to. Runs in every transaction, because a new
+    /// connection, a proxy or a restore can change the database behind a URL without any call failing.
     pub(crate) async fn ensure_same_identity(&self, transaction: &Transaction<'_>) -> Result<()> {
         let expected = self.lock_bound_identity().clone();
         if expected.is_some() && read_identity(transaction).await? != expected {

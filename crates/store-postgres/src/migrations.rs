@@ -12,7 +12,8 @@ struct Migration {
     statements: &'static str,
 }
 
-/// Append only. They run in one transaction under the usual timeout, so none may rewrite or index a large table.
+/// All migrations, in order; only append to this list. They run in one transaction under the usual timeout, so none may
+/// rewrite or index a large table.
 const MIGRATIONS: &[Migration] = &[
     Migration { version: 1, is_breaking: true, statements: include_str!("migrations/1.sql") },
     Migration { version: 2, is_breaking: false, statements: include_str!("migrations/2.sql") },
@@ -22,7 +23,7 @@ const CREATE_TABLE: &str = "
     CREATE TABLE belfry_migrations (
         version integer PRIMARY KEY, is_breaking boolean NOT NULL, applied_at timestamptz NOT NULL DEFAULT now())";
 
-/// Applies the migrations that the database lacks. Nodes that start together take turns.
+/// Applies the migrations that the database lacks. A lock serializes nodes that start at the same time.
 pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
     let transaction = pool.begin(Priority::Request).await?;
     transaction.lock(Lock::Schema).await?;

@@ -12,7 +12,7 @@ use crate::tls::SslMode;
 const DEFAULT_MAX_CONNECTIONS: usize = 8;
 const MAX_CONNECTIONS: usize = 1_000;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Keeps firewalls and load balancers from dropping idle connections.
+/// Idle time before TCP keepalives start. They stop firewalls and load balancers from dropping idle connections.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
@@ -24,13 +24,13 @@ pub struct PostgresOptions {
     pub password: Option<String>,
     /// The CA certificates that the server's certificate must chain to. Without them, `verify-full` uses the system's.
     pub ca_pem: Option<String>,
-    /// Background work gets at most half of them.
+    /// Size of the connection pool. Background work uses at most half of it.
     pub max_connections: usize,
     /// How long to wait for a connection, and for each statement.
     pub timeout: Duration,
 }
 
-/// An invalid setting. It never quotes the value.
+/// An invalid setting. The message never quotes the setting's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} {reason}")]
 pub struct InvalidOption {

@@ -12,10 +12,11 @@ use crate::pool::{Lock, Pool, Priority, Transaction};
 use crate::sql;
 
 const DAY_MS: i64 = 86_400_000;
-/// The last day of the year 9999. Its partition takes all later times, as that of day 0 takes all earlier ones.
+/// The last day of the year 9999. Its partition also holds all later times, and day 0's holds all earlier times.
 const LAST_DAY: i64 = 2_932_896;
 const MAX_CACHED_PARTITIONS: usize = 10_000;
-/// Dropping a partition needs an exclusive lock on its table, and other statements queue behind a wait for that lock.
+/// How long a partition drop waits for the exclusive lock on its table. Short, because other statements queue behind
+/// that wait.
 const DROP_LOCK_TIMEOUT_MS: u32 = 100;
 
 pub(crate) const RECORDS: &str = "belfry_records";
@@ -58,7 +59,8 @@ impl Partition {
         transaction.commit().await
     }
 
-    /// Returns whether the partition is gone. It stays if its table is busy, or if it has rows and `keep_rows` is set.
+    /// Tries to drop the partition, and returns whether it is gone. It is not dropped if its table is busy, or if it
+    /// has rows and `keep_rows` is set.
     pub async fn try_drop(self, pool: &Pool, keep_rows: bool) -> Result<bool> {
         let transaction = pool.begin(Priority::Background).await?;
         match self.drop_in(&transaction, keep_rows).await {
@@ -73,7 +75,7 @@ impl Partition {
     async fn drop_in(self, transaction: &Transaction<'_>, keep_rows: bool) -> Result<bool> {
         let (table, name) = (self.table, self.name());
         let any_row = format!("SELECT 1 FROM {name} LIMIT 1");
-        // Checked before the lock to avoid taking it in vain, and after it for a row that was just inserted.
+        // Check for rows before locking, to avoid a needless lock, and again afterwards, in case one was just inserted.
         if keep_rows && !transaction.query(&any_row, &[]).await?.is_empty() {
             return Ok(false);
         }
@@ -103,7 +105,7 @@ pub(crate) async fn list_expired(
     Ok(partitions)
 }
 
-/// The partitions that this process has seen. Any node may drop one at any time.
+/// The partitions that this process has seen to exist. May be stale, because any node may drop one at any time.
 #[derive(Default)]
 pub(crate) struct PartitionCache(Mutex<BTreeSet<Partition>>);
 
@@ -119,22 +121,22 @@ impl PartitionCache {
     }
 
     pub fn clear(&self) {
-        self.known().clear();
+        self.lock_cache().clear();
     }
 
     fn contains(&self, partition: Partition) -> bool {
-        self.known().contains(&partition)
+        self.lock_cache().contains(&partition)
     }
 
     fn insert(&self, partition: Partition) {
-        let mut known = self.known();
-        if known.len() >= MAX_CACHED_PARTITIONS {
-            known.clear();
+        let mut cache = self.lock_cache();
+        if cache.len() >= MAX_CACHED_PARTITIONS {
+            cache.clear();
         }
-        known.insert(partition);
+        cache.insert(partition);
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeSet<Partition>> {
+    fn lock_cache(&self) -> MutexGuard<'_, BTreeSet<Partition>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -17,9 +17,10 @@ use crate::options::{InvalidOption, PostgresOptions};
 use crate::sql;
 use crate::tls::{self, SslMode};
 
-/// Every statement is written for index scans and nested loops. The planner would often choose otherwise for a
-/// partition that has no statistics yet, or a key that is far more common than most. A record is deleted from the live
-/// store once it is committed here, so commits wait for the disk even if the server's default does not.
+/// Settings for every transaction. They force index scans and nested loops, for which every statement is written. The
+/// planner would often choose otherwise for a partition that has no statistics yet, or for a very common key. They also
+/// make commits wait for the disk whatever the server's default, because a record is deleted from the live store once
+/// it is committed here.
 const TRANSACTION_SETTINGS: &str = "
     SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_sort = off;
     SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; SET LOCAL enable_material = off;
@@ -37,7 +38,7 @@ pub(crate) enum Priority {
     Background,
 }
 
-/// The first key of a transaction-level advisory lock. Take them in this order.
+/// A transaction-level advisory lock; the value is the first of its two keys. Acquire locks in the order listed.
 #[derive(Clone, Copy)]
 pub(crate) enum Lock {
     /// Migrations and the creation of partitions.
@@ -51,7 +52,7 @@ pub(crate) enum Lock {
 
 struct Connection {
     client: Client,
-    /// Dropping it closes the socket.
+    /// The task that does the socket I/O. Dropping it closes the socket.
     _driver: JoinSet<()>,
 }
 
@@ -99,7 +100,8 @@ impl Pool {
         tokio::time::timeout(self.timeout, begin).await.map_err(|_| Error::Timeout("a connection"))?
     }
 
-    /// Discards idle connections that have broken, so that the first call after a restart of the server succeeds.
+    /// Begins a transaction on an idle or new connection. Broken idle connections are discarded, so that the first call
+    /// after a server restart succeeds.
     async fn begin_on_any_connection(&self) -> Result<Connection> {
         while let Some(connection) = self.take_idle() {
             if connection.client.batch_execute(&self.begin_statements).await.is_ok() {
@@ -122,7 +124,7 @@ impl Pool {
         config.ssl_mode(mode);
         let (client, connection) = config.connect(self.tls.clone()).await?;
         let mut driver = JoinSet::new();
-        // If the connection fails, so does the client's next call.
+        // The connection's error can be ignored here, because the client's next call then fails too.
         driver.spawn(async move {
             connection.await.ok();
         });
@@ -178,7 +180,7 @@ impl Transaction<'_> {
         Ok(self.query_one(sql::TRY_LOCK, &[(&(lock as i32), Type::INT4)]).await?.try_get(0)?)
     }
 
-    /// Excludes other writers of these ids, whether or not they have a row yet.
+    /// Locks these ids against other writers, whether or not they have a row yet.
     pub async fn lock_notifications(&self, ids: &[NotificationId]) -> Result<()> {
         let lock_key = |id: &NotificationId| {
             let [.., first, second, third, fourth] = *id.0.as_bytes();
@@ -189,7 +191,7 @@ impl Transaction<'_> {
     }
 
     async fn lock_keys(&self, lock: Lock, mut keys: Vec<i32>) -> Result<()> {
-        // A common order prevents deadlocks.
+        // Locking in sorted order prevents deadlocks.
         keys.sort_unstable();
         self.query(sql::LOCK, &[(&(lock as i32), Type::INT4), (&keys, Type::INT4_ARRAY)]).await.map(drop)
     }
@@ -205,7 +207,7 @@ impl Transaction<'_> {
         call: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
     ) -> Result<T> {
         let Ok(result) = tokio::time::timeout(self.pool.timeout, call).await else {
-            // If the server has vanished, each idle connection would take as long to fail.
+            // Drop the idle connections: if the server is unreachable, each of them would time out too.
             self.pool.idle_connections().clear();
             return Err(Error::Timeout("a statement"));
         };

@@ -23,7 +23,8 @@ pub(crate) fn decode_row(row: &Row) -> Result<HistoryRow> {
     })
 }
 
-/// Skips unreadable records, so that one of them cannot make a list fail. Looking it up by id reports it.
+/// Decodes the rows, skipping unreadable records so that they cannot make a list fail. Such a record is reported when
+/// it is looked up by id.
 pub(crate) fn readable_rows(rows: &[Row]) -> Vec<HistoryRow> {
     rows.iter().filter_map(|row| decode_row(row).ok()).collect()
 }

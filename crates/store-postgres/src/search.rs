@@ -14,7 +14,8 @@ use crate::sql;
 use crate::store::PostgresHistory;
 use crate::terms::Terms;
 
-/// The length of a period in `belfry_accept_periods`. It is part of the stored format.
+/// The length of a period in `belfry_accept_periods`, the table that maps accept times to ranges of positions. It is
+/// part of the stored format.
 const PERIOD_MS: i64 = 300_000;
 
 pub(crate) const fn period_of(accepted_at_ms: i64) -> i64 {

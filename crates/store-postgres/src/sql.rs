@@ -50,7 +50,8 @@ pub(crate) const ATTENTION_COUNTS: &str = "
            coalesce(sum(parked_count) FILTER (WHERE expires_at > $1), 0)
     FROM belfry_records WHERE unknown_count + parked_count > 0 AND NOT is_restored";
 
-/// Takes the first and the last period, and the first and the last second.
+/// Returns the lowest and highest position accepted in a time range. `$1` and `$2` are the range's first and last
+/// five-minute period, and `$3` and `$4` its first and last second.
 pub(crate) const POSITIONS_OF_TIME_RANGE: &str = "
     SELECT min(min_position), max(max_position) FROM (
         SELECT min_position, max_position FROM belfry_accept_periods WHERE period > $1 AND period < $2
@@ -128,7 +129,7 @@ pub(crate) const EXTEND_PERIODS: &str = "
         max_position = greatest(p.max_position, excluded.max_position),
         expires_at = greatest(p.expires_at, excluded.expires_at)";
 
-// Runs after `EXTEND_PERIODS`, whose locks keep other writers away from these rows.
+// Runs after `EXTEND_PERIODS`, whose row locks also exclude other writers from these rows.
 pub(crate) const EXTEND_SECONDS: &str = "
     INSERT INTO belfry_accept_seconds AS s
     SELECT period, second, min(position), max(position)
@@ -137,7 +138,7 @@ pub(crate) const EXTEND_SECONDS: &str = "
         min_position = least(s.min_position, excluded.min_position),
         max_position = greatest(s.max_position, excluded.max_position)";
 
-/// Returns the attachments that the deleted records used.
+/// Deletes records with their keys and content, and returns the attachments that they used.
 pub(crate) const DELETE_RECORDS: &str = "
     WITH deleted AS (
         DELETE FROM belfry_records r USING unnest($1, $2, $3) AS d (id, created_at, expires_at)
@@ -163,7 +164,7 @@ pub(crate) const SET_DUPLICATES: &str = "
     FROM unnest($1, $2, $3, $4, $5) AS u (id, created_at, expires_at, body, duplicates)
     WHERE r.id = u.id AND r.created_at = u.created_at AND r.expires_at = u.expires_at";
 
-// An id that was used again keeps one marker, which blocks all of its records.
+// A reused id still has only one erasure marker, which blocks all of its records.
 pub(crate) const INSERT_ERASURES: &str = "
     INSERT INTO belfry_erasures AS e
     SELECT DISTINCT ON (id) id, created_at, max(expires_at) OVER (PARTITION BY id), dedup_until, state, fingerprint

@@ -18,12 +18,12 @@ fn first_eight_bytes(bytes: &[u8]) -> i64 {
     bytes.first_chunk::<8>().map_or(0, |chunk| i64::from_be_bytes(*chunk))
 }
 
-/// A delivery id is a hash already.
+/// Returns the search key of a delivery id. The id is already a hash, so its first bytes are used as they are.
 pub(crate) fn delivery_key(id: DeliveryId) -> i64 {
     first_eight_bytes(id.0.as_bytes())
 }
 
-/// The same for all owners.
+/// Returns the search key of an SMS address. Unlike most keys, it does not depend on the owner.
 pub(crate) fn sms_key(address_hash: &str) -> i64 {
     hash(&[b"sms", address_hash.as_bytes()])
 }
@@ -33,7 +33,7 @@ pub(crate) struct Terms {
     pub owner: i64,
     /// Indexed terms. In a query, the most selective comes first.
     pub keys: Vec<i64>,
-    /// Terms that many records share, which are only filtered on.
+    /// Unindexed terms that many records share. They only filter the results of an index scan.
     pub attributes: Vec<i64>,
 }
 

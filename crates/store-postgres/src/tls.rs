@@ -62,7 +62,8 @@ pub(crate) fn parse_roots(ca_pem: &str) -> Result<RootCertStore, InvalidOption> 
     if roots.is_empty() { Err(INVALID) } else { Ok(roots) }
 }
 
-/// As in libpq, a CA is checked in every mode that has one, and the host name only with `verify-full`.
+/// Builds the TLS connector. As in libpq, a configured CA is checked in every mode, and the host name only with
+/// `verify-full`.
 pub(crate) fn connector(mode: SslMode, ca_pem: Option<&str>) -> Result<MakeRustlsConnect, InvalidOption> {
     let checks_name = mode == SslMode::VerifyFull;
     let roots = ca_pem.map(parse_roots).transpose()?.or_else(|| checks_name.then(system_roots));

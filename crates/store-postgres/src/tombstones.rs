@@ -12,7 +12,8 @@ use crate::store::PostgresHistory;
 use crate::{codec, sql};
 
 const PAGE_ROWS: u16 = 2_000;
-/// A cursor is this word or the last record's expiry time, a colon, and the last id if there is one.
+/// Marks a cursor into the erasure markers. A cursor is `erasures:ID`, or `EXPIRY_TIME:ID` while listing records. `ID`
+/// is the last id listed, or empty if there is none yet.
 const ERASURES: &str = "erasures";
 
 fn decode_tombstone(row: &Row) -> Result<Tombstone> {

@@ -22,7 +22,7 @@ pub(crate) struct StoredRow {
     pub is_restored: bool,
 }
 
-/// The columns that select rows: a statement's first three parameters.
+/// A set of rows, as the three arrays (id, creation time, expiry time) that a statement takes as its first parameters.
 #[derive(Default)]
 pub(crate) struct RowSelection {
     ids: Vec<Vec<u8>>,
@@ -46,7 +46,12 @@ impl RowSelection {
     }
 
     /// Runs the statement, unless no row is selected.
-    async fn run(&self, transaction: &Transaction<'_>, statement: &str, more: &[Param<'_>]) -> Result<Vec<Row>> {
+    async fn run(
+        &self,
+        transaction: &Transaction<'_>,
+        statement: &str,
+        extra_params: &[Param<'_>],
+    ) -> Result<Vec<Row>> {
         if self.ids.is_empty() {
             return Ok(Vec::new());
         }
@@ -55,11 +60,12 @@ impl RowSelection {
             (&self.created_at, Type::INT8_ARRAY),
             (&self.expires_at, Type::INT8_ARRAY),
         ];
-        let params = [columns.as_slice(), more].concat();
+        let params = [columns.as_slice(), extra_params].concat();
         transaction.query(statement, &params).await
     }
 
-    /// Deletes the rows with their keys and content. Returns the argument for [`attachments::delete_if_unused`].
+    /// Deletes the rows with their keys and content. Returns their attachment uses, for
+    /// [`attachments::delete_if_unused`].
     pub async fn delete(&self, transaction: &Transaction<'_>) -> Result<Vec<Row>> {
         self.run(transaction, sql::DELETE_RECORDS, &[]).await
     }
@@ -109,13 +115,13 @@ async fn insert_markers(
 }
 
 /// A row whose duplicates are being counted.
-struct CountedRow {
+struct RowWithDuplicates {
     row: HistoryRow,
     log: Vec<DuplicateRequest>,
     has_changed: bool,
 }
 
-impl CountedRow {
+impl RowWithDuplicates {
     fn count_if_matching(&mut self, duplicate: &MovedDuplicate) {
         let record = &mut self.row.record;
         if record.notification.fingerprint.request_hash == duplicate.request_hash {
@@ -141,10 +147,10 @@ impl PostgresHistory {
         let ids: Vec<NotificationId> = markers.iter().map(|marker| marker.tombstone.id).collect();
         let transaction = self.begin(Priority::Request).await?;
         let rows = lock_rows(&transaction, &ids).await?;
-        let blocked = RowSelection::matching(&rows, |row| {
+        let erased_rows = RowSelection::matching(&rows, |row| {
             markers.iter().any(|marker| marker.tombstone.id == row.id && row.created_at <= marker.created_at)
         });
-        let deleted_uses = blocked.delete(&transaction).await?;
+        let deleted_uses = erased_rows.delete(&transaction).await?;
         insert_markers(&transaction, &ids, markers).await?;
         attachments::delete_if_unused(&transaction, &deleted_uses).await?;
         transaction.commit().await
@@ -154,8 +160,8 @@ impl PostgresHistory {
         let ids: Vec<NotificationId> = versions.iter().map(|version| version.id).collect();
         let transaction = self.begin(Priority::Background).await?;
         let rows = lock_rows(&transaction, &ids).await?;
-        let unchanged = RowSelection::matching(&rows, |row| versions.contains(&row));
-        let deleted_uses = unchanged.delete(&transaction).await?;
+        let unchanged_rows = RowSelection::matching(&rows, |row| versions.contains(&row));
+        let deleted_uses = unchanged_rows.delete(&transaction).await?;
         attachments::delete_if_unused(&transaction, &deleted_uses).await?;
         transaction.commit().await
     }
@@ -164,8 +170,8 @@ impl PostgresHistory {
         let ids: Vec<NotificationId> = versions.iter().map(|version| version.id).collect();
         let transaction = self.begin(Priority::Request).await?;
         let rows = lock_rows(&transaction, &ids).await?;
-        let unchanged = RowSelection::matching(&rows, |row| versions.contains(&row));
-        unchanged.set_restored(&transaction, true).await?;
+        let unchanged_rows = RowSelection::matching(&rows, |row| versions.contains(&row));
+        unchanged_rows.set_restored(&transaction, true).await?;
         transaction.commit().await
     }
 
@@ -175,26 +181,26 @@ impl PostgresHistory {
         let transaction = self.begin(Priority::Request).await?;
         transaction.lock_notifications(&ids).await?;
         let rows = transaction.query(sql::RECORDS_BY_ID, &[(&encoded_ids, Type::BYTEA_ARRAY)]).await?;
-        let mut counted_rows = BTreeMap::new();
+        let mut rows_by_id = BTreeMap::new();
         for (id, row) in latest_by_id(&rows)? {
             let log = codec::decode_duplicates(row.try_get("duplicates")?)?;
-            counted_rows.insert(id, CountedRow { row: decode_row(row)?, log, has_changed: false });
+            rows_by_id.insert(id, RowWithDuplicates { row: decode_row(row)?, log, has_changed: false });
         }
         let mut results = Vec::new();
         for duplicate in batch {
-            results.push(counted_rows.get_mut(&duplicate.id).map(|counted| {
-                counted.count_if_matching(duplicate);
-                counted.row.clone()
+            results.push(rows_by_id.get_mut(&duplicate.id).map(|entry| {
+                entry.count_if_matching(duplicate);
+                entry.row.clone()
             }));
         }
-        let (mut changed, mut bodies, mut logs) = (RowSelection::default(), Vec::new(), Vec::new());
-        for counted in counted_rows.values().filter(|counted| counted.has_changed) {
-            changed.push(counted.row.version(), counted.row.expires_at);
-            bodies.push(codec::encode_record(&counted.row.record)?);
-            logs.push(codec::encode_duplicates(&counted.log)?);
+        let (mut changed_rows, mut bodies, mut logs) = (RowSelection::default(), Vec::new(), Vec::new());
+        for entry in rows_by_id.values().filter(|entry| entry.has_changed) {
+            changed_rows.push(entry.row.version(), entry.row.expires_at);
+            bodies.push(codec::encode_record(&entry.row.record)?);
+            logs.push(codec::encode_duplicates(&entry.log)?);
         }
         let params: [Param<'_>; 2] = [(&bodies, Type::BYTEA_ARRAY), (&logs, Type::BYTEA_ARRAY)];
-        changed.run(&transaction, sql::SET_DUPLICATES, &params).await?;
+        changed_rows.run(&transaction, sql::SET_DUPLICATES, &params).await?;
         transaction.commit().await?;
         Ok(results)
     }

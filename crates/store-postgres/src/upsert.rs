@@ -17,7 +17,7 @@ use crate::terms::Terms;
 use crate::update::{RowSelection, lock_rows};
 use crate::{attachments, codec, search, sql};
 
-/// Each record takes an entry in the server's lock table, which by default has room for a few thousand.
+/// Limited because each record takes an entry in the server's lock table, which by default holds a few thousand.
 const MAX_RECORDS_PER_TRANSACTION: usize = 128;
 
 /// The values of [`sql::INSERT_RECORDS`], one array per column.
@@ -139,7 +139,8 @@ async fn insert_contents(transaction: &Transaction<'_>, entries: &[&HistoryEntry
     attachments::insert(transaction, entries).await
 }
 
-/// Inserts entries that have no row, and deletes the attachments that only the rows that they replace used.
+/// Inserts entries that have no row. `deleted_uses` are the attachment uses of the rows that the entries replace;
+/// attachments that are now unused are deleted.
 async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry], deleted_uses: &[Row]) -> Result<()> {
     if entries.is_empty() {
         return Ok(());
@@ -151,7 +152,7 @@ async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry], delete
     columns.insert(transaction).await?;
     insert_contents(transaction, entries).await?;
     attachments::delete_if_unused(transaction, deleted_uses).await?;
-    // Last, because all nodes write the current period and its lock is held until the commit.
+    // Update the periods last: all nodes write the current period's row, and its lock is held until the commit.
     columns.extend_periods(transaction).await
 }
 
@@ -182,7 +183,8 @@ impl PostgresHistory {
         let mut results = Vec::with_capacity(entries.len());
         for batch in entries.chunks(MAX_RECORDS_PER_TRANSACTION) {
             results.extend(match self.upsert_batch(batch).await {
-                // A row had no partition, because it has expired and a node has dropped its day.
+                // A row's partition had expired and was dropped by some node. Clear the cache so the retry recreates
+                // it.
                 Err(error) if error.has_code(&SqlState::CHECK_VIOLATION) => {
                     self.partitions.clear();
                     self.upsert_batch(batch).await?
@@ -201,29 +203,32 @@ impl PostgresHistory {
         let erasures = erasures(&transaction, &ids).await?;
 
         let (mut results, mut new_entries) = (Vec::new(), Vec::new());
-        let (mut outdated, mut moved_again) = (RowSelection::default(), RowSelection::default());
+        let (mut outdated_rows, mut rows_moved_again) = (RowSelection::default(), RowSelection::default());
         for entry in entries {
-            let new = entry.row.version();
-            if erasures.get(&new.id).is_some_and(|blocked_until| new.created_at <= *blocked_until) {
+            let version = entry.row.version();
+            if erasures.get(&version.id).is_some_and(|blocked_until| version.created_at <= *blocked_until) {
                 results.push(UpsertResult::Erased);
                 continue;
             }
             results.push(UpsertResult::Stored);
-            match stored_rows.iter().find(|row| (row.version.id, row.version.created_at) == (new.id, new.created_at)) {
+            match stored_rows
+                .iter()
+                .find(|row| (row.version.id, row.version.created_at) == (version.id, version.created_at))
+            {
                 None => new_entries.push(entry),
-                // The new revision may belong in another partition and have other keys, so it is not an UPDATE.
-                Some(stored) if stored.version.revision < new.revision => {
-                    outdated.push(stored.version, stored.expires_at);
+                // Delete and insert instead of updating: the new revision may have another partition and other keys.
+                Some(stored) if stored.version.revision < version.revision => {
+                    outdated_rows.push(stored.version, stored.expires_at);
                     new_entries.push(entry);
                 }
-                Some(stored) if stored.version.revision == new.revision && stored.is_restored => {
-                    moved_again.push(stored.version, stored.expires_at);
+                Some(stored) if stored.version.revision == version.revision && stored.is_restored => {
+                    rows_moved_again.push(stored.version, stored.expires_at);
                 }
                 Some(_) => {}
             }
         }
-        moved_again.set_restored(&transaction, false).await?;
-        let deleted_uses = outdated.delete(&transaction).await?;
+        rows_moved_again.set_restored(&transaction, false).await?;
+        let deleted_uses = outdated_rows.delete(&transaction).await?;
         insert(&transaction, &new_entries, &deleted_uses).await?;
         transaction.commit().await?;
         Ok(results)

@@ -12,7 +12,7 @@ use belfry_domain::{NotificationId, Priority, UnixMs};
 use redis::Value;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::accept_claims::{Claimant, OFFERED_SIDE, WaitingDelivery};
+use crate::accept_claims::{Claimant, OFFERED_LANE_PREFIX, WaitingDelivery};
 use crate::client::WaitFor;
 use crate::codec::{self, EncodedNotification, Result, corrupt};
 use crate::replies;
@@ -24,7 +24,7 @@ const QUEUE_CAPACITY: usize = 256;
 const MAX_BATCH_BYTES: usize = 256 << 10;
 /// A batch of this many items does not wait for more.
 const FULL_BATCH_ITEMS: usize = 16;
-/// Maximum number of times that a batch lets other tasks run.
+/// Maximum number of times that [`fill_batch`] yields so that other tasks can add requests.
 const MAX_FILL_ROUNDS: usize = 4;
 
 /// An encoded notification that is waiting to be stored.
@@ -78,8 +78,8 @@ pub(super) async fn run_shard_batches(
     }
 }
 
-/// Lets the tasks that are ready add their requests, because a script call costs Redis as much as several items. There
-/// is no timer, so this takes time only on a busy node.
+/// Yields so that runnable tasks can add their requests to the batch. Larger batches are cheaper, because a script call
+/// costs Redis as much as several items. There is no timer, so this adds latency only on a busy node.
 async fn fill_batch(receiver: &mut mpsc::Receiver<ShardAcceptRequest>, pending: &mut Vec<ShardAcceptRequest>) {
     for _ in 0..MAX_FILL_ROUNDS {
         let items = || pending.iter().flat_map(|request| &request.items);
@@ -135,7 +135,7 @@ impl AcceptItem {
         for mut delivery in deliveries {
             let is_offered = |waiting: &WaitingDelivery| waiting.offer_position.is_some() && waiting.id == delivery.id;
             if self.waiting_deliveries.iter().any(is_offered) {
-                delivery.lane[0] = OFFERED_SIDE;
+                delivery.lane[0] = OFFERED_LANE_PREFIX;
             }
             args.extend([
                 delivery.id.0.as_bytes().to_vec(),
@@ -168,7 +168,8 @@ impl RedisStore {
             let item = AcceptItem::new(&new_notification, position, waiting_deliveries, offer)?;
             let groups = std::mem::take(&mut new_notification.collapse_groups);
             groups_per_notification.push((groups, new_notification.notification.dedup_until));
-            // Without an offer, drop each notification while it is still in the CPU cache.
+            // Only a claim offer needs the notification later. Otherwise drop it now, while it is still in the CPU
+            // cache.
             if offer.is_some() {
                 offered_batch.push(new_notification);
             }

@@ -1,5 +1,5 @@
-//! The part of claim at accept that the accept script cannot do: it withdraws offers that would overtake work in other
-//! shards, and remembers the granted claims for failover recovery.
+//! Claiming a delivery as it is accepted: the steps that the accept script cannot do. Withdraws claim offers that would
+//! overtake work in other shards, and records the granted claims for failover recovery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::store::RedisStore;
 /// with a delivery that is about to be claimed.
 const CROSS_SHARD_TOLERANCE: Duration = Duration::from_millis(100);
 
-/// Replaces the side of an offered delivery's lane in the accept script's arguments.
-pub(super) const OFFERED_SIDE: u8 = b'o';
+/// The first byte of an offered delivery's lane in the accept script's arguments. It replaces the usual `n` (normal).
+pub(super) const OFFERED_LANE_PREFIX: u8 = b'o';
 
 /// A new delivery that is either claimed at accept or queued.
 pub(super) struct WaitingDelivery {

@@ -14,8 +14,8 @@ use crate::codec::{Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, signed_arg};
 
-/// A template that no node has used for this long is deleted. Longer than anything can be scheduled ahead (90 days),
-/// retried and retained.
+/// A template that no node has used for this long is deleted. This is longer than a notification can be scheduled ahead
+/// (90 days), retried and retained.
 const TEMPLATE_RETENTION_MS: i64 = 200 * 86_400_000;
 const TEMPLATE_PURGE_BATCH_SIZE: u64 = 128;
 const MAX_SHARDS: u16 = 256;

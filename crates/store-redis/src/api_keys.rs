@@ -33,7 +33,7 @@ impl RedisStore {
             )
             .await?;
         if matches!(script_reply, Some(Value::Int(reply::KEYS_LOST))) {
-            // Reporting that the key does not exist would make callers give up permanently.
+            // Report an outage: "no such key" would make callers give up permanently.
             let message = "Redis lost data, including the API keys: restore a backup or create new keys";
             return Err(StoreError::Unavailable(message.into()));
         }

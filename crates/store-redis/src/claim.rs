@@ -162,8 +162,8 @@ impl RedisStore {
     }
 
     /// Recovers the results of earlier claim requests that a shard never answered. Its server was disconnected or
-    /// frozen and may have run them since. Otherwise those deliveries would wait for lease expiry and then be treated
-    /// as possibly sent.
+    /// frozen and may have run them since. Without this, the deliveries they claimed would wait for lease expiry and
+    /// then be treated as possibly sent.
     async fn recover_unanswered_claims(
         &self,
         request: &ClaimRequest,
@@ -177,7 +177,7 @@ impl RedisStore {
             let claims = shard.claims_to_retry(&request.worker, request.claim_alone).into_iter();
             claims.filter(|claim| claim.nonce != request.nonce).map(move |claim| (index, claim))
         });
-        // Deliveries that must run solo are recovered one at a time too.
+        // Deliveries that must be claimed alone are also recovered one at a time.
         let limit = if request.claim_alone { 1 } else { usize::MAX };
         let calls = unconfirmed_claims.take(limit).map(|(shard, UnconfirmedClaim { nonce, .. })| {
             let (request, empty_quota) = (ClaimRequest { nonce, ..request.clone() }, &empty_quota);
@@ -243,8 +243,8 @@ impl RedisStore {
         quota: &mut RemainingQuota,
         progress: &mut ClaimProgress,
     ) {
-        // Poll a shard a few times if it may have work, and once if it certainly does. If accepts keep waking a shard,
-        // the claims already made must not wait for that to stop.
+        // Poll a shard once if it is known to have due work, and at most `MAX_POLLS_PER_SHARD` times if it only may
+        // have some. Without that limit, accepts that keep waking a shard would delay the claims already made.
         let (mut polled_shards, mut drained_shards) = (Vec::new(), Vec::new());
         loop {
             let lanes_with_quota: Vec<usize> =

@@ -31,8 +31,8 @@ impl DueIndex for RedisStore {
             })
         });
         let mut due_entries = Vec::new();
-        for found in successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten() {
-            for entry in replies::into_list(found)? {
+        for shard_entries in successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten() {
+            for entry in replies::into_list(shard_entries)? {
                 let [due_at, id] = replies::into_array(entry)?;
                 due_entries
                     .push((replies::parse_i64(&due_at)?, DeliveryId(codec::decode_key(&replies::into_bytes(id)?)?)));
@@ -43,18 +43,19 @@ impl DueIndex for RedisStore {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let mut found = self.load_deliveries_from_shards(&ids).await?;
+        let mut deliveries = self.load_deliveries_from_shards(&ids).await?;
         // Some deliveries may have changed state since their ids were read.
-        found.retain(|delivery| {
+        deliveries.retain(|delivery| {
             delivery.state.is_waiting()
                 && delivery.lane == request.lane
                 && request.after < delivery.due_at
                 && delivery.due_at <= request.until
         });
-        found.sort_by_key(|delivery| delivery.due_at);
-        let notifications =
-            self.load_readable_notifications(&found.iter().map(|delivery| delivery.notification).collect()).await?;
-        Ok(found
+        deliveries.sort_by_key(|delivery| delivery.due_at);
+        let notifications = self
+            .load_readable_notifications(&deliveries.iter().map(|delivery| delivery.notification).collect())
+            .await?;
+        Ok(deliveries
             .into_iter()
             .filter_map(|delivery| {
                 notifications.get(&delivery.notification).cloned().map(|notification| (delivery, notification))

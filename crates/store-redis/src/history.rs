@@ -25,14 +25,14 @@ use crate::search::{global_position, shard_position};
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
 
 /// A shard returns no further records once they add up to this many bytes.
-const MAX_TAKEN_BYTES: u32 = 1 << 20;
+const MAX_BYTES_PER_CALL: u32 = 1 << 20;
 /// Maximum number of records that one script call takes, so that it delays other clients only briefly.
-const MAX_TAKEN_RECORDS: u16 = 256;
+const MAX_RECORDS_PER_CALL: u16 = 256;
 /// Later than any stored time.
 const END_OF_TIME_MS: i64 = (1 << 48) - 1;
 
 /// The script arguments for one notification.
-type Item = (NotificationId, Vec<Vec<u8>>);
+type NotificationArgs = (NotificationId, Vec<Vec<u8>>);
 type AttachmentContents = HashMap<[u8; DIGEST_LEN], Arc<[u8]>>;
 
 #[async_trait]
@@ -49,7 +49,7 @@ impl LiveRecordStore for RedisStore {
     }
 
     async fn replace_with_moved(&self, batch: Vec<MovedTombstone>) -> Result<Vec<bool>> {
-        let to_item = |moved: &MovedTombstone| -> Result<Item> {
+        let to_item = |moved: &MovedTombstone| -> Result<NotificationArgs> {
             Ok((moved.tombstone.id, vec![codec::encode_tombstone(&moved.tombstone, Some(moved.revision))?]))
         };
         let items = batch.iter().map(to_item).collect::<Result<_>>()?;
@@ -59,7 +59,7 @@ impl LiveRecordStore for RedisStore {
     }
 
     async fn restore(&self, batch: Vec<RestoreRequest>) -> Result<Vec<bool>> {
-        let to_item = |request: RestoreRequest| -> Result<Item> {
+        let to_item = |request: RestoreRequest| -> Result<NotificationArgs> {
             Ok((request.whole.record.notification.id, codec::encode_restore_args(request)?))
         };
         let items = batch.into_iter().map(to_item).collect::<Result<_>>()?;
@@ -104,8 +104,8 @@ impl RedisStore {
         let MovableRequest { now, move_after, lease, limit } = request;
         let changed_by = if move_after.is_zero() { END_OF_TIME_MS } else { now.minus(move_after).0 };
         let mut args = [now.0, changed_by, now.plus(lease).0].map(signed_arg).to_vec();
-        args.extend([decimal_arg(limit.clamp(1, MAX_TAKEN_RECORDS)), decimal_arg(MAX_TAKEN_BYTES)]);
-        // Wait for durability, so that the history store never gets a revision that a failover takes back.
+        args.extend([decimal_arg(limit.clamp(1, MAX_RECORDS_PER_CALL)), decimal_arg(MAX_BYTES_PER_CALL)]);
+        // Wait for durability, so that the history store never gets a revision that a failover then rolls back.
         let script = &self.scripts.take_movable;
         let call = ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Durable };
         let [has_more, values, attachments] = replies::into_array(Value::Array(self.run_on_shard(call).await?))?;
@@ -127,7 +127,7 @@ impl RedisStore {
     }
 
     pub(super) async fn write_tombstones(&self, operation: &str, batch: Vec<RebuiltTombstone>) -> Result<Vec<bool>> {
-        let to_item = |rebuilt: &RebuiltTombstone| -> Result<Item> {
+        let to_item = |rebuilt: &RebuiltTombstone| -> Result<NotificationArgs> {
             Ok((rebuilt.tombstone.id, vec![codec::encode_tombstone(&rebuilt.tombstone, rebuilt.moved_revision)?]))
         };
         let items = batch.iter().map(to_item).collect::<Result<_>>()?;
@@ -138,7 +138,12 @@ impl RedisStore {
     }
 
     /// Runs a script that answers with one flag per item. Fails if any shard does.
-    async fn write_records(&self, script: &Script, args: &[Vec<u8>], items: Vec<Item>) -> Result<Vec<bool>> {
+    async fn write_records(
+        &self,
+        script: &Script,
+        args: &[Vec<u8>],
+        items: Vec<NotificationArgs>,
+    ) -> Result<Vec<bool>> {
         let item_count = items.len();
         let shard_replies = self.run_on_records(script, args, items, WaitFor::Durable).await;
         flags_in_order(item_count, shard_replies.into_iter().collect::<Result<_>>()?)
@@ -150,7 +155,7 @@ impl RedisStore {
         &self,
         script: &Script,
         shared_args: &[Vec<u8>],
-        items: Vec<Item>,
+        items: Vec<NotificationArgs>,
         wait_for: WaitFor,
     ) -> Vec<Result<Vec<(usize, Value)>>> {
         let mut by_shard: BTreeMap<u16, (Vec<usize>, ShardCall<'_>)> = BTreeMap::new();
@@ -206,7 +211,7 @@ fn decode_whole_record(
     let decoded = codec::read_notification(value)?;
     let to_delivery = |value| -> Result<_> { Ok(codec::read_delivery(&replies::into_bytes(value)?)?.delivery) };
     let deliveries = deliveries.into_iter().map(to_delivery).collect::<Result<_>>()?;
-    // An attachment that has been deleted from Redis is missing in the history store too.
+    // An attachment whose content has been deleted from Redis is left out of the exported record.
     let to_attachment = |digest: &[u8]| {
         let digest: [u8; DIGEST_LEN] = digest.try_into().ok()?;
         Some(AttachmentBlob { id: AttachmentId::from_bytes(digest), content: Arc::clone(contents.get(&digest)?) })

@@ -14,7 +14,8 @@ use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_re
 /// Passed instead of a score to mean the time of the hold.
 const HOLD_SCORE: &str = "";
 
-/// Position of a scan within one shard, as the script takes and returns it.
+/// Position of a scan within one shard, as `list_due_by.lua` takes and returns it: the lane partition, the tenant's
+/// score, the tenant, the queue member's score and the member.
 type ShardCursor = [Vec<u8>; 5];
 
 #[async_trait::async_trait]
@@ -49,7 +50,8 @@ impl HoldStore for RedisStore {
     }
 
     async fn lift_hold(&self, at: UnixMs) -> Result<()> {
-        // Delete the installation's copy last, so that an interrupted release is found still held and can be repeated.
+        // Delete the installation's copy last, so that after an interrupted release the hold still shows as active and
+        // the release can be repeated.
         self.update_hold_in_all_shards("release", at).await?;
         self.run_installation_op("drop_hold", vec![signed_arg(at.0)], WaitFor::Durable).await.map(drop)
     }

@@ -67,8 +67,8 @@ impl RedisStore {
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         let heartbeat_task = tasks.spawn(heartbeat_loop(self.weak_self.clone(), node.to_owned(), action));
         *self.heartbeat_task.lock().unwrap_or_else(PoisonError::into_inner) = Some(heartbeat_task);
-        // This task keeps running while the node drains: other nodes wait only a limited time for it to detect a
-        // server's data loss.
+        // Unlike the heartbeat, this task keeps running while the node drains. After a server loses data, the other
+        // nodes wait only a limited time for this node to detect the loss and restore its claims.
         tasks.spawn(monitor_claimed_shards(self.weak_self.clone()));
     }
 
@@ -77,7 +77,8 @@ impl RedisStore {
     /// # Errors
     /// [`belfry_core::ports::StoreError`]; the other nodes then notice the missing heartbeats.
     pub async fn leave(&self, node: &str) -> Result<()> {
-        // Otherwise the node would rejoin within a second, and the others would leave its shards to it while it drains.
+        // Stop the heartbeat first. Otherwise the node would rejoin within a second, and the others would leave its
+        // shards to it while it drains.
         if let Some(heartbeat_task) = self.heartbeat_task.lock().unwrap_or_else(PoisonError::into_inner).take() {
             heartbeat_task.abort();
         }

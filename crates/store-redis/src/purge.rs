@@ -94,7 +94,8 @@ impl RedisStore {
     ) -> Result<()> {
         let PartialPurge { purged, records } = totals;
         loop {
-            let remaining_limit = |done: u32| u32::from(request.limit).saturating_sub(done).min(MAX_PURGE_BATCH);
+            let remaining_limit =
+                |purged_count: u32| u32::from(request.limit).saturating_sub(purged_count).min(MAX_PURGE_BATCH);
             let limits =
                 [remaining_limit(purged.contents), remaining_limit(purged.records), remaining_limit(purged.tombstones)];
             let mut args = vec![signed_arg(request.now.0), signed_arg(request.now.minus(request.record_retention).0)];
@@ -106,20 +107,20 @@ impl RedisStore {
                 .await?;
             let [counts @ .., leased_ids]: [redis::Value; 4] =
                 reply.try_into().map_err(|_| corrupt("a script reply"))?;
-            let mut done = [0; 3];
-            for (done, count) in done.iter_mut().zip(&counts) {
-                *done = u32::try_from(replies::parse_i64(count)?).unwrap_or(0);
+            let mut batch_counts = [0; 3];
+            for (batch_count, count) in batch_counts.iter_mut().zip(&counts) {
+                *batch_count = u32::try_from(replies::parse_i64(count)?).unwrap_or(0);
             }
-            purged.contents += done[0];
-            purged.records += done[1];
-            purged.tombstones += done[2];
+            purged.contents += batch_counts[0];
+            purged.records += batch_counts[1];
+            purged.tombstones += batch_counts[2];
             let to_key = |id| Ok(self.key_names.notification(NotificationId(decode_key(&replies::into_bytes(id)?)?)));
             let keys: Vec<_> = replies::into_list(leased_ids)?.into_iter().map(to_key).collect::<Result<_>>()?;
             if !keys.is_empty() {
                 // An unreadable record stays in the store and does not block the others.
                 records.extend(self.read_shard_records(shard, keys).await?.into_iter().flatten().flatten());
             }
-            if !(0..3).any(|kind| done[kind] == MAX_PURGE_BATCH && done[kind] == limits[kind]) {
+            if !(0..3).any(|kind| batch_counts[kind] == MAX_PURGE_BATCH && batch_counts[kind] == limits[kind]) {
                 return Ok(());
             }
         }

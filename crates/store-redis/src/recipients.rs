@@ -126,14 +126,14 @@ impl RecipientStore for RedisStore {
         }
         let (indices, keys): (Vec<_>, Vec<_>) = by_shard.into_values().unzip();
         let calls: Vec<_> = keys.into_iter().map(|keys| self.run_recipient_script(keys, "each", Vec::new())).collect();
-        let mut found = vec![None; recipients.len()];
+        let mut results = vec![None; recipients.len()];
         for (indices, reply) in indices.into_iter().zip(join_all(calls).await) {
             let hashes = replies::into_list(reply?.ok_or_else(|| corrupt("a script reply"))?)?;
             for (index, hash) in indices.into_iter().zip(hashes) {
-                found[index] = to_recipient(parse_recipient_hash(hash)?);
+                results[index] = to_recipient(parse_recipient_hash(hash)?);
             }
         }
-        Ok(found)
+        Ok(results)
     }
 
     async fn list_recipients(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<RecipientPage> {
@@ -176,8 +176,8 @@ impl RecipientStore for RedisStore {
                 args.extend([location.hash_field(), stamp.clone().into_bytes()]);
                 tokens_to_release.push((self.token_key(owner, &device), Registration { location, stamp }));
             }
-            // Release the tokens first. A crash in between then leaves devices that a retry finds again, and never a
-            // trace of a deleted recipient.
+            // Release the tokens before deleting the recipient. A crash in between then leaves devices that a retry
+            // finds again, and never a token index entry of a deleted recipient.
             futures::future::try_join_all(
                 tokens_to_release.iter().map(|(key, registration)| self.release_token(key, registration)),
             )
@@ -229,7 +229,7 @@ impl RecipientStore for RedisStore {
         let key = self.key_names.recipient(&location.recipient_digest);
         for _ in 0..MAX_CAS_ATTEMPTS {
             let Some(StampedDevice { stamp, device, .. }) = self.read_stamped_device(&location).await? else {
-                // An earlier call whose reply was lost may have removed the device.
+                // An earlier call whose reply was lost may have removed the device, so wait until that is durable.
                 self.wait_until_keys_durable(vec![key]).await?;
                 return Ok(false);
             };
@@ -303,8 +303,8 @@ impl RedisStore {
         for holder in previous_holders {
             let key = self.key_names.recipient(&holder.location.recipient_digest);
             let args = vec![b"0".to_vec(), holder.location.hash_field(), holder.stamp.clone().into_bytes()];
-            // A device with a different stamp has been registered again; that registration takes this token or another
-            // one itself.
+            // Delete the previous device only if its stamp is unchanged. Otherwise it has been registered again, and
+            // that registration updates the token index itself.
             self.delete_stamped_devices(owner, &key, args).await?;
             self.release_token(token_key, &holder).await?;
             written_keys.push(key);

@@ -200,7 +200,7 @@ impl RedisStore {
             reply.try_into().map_err(|_| corrupt("a script reply"))?;
         let (previous_run_id, mut run_id) = (replies::into_string(previous_run_id)?, replies::into_string(run_id)?);
         if run_id.is_empty() {
-            // Asking afterwards is safe: a server that still has the recorded id also had it when the script ran.
+            // Identifying the server after the script is safe: if it has the recorded id now, it had it then too.
             run_id = self.client.identify_server(&self.key_names.sequence(shard), &previous_run_id).await?;
         }
         Ok(ShardInspection {

@@ -196,8 +196,8 @@ fn shard_resume_position(after: Option<u64>, shard: u16) -> Option<u64> {
     Some((cursor_position + u64::from(u64::from(shard) < cursor_shard)).min(MAX_POSITION))
 }
 
-/// Takes up to `limit` of the newest entries across all shards. Stops when a shard with an empty buffer may hold the
-/// next one, so no entry that stays buffered is newer than the position that this shard has reached.
+/// Takes up to `limit` of the newest entries across all shards. Stops early if the next entry may be in a shard whose
+/// buffer is empty, which keeps the order. Every entry still buffered is then no newer than that shard's scan position.
 fn take_newest(scans: &mut [ShardScan], limit: usize) -> Vec<(u64, Key)> {
     let take_next = || {
         let scan = scans.iter_mut().max_by_key(|scan| scan.next_position())?;

@@ -184,9 +184,9 @@ impl RedisStore {
             tasks.spawn(accept::run_shard_batches(Arc::downgrade(&store), shard, receiver));
         }
         drop(tasks);
-        let this = Arc::downgrade(&store);
+        let weak_store = Arc::downgrade(&store);
         store.client.subscribe_wakes(Arc::new(move |wake| {
-            let Some(store) = this.upgrade() else { return };
+            let Some(store) = weak_store.upgrade() else { return };
             match wake {
                 // This node already knows about its own writes; polling again would find nothing.
                 Wake::Shard { origin, .. } if origin == store.instance_id => {}
@@ -206,7 +206,8 @@ impl RedisStore {
         self.client.wait_durable().await.map_err(PrepareError::NotDurable)?;
         self.check_layout_compatible(self.init_layout(LAYOUT_VERSION, self.key_names.shard_count()).await?)?;
         self.initialized.store(true, Ordering::SeqCst);
-        // If a shard is unavailable, the others still get the hold, and a node that starts a hold waits for all shards.
+        // Best effort: if one shard is unavailable, the others still get the restore hold. The node that places a hold
+        // is the one that waits for all shards.
         self.propagate_hold().await.ok();
         Ok(())
     }

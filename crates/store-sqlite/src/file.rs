@@ -31,7 +31,7 @@ impl DatabaseFile {
             |error: std::io::Error| OpenError::Io { path: path.display().to_string(), reason: error.to_string() };
         if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty() && !parent.exists()) {
             DirBuilder::new().recursive(true).mode(0o700).create(parent).map_err(io_error)?;
-            // Otherwise a power cut right after the first accept could lose the new directory.
+            // Sync the new directory's parent, or a power cut right after the first accept could lose the directory.
             let grandparent =
                 parent.parent().filter(|grandparent| !grandparent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             File::open(grandparent).and_then(|dir| dir.sync_all()).map_err(io_error)?;
@@ -46,7 +46,7 @@ impl DatabaseFile {
                 .open(path)
                 .map_err(io_error)
         };
-        // SQLite's own locks are not held between transactions.
+        // Use a separate lock file, because SQLite's own locks are not held between transactions.
         let lock = open_private(&path_with_suffix(path, ".lock"))?;
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}

@@ -89,7 +89,7 @@ impl SqliteCore {
         self.append_to_journals(seq, next, previous.and(next.timeline.last_entry_at()), false)
     }
 
-    /// Journals that a delivery has just been seen, for the sinks that ask for it.
+    /// Journals that the recipient has seen a delivery, for the sinks that subscribe to seen events.
     pub(super) fn journal_seen(&self, seq: i64, next: &Delivery) -> Result<()> {
         self.append_to_journals(seq, next, next.timeline.last_entry_at(), true)
     }

@@ -80,7 +80,7 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::create_key`].
     pub fn key_page(&self, tenant: Option<&str>, after: Option<u64>, limit: u16) -> Result<ApiKeyPage> {
-        // The cursor is the `cursor_seq` of the last key listed. Keys are never deleted, so only a forged one is unknown.
+        // The cursor is the `seq` of the last key listed. Keys are never deleted, so only a forged cursor is unknown.
         let cursor_seq = after.and_then(|cursor_seq| i64::try_from(cursor_seq).ok()).unwrap_or(0);
         let created_at: Option<i64> =
             self.conn.prepare_cached(sql::KEY_CREATED_AT)?.query_row([cursor_seq], |row| row.get(0)).optional()?;

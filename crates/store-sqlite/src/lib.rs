@@ -1,7 +1,7 @@
 //! The embedded store: SQLite, no server, one node.
 //!
 //! `database` and the modules that extend it (`accept`, `claim`, `write`, `read` and so on) are synchronous and take
-//! the current time as an argument. Two executors run them: `threads` on a file, with group commit, and `inline` in
+//! the current time as an argument. Two executors run them: `threaded` on a file, with group commit, and `inline` in
 //! memory. `store` implements the store traits over either executor.
 
 mod accept;

@@ -41,7 +41,7 @@ pub enum OpenError {
     Io { path: String, reason: String },
 }
 
-/// Must be set before the first table is created; later it would require rewriting the whole file.
+/// Settings that must precede the first table; changing them later would require rewriting the whole file.
 const INITIAL_PRAGMAS: &str = "PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL;";
 
 /// Enables stable query plans and sizes the statement cache. Call it on every connection before its first statement.

@@ -164,9 +164,9 @@ impl ReadQueries<'_> {
     }
 }
 
-/// Whether a record whose state column is `stored` may actually be in `wanted`. Claims do not update the column, so a
-/// waiting state may mean any waiting state or `Sending`.
-fn may_be_in_state(stored: StateName, wanted: StateName) -> bool {
+/// Whether a record whose state column is `stored` may actually be in the state `queried`. Claims do not update the
+/// column, so a waiting state may mean any waiting state or `Sending`.
+fn may_be_in_state(stored: StateName, queried: StateName) -> bool {
     let is_waiting = |state| matches!(state, StateName::Scheduled | StateName::Queued | StateName::Deferred);
-    stored == wanted || (is_waiting(stored) && (is_waiting(wanted) || wanted == StateName::Sending))
+    stored == queried || (is_waiting(stored) && (is_waiting(queried) || queried == StateName::Sending))
 }

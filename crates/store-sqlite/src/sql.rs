@@ -401,8 +401,8 @@ statements! {
     SLOT_ITEMS = "SELECT item FROM gathered WHERE grp = ?1 AND until = ?2 LIMIT ?3";
 }
 
-/// Scans an index of all notifications, so use it only for progress reports when a history store keeps their number
-/// low.
+/// Counts all notifications by scanning an index. Use it only for progress reports, and only when a history store keeps
+/// the count low.
 pub const COUNT_NOTIFICATIONS: &str = "SELECT count(*) FROM notifications";
 
 /// Run when the database is opened. The previous process's claims are known to be dead, because its lock was released.

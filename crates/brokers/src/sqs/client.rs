@@ -15,7 +15,7 @@ use crate::{SourceConnector, transport_error};
 
 /// Time limit for a request, in addition to the time that it asks SQS to wait for messages.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Ten messages of the maximum size, each byte of which may be escaped as six.
+/// Maximum response size: enough for ten messages of the maximum size, even if JSON escapes each byte as six.
 const MAX_RESPONSE_BYTES: usize = 64 * MAX_EVENT_BYTES;
 
 pub(super) struct SqsClient {
@@ -70,7 +70,7 @@ impl SqsClient {
             body.extend_from_slice(&chunk);
         }
         if !response.status().is_success() {
-            // The reader reconnects after an error, which also loads the credentials again.
+            // No retry here: the reader reconnects after an error, which also reloads the credentials.
             let code = error_code(response.headers(), &body).unwrap_or_default();
             let description = format!("{action} returned {} {code}", response.status().as_u16());
             return Err(TransportError(format!("{}{}", description.trim_end(), advice(&code))));

@@ -112,7 +112,7 @@ impl SqsSource {
         .boxed()
     }
 
-    /// Returns the time for the next extension, which leaves two thirds of the visibility timeout to spare.
+    /// Returns when to extend the visibility timeout next: after a third of it has passed.
     fn next_extension_time(&self) -> MonotonicTime {
         self.clock.monotonic() + Duration::from_secs(self.visibility_secs) / 3
     }

@@ -30,8 +30,8 @@ impl Installation {
 
     async fn connect(&self, history: &MemoryHistory, adoption_code: Option<&str>) -> Result<(), StoreError> {
         let pairing = self.pairing(adoption_code);
-        let paired = pairing.load().await?;
-        pairing.pair(paired, history).await
+        let paired_database = pairing.load().await?;
+        pairing.pair(paired_database, history).await
     }
 }
 
@@ -45,7 +45,7 @@ fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
 }
 
 #[tokio::test]
-async fn of_the_databases_that_nodes_race_to_use_first_only_one_is_paired() {
+async fn only_one_database_is_paired_when_nodes_race() {
     let (installation, first, second) =
         (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
     // Simulates a race in which every node read the live store before any of them wrote to it.
@@ -57,14 +57,15 @@ async fn of_the_databases_that_nodes_race_to_use_first_only_one_is_paired() {
 
 #[tokio::test]
 async fn an_adoption_code_permits_one_change_of_one_installation() {
-    let (installation, lost, empty) = (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
-    installation.connect(&lost, None).await.unwrap();
-    let code = expect_refusal(installation.connect(&empty, None).await, "is not the one");
+    let (installation, lost_history, empty_history) =
+        (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
+    installation.connect(&lost_history, None).await.unwrap();
+    let code = expect_refusal(installation.connect(&empty_history, None).await, "is not the one");
     expect_refusal(installation.connect(&MemoryHistory::with_id("c"), Some(&code)).await, "is not the one");
-    installation.connect(&empty, Some(&code)).await.unwrap();
-    installation.connect(&empty, None).await.unwrap();
-    expect_refusal(installation.connect(&lost, Some(&code)).await, "is not the one");
-    expect_refusal(Installation::new(2).connect(&empty, Some(&code)).await, "another installation");
+    installation.connect(&empty_history, Some(&code)).await.unwrap();
+    installation.connect(&empty_history, None).await.unwrap();
+    expect_refusal(installation.connect(&lost_history, Some(&code)).await, "is not the one");
+    expect_refusal(Installation::new(2).connect(&empty_history, Some(&code)).await, "another installation");
 }
 
 #[tokio::test]
@@ -97,13 +98,13 @@ async fn an_abandoned_database_is_refused_and_an_empty_one_replaces_it() {
 #[tokio::test]
 async fn with_the_wrong_database_only_moved_records_are_affected_even_before_the_first_probe() {
     let clock = ManualClock::new();
-    let (live, wrong) = (InlineStore::open(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
-    let right = Harness::with_history(live.clone(), Arc::new(MemoryHistory::with_id("a")), &clock);
-    right.create(intent(&right, "moved")).await;
-    right.claim_and_finish(1, State::Delivered).await;
-    let version = RecordVersion::from_record(&right.load_record("moved").await.unwrap());
+    let (live, wrong_history) = (InlineStore::open(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
+    let paired_harness = Harness::with_history(live.clone(), Arc::new(MemoryHistory::with_id("a")), &clock);
+    paired_harness.create(intent(&paired_harness, "moved")).await;
+    paired_harness.claim_and_finish(1, State::Delivered).await;
+    let version = RecordVersion::from_record(&paired_harness.load_record("moved").await.unwrap());
 
-    let h = Harness::with_history(live, wrong.clone(), &clock);
+    let h = Harness::with_history(live, wrong_history.clone(), &clock);
     let (store, parts) = (h.records(), h.history_parts().unwrap());
     expect_refusal(store.read(&acme(), version.id).await, "is not the one");
     expect_refusal(store.search(query_all(acme())).await, "is not the one");
@@ -116,5 +117,5 @@ async fn with_the_wrong_database_only_moved_records_are_affected_even_before_the
     h.settle_in_place(&claim, &ended(&h, &claim.delivery, State::Delivered)).await;
     expect_refusal(parts.mover.move_once().await, "is not the one");
     expect_refusal(parts.combined.rebuild_tombstones(|reason| panic!("{reason}")).await, "is not the one");
-    assert!(wrong.entries().is_empty() && right.load_record("moved").await.is_some());
+    assert!(wrong_history.entries().is_empty() && paired_harness.load_record("moved").await.is_some());
 }

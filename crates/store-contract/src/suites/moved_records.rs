@@ -1,5 +1,5 @@
-//! Runs the record suites again with every finished record moved at once, and tests what only a store with history
-//! does.
+//! Runs the record suites again, moving each record to the history store as soon as it finishes. Also tests the
+//! behaviour that only a store with history has.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ with_every_record_moved!(
     a_slow_mover_cannot_undo_a_later_change,
 );
 
-/// Longer than the deduplication window.
+/// A record retention that is longer than the deduplication window.
 const LONG_RETENTION: Duration = Duration::from_secs(20 * 86_400);
 
 fn in_memory_with(history: &Arc<MemoryHistory>) -> Harness {
@@ -126,10 +126,10 @@ async fn a_moved_record_is_read_whole_and_its_duplicates_are_counted(h: Harness)
 
 async fn a_write_restores_the_record_with_its_content(h: Harness) {
     let blob = AttachmentBlob { id: AttachmentId::new(&acme(), b"invoice"), content: b"invoice".as_slice().into() };
-    let mut new = to_recipient(intent(&h, "k"), "anna");
-    new.attachments = vec![blob.clone()];
-    let (id, inputs) = (new.notification.id, new.inputs.clone());
-    h.create(new).await;
+    let mut new_intent = to_recipient(intent(&h, "k"), "anna");
+    new_intent.attachments = vec![blob.clone()];
+    let (id, inputs) = (new_intent.notification.id, new_intent.inputs.clone());
+    h.create(new_intent).await;
     let parked = h.claim_and_finish(1, PARKED).await;
     assert_eq!(h.records().get_attachments(id, vec![blob.id]).await.unwrap(), [Some(b"invoice".to_vec())]);
     assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 1);
@@ -152,10 +152,10 @@ async fn a_write_restores_the_record_with_its_content(h: Harness) {
 async fn one_cursor_pages_through_both_stores(h: Harness) {
     let mut ids = Vec::new();
     for index in 0..14 {
-        let new = intent(&h, &format!("k{index}"));
-        let cancelled = ended(&h, &new.deliveries[0], State::Cancelled);
-        ids.insert(0, new.notification.id);
-        h.create(new).await;
+        let new_intent = intent(&h, &format!("k{index}"));
+        let cancelled = ended(&h, &new_intent.deliveries[0], State::Cancelled);
+        ids.insert(0, new_intent.notification.id);
+        h.create(new_intent).await;
         if index % 3 > 0 {
             h.apply(&cancelled).await;
         }
@@ -270,9 +270,9 @@ async fn a_journal_entry_finds_its_moved_record(h: Harness) {
 
 /// Accepts a notification whose deduplication window lasts one second, and finishes it.
 async fn finish_with_short_window(h: &Harness, nonce: u64, recipient: &str) {
-    let mut new = to_recipient(intent(h, "k"), recipient);
-    new.notification.dedup_until = UnixMs(h.now().0 + 1_000);
-    h.create(new).await;
+    let mut new_intent = to_recipient(intent(h, "k"), recipient);
+    new_intent.notification.dedup_until = UnixMs(h.now().0 + 1_000);
+    h.create(new_intent).await;
     h.claim_and_finish(nonce, State::Delivered).await;
 }
 
@@ -347,8 +347,9 @@ async fn an_outage_affects_only_moved_records() {
     assert!(matches!(h.accept(intent(&h, "moved")).await, AcceptResult::Duplicate(_)));
 }
 
-/// A restore that has read the history row can put the record back in the live store until the erasure has made the
-/// tombstone an ordinary one. If the erasure deleted the row before that, its retry would find nothing to erase.
+/// An erasure first makes the moved tombstone an ordinary one, and only then deletes the history row. Until the
+/// tombstone changes, a restore that has already read the row can put the record back in the live store. If the row
+/// were gone by then, a retry of the erasure would find nothing to erase.
 #[tokio::test]
 async fn an_interrupted_erasure_keeps_the_row_until_the_record_cannot_come_back() {
     // The erasure's calls to the history store read the row, write the marker and delete the row.
@@ -377,7 +378,7 @@ async fn an_interrupted_erasure_keeps_the_row_until_the_record_cannot_come_back(
 }
 
 #[tokio::test]
-async fn a_restored_backup_learns_of_moved_and_erased_records() {
+async fn a_rebuild_gives_a_restored_backup_the_tombstones_of_moved_and_erased_records() {
     let history = Arc::new(MemoryHistory::default());
     let (original, backup) = (in_memory_with(&history), in_memory_with(&history));
     backup.create(intent(&backup, "erased")).await;
@@ -395,8 +396,8 @@ async fn a_restored_backup_learns_of_moved_and_erased_records() {
     assert!(matches!(backup.accept(intent(&backup, "erased")).await, AcceptResult::Tombstoned(_)));
     assert!(matches!(backup.accept(intent(&backup, "later")).await, AcceptResult::Duplicate(_)));
     backup.create(intent(&backup, "new")).await;
-    let one_by_one = SearchQuery { limit: 1, ..query_all(acme()) };
-    assert_eq!(found_ids(&backup, one_by_one).await, ["new", "later"].map(notification_id));
+    let one_per_page = SearchQuery { limit: 1, ..query_all(acme()) };
+    assert_eq!(found_ids(&backup, one_per_page).await, ["new", "later"].map(notification_id));
 }
 
 #[tokio::test]
@@ -411,8 +412,8 @@ async fn an_expired_row_stays_until_it_is_archived() {
         step(&h, elapsed);
         parts(&h).combined.expire_once().await.unwrap();
         let request = PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 10 };
-        let offered = archive.purge_keeping_records(request, lease).await.unwrap().records;
-        assert_eq!(offered, vec![record.clone(); expected_count]);
+        let leased_records = archive.purge_keeping_records(request, lease).await.unwrap().records;
+        assert_eq!(leased_records, vec![record.clone(); expected_count]);
     }
     assert_eq!(history.entries()[0].content, None, "content does not wait for the archive");
     assert_eq!(archive.tombstone_records(vec![RecordVersion::from_record(&record)]).await.unwrap(), [true]);

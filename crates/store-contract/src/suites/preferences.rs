@@ -90,10 +90,10 @@ async fn one_lookup_covers_many_recipients_of_many_owners(h: Harness) {
     }
     // Results are in request order, including a recipient requested twice.
     recipients.push(recipients[0].clone());
-    let found = h.store.get_preferences(recipients).await;
-    assert_eq!(found.len(), 301);
-    for (index, found) in (0..300).chain([0]).zip(found) {
-        assert_eq!(found, Ok((index % 3 == 0).then(|| preference_record(true, index))), "{index}");
+    let results = h.store.get_preferences(recipients).await;
+    assert_eq!(results.len(), 301);
+    for (index, result) in (0..300).chain([0]).zip(results) {
+        assert_eq!(result, Ok((index % 3 == 0).then(|| preference_record(true, index))), "{index}");
     }
 }
 

@@ -27,7 +27,7 @@ on_every_store!(
 
 const UNCONDITIONAL: Change<'static> = Change { author: "ada", expected: None };
 
-/// A clock that counts whole seconds, and only when the test says so. No sleep on it ends.
+/// A clock that the test advances manually, in whole seconds. Its sleeps never end.
 #[derive(Default)]
 struct SteppedClock(AtomicU64);
 

@@ -18,7 +18,7 @@ use crate::harness::{self, Harness};
 on_every_store!(
     random_changes_match_a_set_model,
     topics_and_mutes_are_scoped_by_tenant_and_environment,
-    paging_returns_every_lasting_subscriber_once_while_others_come_and_go,
+    paging_returns_each_initial_subscriber_once_despite_concurrent_changes,
     a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_purge,
     removing_a_recipient_ends_more_subscriptions_than_fit_in_one_batch,
 );
@@ -180,12 +180,12 @@ async fn topics_and_mutes_are_scoped_by_tenant_and_environment(h: Harness) {
     assert_eq!(h.store.count_subscribers(&acme(), "news").await, Ok(1));
 }
 
-async fn paging_returns_every_lasting_subscriber_once_while_others_come_and_go(h: Harness) {
-    let lasting = numbered("user-", 600);
-    h.subscribe("news", &lasting).await;
+async fn paging_returns_each_initial_subscriber_once_despite_concurrent_changes(h: Harness) {
+    let initial_subscribers = numbered("user-", 600);
+    h.subscribe("news", &initial_subscribers).await;
     let subscribers = read_all(async |after: Option<String>| {
         if let Some(last_read) = &after {
-            // The cursor's own subscriber leaves, and another one joins before it.
+            // The subscriber at the cursor unsubscribes, and a new one is added that sorts before the cursor.
             let changes = SubscriberChanges { add: vec![format!("new-{last_read}")], remove: vec![last_read.clone()] };
             h.store.update_subscribers(&acme(), "news", &changes).await.unwrap();
         }
@@ -194,13 +194,13 @@ async fn paging_returns_every_lasting_subscriber_once_while_others_come_and_go(h
         page
     })
     .await;
-    assert_eq!(subscribers.into_iter().map(|subscriber| subscriber.recipient).collect::<Vec<_>>(), lasting);
+    assert_eq!(subscribers.into_iter().map(|subscriber| subscriber.recipient).collect::<Vec<_>>(), initial_subscribers);
 }
 
 async fn a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_purge(h: Harness) {
     // More than one batch on each of four shards. The last recipients are the last to be purged.
     let recipients = numbered("user-", 2_500);
-    let (leaving, returning) = (recipients[2_498].as_str(), recipients[2_499].as_str());
+    let (former_subscriber, resubscriber) = (recipients[2_498].as_str(), recipients[2_499].as_str());
     h.subscribe("news", &recipients).await;
     h.subscribe("sport", &recipients[2_498..]).await;
     assert_eq!(h.store.delete_topic(&acme(), "news").await, Ok(2_500));
@@ -209,9 +209,12 @@ async fn a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_
     h.subscribe("news", &recipients[2_499..]).await;
     let subscribed_to = |topic: &str| RecipientTopic { topic: topic.into(), is_subscribed: true, is_muted: false };
     for _ in ["before the purge", "after the purge"] {
-        assert_eq!(h.all_subscribers("news", 10).await, [Subscriber { recipient: returning.into(), is_muted: false }]);
-        assert_eq!(h.all_topics_of(leaving, 1).await, [subscribed_to("sport")]);
-        assert_eq!(h.all_topics_of(returning, 1).await, [subscribed_to("news"), subscribed_to("sport")]);
+        assert_eq!(
+            h.all_subscribers("news", 10).await,
+            [Subscriber { recipient: resubscriber.into(), is_muted: false }]
+        );
+        assert_eq!(h.all_topics_of(former_subscriber, 1).await, [subscribed_to("sport")]);
+        assert_eq!(h.all_topics_of(resubscriber, 1).await, [subscribed_to("news"), subscribed_to("sport")]);
         h.purge_topics().await;
     }
 }

@@ -36,7 +36,7 @@ fn at(offset_ms: i64) -> UnixMs {
     UnixMs(START.0 + offset_ms)
 }
 
-fn counted(writes: Vec<RecordWrite>, name: &str, delta: i64) -> Transaction {
+fn with_counter(writes: Vec<RecordWrite>, name: &str, delta: i64) -> Transaction {
     Transaction { writes, counters: vec![CounterChange { group: GROUP, name: name.into(), delta }] }
 }
 
@@ -61,7 +61,7 @@ impl Harness {
         self.store.get_records(keys.to_vec()).await.into_iter().map(Result::unwrap).collect()
     }
 
-    /// Takes what is due at `offset_ms`, for one second.
+    /// Leases the records that are due at `offset_ms` for one second.
     async fn take_due(&self, queues: &[WorkQueue], limit: u16, offset_ms: i64) -> DueRecords {
         let requests = queues.iter().map(|queue| TakeDueRequest { queue: *queue, limit }).collect();
         self.store.take_due_records(requests, at(offset_ms), at(offset_ms + 1_000)).await.unwrap()
@@ -83,7 +83,7 @@ impl Harness {
 
 async fn a_transaction_is_applied_whole_and_once(h: Harness) {
     let (first, second, list) = (workflow_key(1, 1), workflow_key(1, 2), workflow_key(7, 7));
-    let create = counted(vec![workflow_write(first, 0, 1), workflow_write(second, 0, 1)], "open", 2);
+    let create = with_counter(vec![workflow_write(first, 0, 1), workflow_write(second, 0, 1)], "open", 2);
     for _ in ["first attempt", "retry after a lost reply"] {
         assert_eq!(h.commit(vec![create.clone()]).await, [Done]);
     }
@@ -95,14 +95,14 @@ async fn a_transaction_is_applied_whole_and_once(h: Harness) {
     // it already equals the new value.
     for (expected, next) in [(5, 2), (0, 2), (0, 1)] {
         let writes = vec![valid_write.clone(), workflow_write(second, expected, next)];
-        assert_eq!(h.commit(vec![counted(writes, "open", 1)]).await, [Conflict]);
+        assert_eq!(h.commit(vec![with_counter(writes, "open", 1)]).await, [Conflict]);
     }
     assert_eq!(h.bodies(&[first, second]).await, [workflow_body(1), workflow_body(1)]);
     assert_eq!(h.whole_list(list, false).await, []);
     assert_eq!(h.take_due(&WorkQueue::ALL, 10, 0).await, DueRecords::default());
     assert_eq!(h.store.get_counters(GROUP).await, Ok([("open".to_owned(), 2)].into()));
 
-    let delete = counted(vec![workflow_write(first, 1, 0), workflow_write(second, 1, 0)], "open", -2);
+    let delete = with_counter(vec![workflow_write(first, 1, 0), workflow_write(second, 1, 0)], "open", -2);
     assert_eq!(h.commit(vec![delete.clone(), delete]).await, [Done, Done]);
     assert!(h.bodies(&[first, second]).await.iter().all(Vec::is_empty));
     assert_eq!(h.store.get_counters(GROUP).await, Ok(BTreeMap::new()));
@@ -113,7 +113,7 @@ async fn transactions_are_independent_and_applied_in_order(h: Harness) {
     let keys = [workflow_key(3, 1), workflow_key(0, 1), workflow_key(2, 1)];
     let writes = [(0, 0, 1), (1, 7, 2), (0, 1, 3), (2, 0, 4), (0, 1, 5)];
     let transactions =
-        writes.map(|(index, expected, next)| counted(vec![workflow_write(keys[index], expected, next)], "n", 1));
+        writes.map(|(index, expected, next)| with_counter(vec![workflow_write(keys[index], expected, next)], "n", 1));
     assert_eq!(h.commit(transactions.to_vec()).await, [Done, Conflict, Done, Done, Conflict]);
     assert_eq!(h.bodies(&keys).await, [3, 0, 4].map(workflow_body));
     assert_eq!(h.store.get_counters(GROUP).await, Ok([("n".to_owned(), 3)].into()));
@@ -121,7 +121,7 @@ async fn transactions_are_independent_and_applied_in_order(h: Harness) {
 
 async fn only_one_of_several_concurrent_writers_wins(h: Harness) {
     let key = workflow_key(1, 1);
-    let attempts = (1..=8).map(|version| h.commit(vec![counted(vec![workflow_write(key, 0, version)], "n", 1)]));
+    let attempts = (1..=8).map(|version| h.commit(vec![with_counter(vec![workflow_write(key, 0, version)], "n", 1)]));
     let results = futures::future::join_all(attempts).await.concat();
     let winners: Vec<u8> =
         (1..).zip(results).filter(|(_, result)| *result == Done).map(|(version, _)| version).collect();
@@ -149,10 +149,12 @@ async fn a_record_is_in_at_most_one_queue(h: Harness) {
 
 async fn the_longest_overdue_records_are_leased_first(h: Harness) {
     let keys = [1, 2, 3, 4].map(|number| workflow_key(0, number));
-    let places =
+    let queues_and_due_times =
         [(WorkQueue::BulkRuns, 30), (WorkQueue::BulkRuns, 10), (WorkQueue::BulkRuns, 20), (WorkQueue::Runs, 40)];
-    let writes =
-        keys.into_iter().zip(places).map(|(key, (queue, due_ms))| queued(workflow_write(key, 0, 1), queue, due_ms));
+    let writes = keys
+        .into_iter()
+        .zip(queues_and_due_times)
+        .map(|(key, (queue, due_ms))| queued(workflow_write(key, 0, 1), queue, due_ms));
     h.write_records(writes.collect()).await;
     let first = h.take_due(&WorkQueue::ALL, 2, 100).await;
     assert_eq!(
@@ -183,7 +185,7 @@ async fn lists_and_counters_match_a_model_across_partitions(h: Harness) {
         entries.remove(&ListEntry { position: leave, key });
         entries.insert(ListEntry { position: join, key });
         let (name, delta) = (format!("step.{}", rng.below(2)), rng.below(3) as i64 - 1);
-        assert_eq!(h.commit(vec![counted(vec![write], &name, delta)]).await, [Done]);
+        assert_eq!(h.commit(vec![with_counter(vec![write], &name, delta)]).await, [Done]);
         *counters.entry(name).or_default() += delta;
         counters.retain(|_, value| *value != 0);
         assert_eq!(h.store.get_counters(GROUP).await.unwrap(), counters, "step {step}");
@@ -213,6 +215,9 @@ async fn a_thousand_writes_and_a_large_body_fit_in_one_transaction(h: Harness) {
     let large_body: Vec<u8> = (0..=255).cycle().take(300_000).collect();
     writes[0].body.clone_from(&large_body);
     let later_write = workflow_write(workflow_key(1, 999), 1, 2);
-    assert_eq!(h.commit(vec![counted(writes, "n", 1), counted(vec![later_write], "n", 1)]).await, [Done, Done]);
+    assert_eq!(
+        h.commit(vec![with_counter(writes, "n", 1), with_counter(vec![later_write], "n", 1)]).await,
+        [Done, Done]
+    );
     assert_eq!(h.bodies(&[workflow_key(1, 0), workflow_key(1, 999)]).await, [large_body, workflow_body(2)]);
 }

@@ -1,4 +1,4 @@
-//! Calls that overlap. A table lock holds one call at a chosen statement while others start.
+//! Concurrent calls. A table lock blocks one call at a chosen statement while others start.
 
 use belfry_core::ports::history::{HistoryEntry, HistoryStore, UpsertResult};
 use belfry_store_postgres::{PostgresHistory, PostgresOptions};
@@ -10,9 +10,9 @@ use tokio_postgres::{Client, NoTls};
 use crate::contract_search::find;
 use crate::fixture::{DAY, at, entry, entry_with, expire, load, marker, open, options, put, with_attachments};
 
-/// Holds an upsert at its last statement.
+/// A table lock that blocks an upsert at its last statement.
 const BLOCK_UPSERTS: &str = "belfry_accept_periods IN SHARE MODE";
-/// Holds an erasure after it has deleted the rows.
+/// A table lock that blocks an erasure after it has deleted the rows.
 const BLOCK_ERASURES: &str = "belfry_erasures IN SHARE MODE";
 
 struct TableLock {
@@ -48,7 +48,7 @@ async fn overlapping_calls() {
     an_erasure_waits_for_an_upsert_and_deletes_its_row(&empty_database()).await;
     an_upsert_waits_for_an_erasure_and_is_blocked(&empty_database()).await;
     upserts_leave_connections_for_reads(&empty_database()).await;
-    expiry_gives_way_to_a_long_read(&empty_database()).await;
+    expiry_does_not_wait_for_a_long_read(&empty_database()).await;
 }
 
 async fn nodes_migrate_and_write_together(url: &str) {
@@ -116,13 +116,13 @@ async fn upserts_leave_connections_for_reads(url: &str) {
     assert_eq!(find(&store, |_| ()).await, [4, 3, 2, 1]);
 }
 
-async fn expiry_gives_way_to_a_long_read(url: &str) {
+async fn expiry_does_not_wait_for_a_long_read(url: &str) {
     let store = open(url);
     put(&store, &[entry(1)]).await;
     let lock = TableLock::take(url, "belfry_records IN ACCESS SHARE MODE").await;
     expire(&store, 16 * DAY, false).await;
     assert_eq!(load(&store, 1).await, Some(HistoryEntry { content: None, ..entry(1) }));
-    // Nor does a new day wait for the read.
+    // Creating a new day's partition does not wait for the read either.
     put(&store, &[entry_with(2, |entry| entry.row.expires_at = at(30 * DAY))]).await;
     lock.release().await;
     expire(&store, 16 * DAY, false).await;

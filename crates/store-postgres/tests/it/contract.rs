@@ -26,7 +26,7 @@ async fn run_contract<S: HistoryStore>(empty_store: impl Fn() -> S) {
     a_reused_id_finds_the_latest_row(&empty_store()).await;
     duplicates_are_counted_if_the_request_matches(&empty_store()).await;
     restored_rows_need_no_attention_until_they_move_again(&empty_store()).await;
-    erasure_deletes_and_blocks(&empty_store()).await;
+    erasure_deletes_rows_and_blocks_later_upserts(&empty_store()).await;
     content_and_rows_expire_separately(&empty_store()).await;
     expired_rows_wait_for_the_archive(&empty_store()).await;
     search::every_filter_finds_its_record(&empty_store()).await;
@@ -67,25 +67,28 @@ fn duplicate_request(ms: i64) -> DuplicateRequest {
 }
 
 async fn entries_round_trip(store: &dyn HistoryStore) {
-    let mut full = with_attachments(entry(1), &["terms", "invoice"]);
-    let record = &mut full.row.record;
+    let mut full_entry = with_attachments(entry(1), &["terms", "invoice"]);
+    let record = &mut full_entry.row.record;
     record.notification.reference = Some("NUL \0, quote ', ü".into());
     record.deliveries.push(delivery(&record.notification, ChannelKind::Sms, "phone"));
-    full.duplicates = vec![duplicate_request(5)];
-    let bare = entry_with(2, |entry| {
+    full_entry.duplicates = vec![duplicate_request(5)];
+    let minimal_entry = entry_with(2, |entry| {
         (entry.row.expires_at, entry.row.position) = (UnixMs(i64::MAX), (1 << 63) - 1);
         (entry.content, entry.content_expires_at) = (None, UnixMs(i64::MAX));
     });
-    put(store, &[full.clone(), bare.clone()]).await;
+    put(store, &[full_entry.clone(), minimal_entry.clone()]).await;
     put(store, &[]).await;
 
     let ids = [id(2), id(3), id(1), id(2)];
-    let expected = [Some(bare.clone()), None, Some(full.clone()), Some(bare)];
+    let expected = [Some(minimal_entry.clone()), None, Some(full_entry.clone()), Some(minimal_entry)];
     assert_eq!(store.get_entries(&ids).await.unwrap(), expected);
     assert_eq!(store.get(&ids).await.unwrap(), expected.map(|entry| entry.map(|entry| entry.row)));
-    let deliveries = &full.row.record.deliveries;
+    let deliveries = &full_entry.row.record.deliveries;
     let delivery_ids = [deliveries[1].id, entry(3).row.record.deliveries[0].id, deliveries[0].id];
-    assert_eq!(store.get_by_delivery(&delivery_ids).await.unwrap(), [Some(full.row.clone()), None, Some(full.row)]);
+    assert_eq!(
+        store.get_by_delivery(&delivery_ids).await.unwrap(),
+        [Some(full_entry.row.clone()), None, Some(full_entry.row)]
+    );
 }
 
 async fn the_higher_revision_wins(store: &dyn HistoryStore) {
@@ -106,21 +109,21 @@ async fn the_higher_revision_wins(store: &dyn HistoryStore) {
 }
 
 async fn a_reused_id_finds_the_latest_row(store: &dyn HistoryStore) {
-    let later = entry_with(1, |entry| {
+    let later_entry = entry_with(1, |entry| {
         (entry.row.position, entry.row.revision, entry.row.record.notification.created_at) = (7, 1, at(DAY));
         entry.content.as_mut().unwrap().inputs = "later".into();
     });
-    put(store, std::slice::from_ref(&later)).await;
+    put(store, std::slice::from_ref(&later_entry)).await;
     put(store, &[entry(1)]).await;
     assert_eq!(search::find(store, |_| ()).await, [7, 1]);
-    assert_eq!(load(store, 1).await.as_ref(), Some(&later));
-    let by_delivery = store.get_by_delivery(&[later.row.record.deliveries[0].id]).await.unwrap();
-    assert_eq!(by_delivery[0].as_ref(), Some(&later.row));
+    assert_eq!(load(store, 1).await.as_ref(), Some(&later_entry));
+    let by_delivery = store.get_by_delivery(&[later_entry.row.record.deliveries[0].id]).await.unwrap();
+    assert_eq!(by_delivery[0].as_ref(), Some(&later_entry.row));
 
     store.erase(&[marker(&entry(1))]).await.unwrap();
-    put(store, std::slice::from_ref(&later)).await;
+    put(store, std::slice::from_ref(&later_entry)).await;
     assert_eq!(search::find(store, |_| ()).await, [7]);
-    assert_eq!(load(store, 1).await, Some(later));
+    assert_eq!(load(store, 1).await, Some(later_entry));
 }
 
 async fn duplicates_are_counted_if_the_request_matches(store: &dyn HistoryStore) {
@@ -176,9 +179,10 @@ async fn restored_rows_need_no_attention_until_they_move_again(store: &dyn Histo
     }
 }
 
-async fn erasure_deletes_and_blocks(store: &dyn HistoryStore) {
-    let (erased, kept) = (with_attachments(entry(1), &["shared", "own"]), with_attachments(entry(2), &["shared"]));
-    put(store, &[erased.clone(), kept.clone()]).await;
+async fn erasure_deletes_rows_and_blocks_later_upserts(store: &dyn HistoryStore) {
+    let (erased, other_entry) =
+        (with_attachments(entry(1), &["shared", "own"]), with_attachments(entry(2), &["shared"]));
+    put(store, &[erased.clone(), other_entry.clone()]).await;
     store.block(&[marker(&erased), marker(&erased)]).await.unwrap();
     assert_eq!(store.upsert(&[entry_with(1, |entry| entry.row.revision = 9)]).await.unwrap(), [UpsertResult::Erased]);
     assert_eq!(load(store, 1).await.as_ref(), Some(&erased));
@@ -188,7 +192,7 @@ async fn erasure_deletes_and_blocks(store: &dyn HistoryStore) {
     let newer_revision = entry_with(1, |entry| entry.row.revision = 9);
     let results = store.upsert(&[newer_revision, entry(4), entry(3)]).await.unwrap();
     assert_eq!(results, [UpsertResult::Erased, UpsertResult::Stored, UpsertResult::Erased]);
-    assert_eq!(store.get_entries(&[id(1), id(2), id(3)]).await.unwrap(), [None, Some(kept), None]);
+    assert_eq!(store.get_entries(&[id(1), id(2), id(3)]).await.unwrap(), [None, Some(other_entry), None]);
     assert_eq!(store.get_by_delivery(&[erased.row.record.deliveries[0].id]).await.unwrap(), [None]);
     assert_eq!(search::find(store, |_| ()).await, [4, 2]);
 
@@ -199,18 +203,20 @@ async fn erasure_deletes_and_blocks(store: &dyn HistoryStore) {
 }
 
 async fn content_and_rows_expire_separately(store: &dyn HistoryStore) {
-    let held = entry_with(2, |entry| (entry.row.expires_at, entry.content_expires_at) = (at(400 * DAY), at(400 * DAY)));
-    let (usual, held) = (with_attachments(entry(1), &["shared"]), with_attachments(held, &["shared"]));
-    put(store, &[usual.clone(), held.clone()]).await;
+    let long_lived =
+        entry_with(2, |entry| (entry.row.expires_at, entry.content_expires_at) = (at(400 * DAY), at(400 * DAY)));
+    let (short_lived, long_lived) =
+        (with_attachments(entry(1), &["shared"]), with_attachments(long_lived, &["shared"]));
+    put(store, &[short_lived.clone(), long_lived.clone()]).await;
 
     expire(store, 3 * DAY - 1, false).await;
-    assert_eq!(load(store, 1).await.as_ref(), Some(&usual));
+    assert_eq!(load(store, 1).await.as_ref(), Some(&short_lived));
     expire(store, 3 * DAY, false).await;
-    assert_eq!(load(store, 1).await, Some(HistoryEntry { content: None, ..usual }));
+    assert_eq!(load(store, 1).await, Some(HistoryEntry { content: None, ..short_lived }));
     expire(store, 15 * DAY - 1, false).await;
     assert!(load(store, 1).await.is_some());
     expire(store, 16 * DAY, false).await;
-    assert_eq!(store.get_entries(&[id(1), id(2)]).await.unwrap(), [None, Some(held)]);
+    assert_eq!(store.get_entries(&[id(1), id(2)]).await.unwrap(), [None, Some(long_lived)]);
 
     // A record may have expired before it is moved.
     put(store, &[entry(3)]).await;
@@ -235,7 +241,7 @@ async fn expired_rows_wait_for_the_archive(store: &dyn HistoryStore) {
     let other_revision = RowVersion { revision: 1, ..first[1].version() };
     store.delete(&[first[0].version(), other_revision, second[0].version()]).await.unwrap();
     assert_eq!(store.lease_expired(at(20 * DAY + HOUR), LEASE, 10).await.unwrap(), first[1..]);
-    // Deleting leaves no marker.
+    // Unlike erasing, deleting leaves no marker, so the record can be stored again.
     put(store, &[entry(first[0].position)]).await;
 }
 

@@ -14,14 +14,14 @@ const TRACE_ID: &str = "0af7651916cd43dd8448eb211c80319c";
 pub async fn find(store: &dyn HistoryStore, set_filters: impl FnOnce(&mut SearchQuery)) -> Vec<u64> {
     let mut query = SearchQuery::for_owner(owner("acme"));
     set_filters(&mut query);
-    let mut found = Vec::new();
+    let mut all_positions = Vec::new();
     loop {
         let page = store.search(&query, at(2 * DAY)).await.unwrap();
         assert!(page.rows.len() <= usize::from(query.limit));
-        found.extend(positions(&page.rows));
+        all_positions.extend(positions(&page.rows));
         query.after = page.next_cursor;
         if query.after.is_none() {
-            return found;
+            return all_positions;
         }
     }
 }
@@ -105,9 +105,9 @@ pub async fn the_latest_sms_is_found_for_each_owner(store: &dyn HistoryStore) {
         message(5, "acme", ChannelKind::Email, 15),
     ];
     put(store, &entries).await;
-    let mut found = positions(&store.latest_sms_to("phone", at(DAY)).await.unwrap());
-    found.sort_unstable();
-    assert_eq!(found, [2, 3]);
+    let mut sms_positions = positions(&store.latest_sms_to("phone", at(DAY)).await.unwrap());
+    sms_positions.sort_unstable();
+    assert_eq!(sms_positions, [2, 3]);
     assert!(store.latest_sms_to("another phone", at(DAY)).await.unwrap().is_empty());
 }
 
@@ -124,11 +124,12 @@ pub fn numbered_entry(number: u64) -> HistoryEntry {
     })
 }
 
-/// The store has more numbered entries than one call scans.
+/// Expects `store` to hold more numbered entries than one call scans.
 pub async fn pages_continue_without_gaps(store: &dyn HistoryStore) {
     for group in [None, Some("launch".to_owned())] {
-        let far_apart = find(store, |query| (query.group, query.class) = (group.clone(), Some("alert".into()))).await;
-        assert_eq!(far_apart, [2_100, 1]);
+        let alert_positions =
+            find(store, |query| (query.group, query.class) = (group.clone(), Some("alert".into()))).await;
+        assert_eq!(alert_positions, [2_100, 1]);
         let oldest = find(store, |query| (query.group, query.after, query.limit) = (group.clone(), Some(22), 7)).await;
         assert_eq!(oldest, Vec::from_iter((1..22).rev()));
     }

@@ -31,7 +31,7 @@ async fn the_store_survives_outages_and_keeps_what_it_confirmed() {
     server.restart();
     put(&store, &[entry(1)]).await;
 
-    // The pool's connection is now broken, and the next call does not notice.
+    // The restart breaks the pooled connection, but the next call must still succeed.
     server.restart();
     assert_eq!(load(&store, 1).await, Some(entry(1)));
     server.stop();

@@ -1,4 +1,4 @@
-//! What is in the tables.
+//! Tests that inspect or modify the tables directly.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{HistoryEntry, HistoryStore};
@@ -44,7 +44,7 @@ impl<'a> Database<'a> {
 async fn tables() {
     let server = PostgresServer::start();
     deleted_records_leave_nothing_behind(&Database::create(&server)).await;
-    a_held_record_keeps_only_its_own_day(&Database::create(&server)).await;
+    a_long_lived_record_keeps_only_its_own_partitions(&Database::create(&server)).await;
     a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
     a_search_by_time_starts_at_its_last_second(&Database::create(&server)).await;
     a_damaged_row_fails_only_its_own_lookup(&Database::create(&server)).await;
@@ -75,7 +75,7 @@ async fn deleted_records_leave_nothing_behind(database: &Database<'_>) {
     assert_eq!(database.sql("SELECT 1 FROM belfry_accept_seconds"), "");
 }
 
-async fn a_held_record_keeps_only_its_own_day(database: &Database<'_>) {
+async fn a_long_lived_record_keeps_only_its_own_partitions(database: &Database<'_>) {
     put(&database.store, &[entry(1), entry_with(2, |entry| entry.row.expires_at = at(400 * DAY))]).await;
     expire(&database.store, 16 * DAY, false).await;
     assert_eq!(database.partitions(), "belfry_record_keys_20400 belfry_records_20400");
@@ -93,14 +93,14 @@ async fn a_search_scans_a_bounded_number_of_records(database: &Database<'_>) {
     assert_eq!((positions(&page.rows), page.next_cursor), (vec![1], None));
 }
 
-/// Ten records a second, so that the period holds more of them than one call scans.
+/// Stores ten records per second, so that one five-minute period holds more of them than one call scans.
 async fn a_search_by_time_starts_at_its_last_second(database: &Database<'_>) {
-    let accepted_at_tenth = |number: u64| {
+    let timed_entry = |number: u64| {
         entry_with(number, |entry| {
             (entry.row.record.notification.created_at, entry.content) = (at(number as i64 * 100), None);
         })
     };
-    put(&database.store, &Vec::from_iter((1..=2_100).map(accepted_at_tenth))).await;
+    put(&database.store, &Vec::from_iter((1..=2_100).map(timed_entry))).await;
     let query = SearchQuery {
         accepted_from: Some(at(1_800)),
         accepted_until: Some(at(2_200)),

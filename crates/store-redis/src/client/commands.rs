@@ -150,7 +150,7 @@ fn quoted_commands(text: &str) -> impl Iterator<Item = &'static str> {
     })
 }
 
-/// Asks the server about every required command without running any, so that one that is rarely used is reported
+/// Checks that the server allows every required command, without running any, so that a rarely used command is reported
 /// before it is needed. Returns a description of each kind of refusal. `key` must be served by `node`.
 ///
 /// # Errors
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_name_their_subject_and_nothing_else() {
+    fn refusal_messages_name_only_what_was_refused() {
         let script = "local call = redis.call\nif call('HGET', key, 'p') then call('ZREM', key, 'x') end\ncall(name)\n\
                       call_chunked('ZADD', key, list)";
         for (text, subject) in [

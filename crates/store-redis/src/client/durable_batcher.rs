@@ -19,7 +19,7 @@ use super::node::{DurabilityMethod, LazyConnection, ServerContext};
 /// Maximum number of calls queued for a batch. Further callers wait to enqueue.
 const QUEUE_CAPACITY: usize = 1_024;
 const MAX_BATCH_SIZE: usize = 128;
-/// Added to the durability wait to give a batch's timeout.
+/// A batch's timeout is its durability wait plus this margin.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(200);
 /// Expiry of the marker key.
 const MARKER_TTL: Duration = Duration::from_secs(60);
@@ -223,7 +223,8 @@ fn check_durable(
 ) -> Result<(), RedisErrorKind> {
     match check_reply(marker_reply.unwrap_or(Value::Nil)) {
         Ok(_) => {}
-        // The marker's slot is migrating. Calls in other slots have already run and must not be redirected after it.
+        // The marker's slot is migrating. Do not pass the redirect on: the batch's calls in other slots have already
+        // run, and must not follow it.
         Err(RedisErrorKind::Moved { .. } | RedisErrorKind::Ask | RedisErrorKind::TryAgain) => {
             return Err(RedisErrorKind::NotDurable);
         }

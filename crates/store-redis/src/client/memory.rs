@@ -28,7 +28,7 @@ async fn of_node(node: &RedisNode, deadline: Instant) -> Option<ServerMemory> {
     Some(ServerMemory { used: read_size(node, "used_memory", deadline).await?, limit })
 }
 
-/// Redis reports a size that is unset or unknown as 0.
+/// Reads a size from `INFO memory`. Returns `None` for 0, which is how Redis reports an unset or unknown size.
 async fn read_size(node: &RedisNode, field: &str, deadline: Instant) -> Option<u64> {
     node.info_field("memory", field, deadline).await.ok()??.parse().ok().filter(|bytes| *bytes > 0)
 }

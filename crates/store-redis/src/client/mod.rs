@@ -94,8 +94,8 @@ impl ScriptCall<'_> {
     }
 }
 
-/// Uses the error code with which scripts report a rolled-back shard, because a different server may have lost data
-/// too.
+/// The error for a call whose shard is now on a different server process. It has the code with which scripts report a
+/// rolled-back shard, because the new server may have lost data too.
 const SERVER_CHANGED_ERROR: &str = "BELFRYPAST another server has the shard";
 
 /// Checks that the trusted CA certificates can be loaded, without connecting.

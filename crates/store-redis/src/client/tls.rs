@@ -116,7 +116,7 @@ fn describe_certificate_problem(problem: &CertificateError, names: &[ServerName<
             let names: Vec<_> = names.iter().map(ServerName::to_str).collect();
             format!("is not valid for the name {}: use one of its names in store.redis.url", names.join(" or "))
         }
-        // The signature is wrong if a trusted certificate merely has the same name as the issuer.
+        // `BadSignature` also means an unknown issuer: a trusted certificate merely has the issuer's name.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
             "has an unknown issuer: set store.redis.ca_file to the certificate of its CA".into()
         }

@@ -6,12 +6,12 @@ use belfry_core::ports::StoreError;
 use super::layout::TAG_ATTACHMENTS;
 use super::{Result, corrupt};
 
-/// Must never change. A new dictionary needs a new format tag.
+/// The compression dictionary. It must never change; a new dictionary needs a new format tag.
 const DICTIONARY: &[u8] = include_bytes!("../inputs-1.json");
-// Format tags. `TAG_ATTACHMENTS` is the third.
+// Format tags: the first byte of a stored value. The third tag, `TAG_ATTACHMENTS`, is defined in `layout`.
 const TAG_PLAIN: u8 = 0;
 const TAG_COMPRESSED: u8 = 1;
-/// No valid input decompresses to more (a request has at most 10 MiB of attachments).
+/// Maximum size of decompressed inputs. Valid inputs are smaller: a request has at most 10 MiB of attachments.
 const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
 
 /// Compresses text, or stores it plain if compression saves nothing.

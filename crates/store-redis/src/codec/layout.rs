@@ -16,7 +16,7 @@ pub const BROADCAST_REV_LEN: usize = 16;
 pub const INDEX_TERM_LEN: usize = index_entry::HASH.end();
 /// Multiplier that gives each of an owner's states a different index hash.
 pub const STATE_HASH_MULTIPLIER: u64 = 2_654_435_761;
-/// First byte of stored inputs that begin with a count and that many attachment digests.
+/// Format tag (first byte) of stored inputs that have attachments. A count and that many attachment digests follow it.
 pub const TAG_ATTACHMENTS: u8 = 2;
 /// The ordinal of every record that was restored from the history store.
 pub const RESTORED_ORDINAL: u64 = (1 << 40) - 1;
@@ -120,7 +120,7 @@ layouts! {
         /// The notification's sequence number within its shard. Selects the search index epoch.
         ORDINAL: 5,
         STATE: 1,
-        /// 1 while the record is held back from purging, as when a delivery has failed or is parked.
+        /// 1 while the record is exempt from purging, as when a delivery has failed or is parked.
         HELD: 1,
         ENDED_AT: 6,
         DELIVERY_COUNT: 1,

@@ -212,7 +212,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
             None => MessageIdVersion::V1,
             Some(2) => MessageIdVersion::V2,
             Some(3) => MessageIdVersion::V2LoginCode,
-            // A guess could give two attempts of one send different ids.
+            // Reject an unknown version: guessing could give two attempts of one send different Message-IDs.
             Some(_) => return Err(corrupt("a Message-ID version")),
         },
         digest_items: stored.digest_item_ids.unwrap_or_default().into_iter().map(decode_notification_id).collect(),

@@ -108,7 +108,7 @@ async fn calls_to_a_frozen_server_time_out_and_succeed_after_it_resumes() {
     for _ in 0..2 {
         let calls =
             futures::future::join(scripts.add("during", WaitFor::Executed), scripts.add("during", WaitFor::Durable));
-        // A pause of this process delays the calls' timers and this one alike, whereas a measured duration would grow.
+        // Use a timeout instead of measuring the duration: if this process stalls, all timers are delayed alike.
         let results = tokio::time::timeout(MAX_CALL_DURATION, calls).await.expect("the calls time out first");
         assert!(results.0.is_err() && results.1.is_err());
     }

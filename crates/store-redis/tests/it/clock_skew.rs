@@ -135,7 +135,7 @@ async fn a_node_whose_clock_disagrees_with_the_others_does_no_work_until_it_is_f
     assert_eq!(accurate_node.store.list_pauses().await.unwrap().len(), 1);
     assert!(accurate_node.store.claim(claim_request(2, 10)).await.unwrap().claims.is_empty());
     accurate_node.store.probe().await.unwrap();
-    // A slot that only the skewed clock has passed stays for the nodes whose clocks reach it.
+    // A schedule slot that is past only by the skewed clock stays pending for the accurate nodes.
     assert_eq!(
         accurate_node.store.take_due_schedules(accurate_node.clock.now(), now, 10).await.unwrap().next_due,
         daily.next_slot

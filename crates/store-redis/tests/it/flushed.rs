@@ -51,8 +51,8 @@ fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, StoreError>) -> Stri
     }
 }
 
-/// Otherwise the next node to start would generate a new secret, under which every duplicate looks like a new request.
-/// And callers whose API keys were lost would get 401 and give up, whereas 503 makes them retry.
+/// Without the installation record, the next node to start would generate a new secret, under which every duplicate
+/// looks like a new request. Lost API keys must give 503, which callers retry, and not 401, on which they give up.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_flush_the_installation_record_is_restored_and_lost_api_keys_are_reported() {
     let server = RedisServer::start_default();
@@ -124,7 +124,7 @@ async fn an_invalid_number_of_shards_is_refused() {
     new_store(&server).prepare().await.unwrap();
     for shards in ["0", "257", "-1", "many"] {
         let () = server.query(&["HSET", INSTALL_KEY, "shards", shards]);
-        // A store that is already connected may have noticed the value itself, and words the error differently.
+        // Use a new store: a connected one may have noticed the value already, and reports a different error.
         let error = new_store(&server).prepare().await.unwrap_err().to_string();
         assert!(error.contains("a number") || error.contains("the number of shards"), "{shards}: {error}");
     }

@@ -107,7 +107,7 @@ fn store_behind_proxy(server: &RedisServer) -> (Harness, Arc<RedisStore>, ReplyD
     (Harness::with_store(store.clone(), &clock), store, proxy)
 }
 
-/// Otherwise the claimed deliveries would wait for their leases to expire and then be sent as possible duplicates.
+/// If the claims were lost, their deliveries would wait for lease expiry and then be sent as possible duplicates.
 #[tokio::test(flavor = "multi_thread")]
 async fn claims_are_still_returned_when_their_reply_is_lost() {
     let server = RedisServer::start_default();
@@ -123,7 +123,7 @@ async fn claims_are_still_returned_when_their_reply_is_lost() {
     assert_eq!(harness.store.list_active_claims(10).await.unwrap().len(), 2);
 }
 
-/// Otherwise a caller's only request would be reported as a duplicate.
+/// The store's own retry must not make a caller's only request look like a duplicate.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_accept_whose_reply_is_lost_is_not_a_duplicate_of_itself() {
     let server = RedisServer::start_default();
@@ -144,7 +144,7 @@ async fn an_accept_whose_reply_is_lost_is_not_a_duplicate_of_itself() {
     assert!(!proxy.drop_next_reply.load(Ordering::SeqCst), "the proxy must have dropped the reply");
 }
 
-/// Otherwise the delivery would be neither queued nor sent until its lease expired.
+/// If the claim were lost, the delivery would be neither queued nor sent until its lease expired.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
     let server = RedisServer::start_default();
@@ -157,7 +157,7 @@ async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
     assert!(harness.renew(&claims[0]).await);
 }
 
-/// Otherwise one call would hold two reservations, one of which is never released.
+/// If the retry reserved again, one call would hold two reservations, one of which is never released.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
     let server = RedisServer::start_default();
@@ -192,7 +192,7 @@ async fn an_outbox_message_whose_reply_is_lost_is_stored_once() {
     proxy.drop_next_reply.store(true, Ordering::SeqCst);
     let second_seq = store.add(outbox_message("acme", "two"), 100).await.unwrap();
     assert!(!proxy.drop_next_reply.load(Ordering::SeqCst), "the proxy must have dropped the reply");
-    // Adding the same message again stores a second copy, as a provider that is called twice would receive.
+    // Adding the same message again stores a second copy, just as a real provider would receive two.
     let third_seq = store.add(outbox_message("acme", "two"), 100).await.unwrap();
     assert_eq!([second_seq, third_seq], [first_seq + 1, first_seq + 2]);
     let stored_seqs: Vec<u64> =

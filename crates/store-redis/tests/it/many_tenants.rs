@@ -135,7 +135,7 @@ async fn phone_numbers_that_older_nodes_stored_are_indexed_before_and_during_an_
     let server = RedisServer::start_default();
     let node = start_node(&server);
     let sms = |tenant: &str| as_sms(intent_for(&node, "k", tenant, 1), "ann");
-    // The second epoch starts between the two.
+    // These emails put the two SMS notifications in different epochs of the search index.
     let emails = (0..4_096).map(|n| intent_for(&node, &format!("k{n}"), "mail", 1));
     let initial_intents: Vec<_> = [sms("a")].into_iter().chain(emails).chain([sms("b")]).collect();
     accept_all(&node, &initial_intents).await;
@@ -143,7 +143,7 @@ async fn phone_numbers_that_older_nodes_stored_are_indexed_before_and_during_an_
     node.create(sms("c")).await;
     assert_eq!(senders_to_ann(&node).await, ["a", "b", "c"]);
 
-    // An older node changes neither key.
+    // Simulate an older node, which updates neither phone index key: save both keys and put them back afterwards.
     let _: usize = server.query(&["COPY", "belfry:{0}:phones", "phones"]);
     let _: usize = server.query(&["COPY", "belfry:{0}:phonegap", "phonegap"]);
     node.create(sms("d")).await;

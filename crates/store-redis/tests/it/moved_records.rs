@@ -70,8 +70,8 @@ async fn only_tombstones_and_counters_remain_after_a_restore_and_a_second_move()
     let server = RedisServer::start_default();
     let harness = new_harness(&server);
     store_finished(&harness, 40).await;
-    for whole in harness.move_all_finished().await {
-        assert!(harness.try_restore(restore_request(&whole)).await);
+    for whole_record in harness.move_all_finished().await {
+        assert!(harness.try_restore(restore_request(&whole_record)).await);
     }
     assert_eq!(move_and_compact(&harness).await, 40);
     let to_name = |key: &Vec<u8>| String::from_utf8_lossy(&key[ROOT.len()..]).into_owned();

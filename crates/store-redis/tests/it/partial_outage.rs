@@ -190,11 +190,12 @@ async fn suppression_lookups_succeed_for_every_address_whose_server_is_available
     let expected_availability: Vec<bool> =
         entries.iter().map(|entry| is_available(&entry.addressee(&acme()).key())).collect();
     cluster.servers[1].signal(Signal::STOP);
-    let found = harness.store.find_suppressions(entries.iter().map(|entry| entry.addressee(&acme())).collect()).await;
+    let lookup_results =
+        harness.store.find_suppressions(entries.iter().map(|entry| entry.addressee(&acme())).collect()).await;
     cluster.servers[1].signal(Signal::CONT);
-    for ((found, entry), available) in found.into_iter().zip(entries).zip(&expected_availability) {
-        match found {
-            Ok(found) => assert!(*available && found == [entry]),
+    for ((result, entry), available) in lookup_results.into_iter().zip(entries).zip(&expected_availability) {
+        match result {
+            Ok(suppressions) => assert!(*available && suppressions == [entry]),
             Err(error) => assert!(!available && matches!(error, StoreError::Unavailable(_)), "{error}"),
         }
     }

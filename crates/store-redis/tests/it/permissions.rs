@@ -86,7 +86,7 @@ async fn a_refused_command_is_named_by_the_check_and_by_the_script_that_needs_it
 }
 
 #[tokio::test]
-async fn the_store_works_without_info_and_says_what_is_weaker() {
+async fn the_store_works_without_info_and_reports_its_limitations() {
     let (server, clock) = (RedisServer::start_default(), ManualClock::new());
     let store = open_store(&create_documented_user(&server, &["-info"]), Durability::Ack, &clock).await;
     let notes = store.server_limitations().await;

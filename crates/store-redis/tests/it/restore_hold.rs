@@ -41,7 +41,7 @@ async fn hold_overrides_cached_due_work_and_release_wakes_the_node() {
     for key in ["a", "b", "c"] {
         second_node.create(intent(&second_node, key)).await;
     }
-    // After this claim the node knows that more is due than it took.
+    // This claim fills the second node's cache of due times.
     assert_eq!(claim_count(&second_node, 1).await, 3);
     for key in ["d", "e"] {
         first_node.create(intent(&first_node, key)).await;

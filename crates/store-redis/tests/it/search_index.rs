@@ -105,8 +105,8 @@ async fn a_small_page_does_not_take_a_round_trip_for_each_record() {
     let server = RedisServer::start_default();
     let harness = open_store(&server, 1);
     let mut intents: Vec<_> = (0..500).map(|n| intent(&harness, &format!("k{n}"))).collect();
-    for rare in &mut intents[200..202] {
-        rare.notification.class = "rare".into();
+    for rare_intent in &mut intents[200..202] {
+        rare_intent.notification.class = "rare".into();
     }
     for batch in intents.chunks(100) {
         harness.store.accept(batch.to_vec()).await.unwrap();

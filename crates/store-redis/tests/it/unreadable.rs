@@ -192,7 +192,7 @@ async fn callers_batched_after_an_unreadable_record_get_their_own_results() {
     assert_eq!(record.notification.id, notification_id("b"));
 }
 
-/// Otherwise one node with a fast clock would delete records that all the other nodes still need.
+/// One node with a fast clock must not delete records that all the other nodes still need.
 #[tokio::test]
 async fn a_purge_by_a_node_with_a_fast_clock_deletes_nothing() {
     let server = RedisServer::start_default();

@@ -30,7 +30,7 @@ fn last_change(delivery: &Delivery) -> UnixMs {
 }
 
 impl SqliteCore {
-    /// Notes that a delivery of the notification `seq` was written.
+    /// Queues the notification `seq` for moving, if a mover is running and the delivery just written has finished.
     pub(crate) fn track_change(&self, seq: i64, written: &Delivery) -> Result<()> {
         if self.has_mover && !is_in_progress(written.state.name()) {
             self.queue_for_move(seq, last_change(written))?;
@@ -69,13 +69,13 @@ impl SqliteCore {
         Ok((leased, has_more))
     }
 
-    fn select_queued(&self, sql: &str, by: i64, limit: usize) -> Result<Vec<i64>> {
+    fn select_queued(&self, sql: &str, cutoff_ms: i64, limit: usize) -> Result<Vec<i64>> {
         let mut statement = self.conn.prepare_cached(sql)?;
-        let seqs = statement.query_map([by, i64::try_from(limit).unwrap_or(i64::MAX)], |row| row.get(0))?;
+        let seqs = statement.query_map([cutoff_ms, i64::try_from(limit).unwrap_or(i64::MAX)], |row| row.get(0))?;
         Ok(seqs.collect::<rusqlite::Result<_>>()?)
     }
 
-    /// Queues the finished records among the next few. Returns whether there may be more to scan.
+    /// Scans the next `SCAN_CHUNK` records and queues the finished ones. Returns whether there may be more to scan.
     fn scan_untracked(&self) -> Result<bool> {
         if self.get_meta_int(SCAN_SESSION_KEY)? != Some(self.session) {
             self.put_meta_int(SCAN_SESSION_KEY, self.session)?;

@@ -149,7 +149,7 @@ async fn an_ended_reservation_counts_from_its_end(h: Harness) {
     h.clock.step(3_000);
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
     assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(63), None));
-    // A repeated or late end does not extend the reservation.
+    // Ending the reservation again, or late, does not extend it.
     h.clock.step(30_000);
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
     assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(63), None));

@@ -59,10 +59,11 @@ fn assert_stored_count(h: &Harness, expected: usize) {
 }
 
 async fn is_stored(h: &Harness, intent: &NewNotification, index: usize) -> bool {
-    let found = h.records().get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
-    assert_eq!(found.len(), 1);
-    assert!(found[0].as_ref().is_none_or(|found| **found == *intent.attachments[index].content));
-    found[0].is_some()
+    let contents =
+        h.records().get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
+    assert_eq!(contents.len(), 1);
+    assert!(contents[0].as_ref().is_none_or(|bytes| **bytes == *intent.attachments[index].content));
+    contents[0].is_some()
 }
 
 /// Claims every due delivery and settles it as delivered.

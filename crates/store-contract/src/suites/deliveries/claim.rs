@@ -75,7 +75,7 @@ async fn the_next_due_time_covers_only_the_requested_lanes(h: Harness) {
     // The remaining delivery in the main lane is not due yet.
     let batch = h.claim_batch(ClaimRequest { nonce: 4, ..both_lanes_request }).await;
     assert_eq!((batch.claims.len(), batch.next_due), (2, Some(UnixMs(START.0 + 900))));
-    // The remaining delivery is already due, so there is no time to wait for.
+    // The delivery left unclaimed is already due, so no next due time is reported.
     h.create(intent(&h, "now")).await;
     h.create(intent(&h, "now too")).await;
     let batch = h.claim_batch(claim_request(5, 1)).await;
@@ -87,7 +87,7 @@ async fn a_claimed_delivery_cannot_be_claimed_again(h: Harness) {
     assert_eq!(h.claim_batch(claim_request(1, 2)).await.claims.len(), 2);
     assert_eq!(h.claim_batch(claim_request(2, 2)).await.claims.len(), 1);
     assert!(h.claim_batch(claim_request(3, 2)).await.claims.is_empty());
-    // Not even after the lease has expired: only the sweeper ends a claim.
+    // The deliveries cannot be claimed even after their leases expire: only the sweeper ends a claim.
     h.clock.step(10 * LEASE_MS);
     assert!(h.claim_batch(claim_request(4, 2)).await.claims.is_empty());
 }
@@ -214,9 +214,9 @@ async fn suspected_poison_deliveries_are_claimed_only_one_at_a_time(h: Harness) 
     let second_solo_claims = h.claim_batch(solo_request(4)).await.claims;
     assert_eq!((first_solo_claims.len(), second_solo_claims.len()), (1, 1));
     assert!(h.claim_batch(solo_request(5)).await.claims.is_empty());
-    let held = h.records().list_active_claims(10).await.unwrap();
-    for held in held {
-        assert_eq!(held.ran_alone, held.id != claims[2].delivery.id);
+    let active_claims = h.records().list_active_claims(10).await.unwrap();
+    for active_claim in active_claims {
+        assert_eq!(active_claim.ran_alone, active_claim.id != claims[2].delivery.id);
     }
     // Once it is no longer a poison suspect, the delivery is claimed in normal batches again.
     let no_longer_suspect = Delivery { expired_leases: 0, ..requeued(&h, &first_solo_claims[0].delivery) };

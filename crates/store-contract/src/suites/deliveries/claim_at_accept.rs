@@ -107,7 +107,7 @@ async fn deliveries_that_do_not_qualify_are_queued(h: Harness) {
         Some(EscalationStage { number: 2, delay: Duration::ZERO, skip_if: SkipCondition::Seen, started_at: None });
     let (scheduled, collapsed) = (due_in(intent(&h, "later"), 1_000), in_collapse_group(intent(&h, "c"), "group", 1));
     for (index, intent) in [scheduled, solo, collapsed, digest_item, later_stage].into_iter().enumerate() {
-        // In a lane of its own, so that it is not queued merely behind the previous one.
+        // Give each intent its own lane, so that it is not queued merely because the previous one is.
         let intent = in_lane(intent, &Lane::new(format!("provider-{index}"), Priority::Normal));
         let delivery = intent.deliveries[0].clone();
         assert!(h.accept_and_claim(7, intent).await.is_empty());

@@ -12,7 +12,7 @@ on_every_store_of_one_shard!(
     endpoints_of_one_tenant_take_turns,
     tenants_take_turns_from_claim_to_claim,
     within_a_tenant_the_earliest_due_goes_first,
-    a_tenant_with_nothing_due_costs_nobody_a_turn,
+    a_tenant_with_nothing_due_is_skipped,
     among_a_thousand_waiting_tenants_the_due_ones_are_found,
 );
 
@@ -21,7 +21,7 @@ with_every_record_moved!(
     endpoints_of_one_tenant_take_turns,
     tenants_take_turns_from_claim_to_claim,
     within_a_tenant_the_earliest_due_goes_first,
-    a_tenant_with_nothing_due_costs_nobody_a_turn,
+    a_tenant_with_nothing_due_is_skipped,
     among_a_thousand_waiting_tenants_the_due_ones_are_found,
 );
 
@@ -85,7 +85,7 @@ async fn within_a_tenant_the_earliest_due_goes_first(h: Harness) {
     assert_eq!(claimed_ids, expected.into_iter().map(|(_, id)| id).collect::<Vec<_>>());
 }
 
-async fn a_tenant_with_nothing_due_costs_nobody_a_turn(h: Harness) {
+async fn a_tenant_with_nothing_due_is_skipped(h: Harness) {
     h.create(due_in(intent_for(&h, "k", "asleep", 5), 1_000)).await;
     h.create(intent_for(&h, "k", "awake", 5)).await;
     assert_eq!(count_by_tenant(&h.claim_batch(claim_request(1, 4)).await.claims), BTreeMap::from([("awake", 4)]));

@@ -18,10 +18,10 @@ on_every_store!(
     records_that_finished_before_history_was_turned_on_move,
     records_that_finish_while_history_is_on_move,
     a_backlog_larger_than_a_batch_moves_completely,
-    a_record_waits_for_its_last_delivery_and_its_last_change,
-    a_taken_record_is_offered_again_when_its_lease_ends,
+    a_record_moves_only_once_finished_and_unchanged_for_the_delay,
+    a_leased_record_is_offered_again_when_its_lease_ends,
     a_record_is_exported_whole_and_leaves_only_its_tombstone,
-    a_record_that_changed_after_it_was_taken_stays,
+    a_record_that_changed_after_it_was_leased_is_not_moved,
 );
 
 /// Stores one record for each way of being finished, and one that is not. Returns how many are finished.
@@ -53,10 +53,10 @@ async fn assert_every_finished_record_moves(h: &Harness) {
     h.clock.step(MOVE_AFTER_MS - 1);
     assert_eq!(h.take_all_movable(MOVE_AFTER_MS).await, []);
     h.clock.step(1);
-    let taken = h.take_all_movable(MOVE_AFTER_MS).await;
-    assert_eq!(taken.len(), finished_count);
-    for whole in &taken {
-        assert!(h.try_replace_with_moved(whole).await);
+    let leased_records = h.take_all_movable(MOVE_AFTER_MS).await;
+    assert_eq!(leased_records.len(), finished_count);
+    for whole_record in &leased_records {
+        assert!(h.try_replace_with_moved(whole_record).await);
     }
     assert_eq!(h.store.count_records().await.unwrap(), 1);
     assert_eq!(h.store.search(query_all(acme())).await.unwrap().records, [h.load_record("scheduled").await.unwrap()]);
@@ -86,7 +86,7 @@ async fn a_backlog_larger_than_a_batch_moves_completely(h: Harness) {
     assert_eq!(h.store.count_records().await.unwrap(), 0);
 }
 
-async fn a_record_waits_for_its_last_delivery_and_its_last_change(h: Harness) {
+async fn a_record_moves_only_once_finished_and_unchanged_for_the_delay(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 2)).await;
     let claims = h.claim_batch(claim_request(1, 2)).await.claims;
     h.settle(&claims[0], &ended(&h, &claims[0].delivery, State::Delivered)).await;
@@ -102,7 +102,7 @@ async fn a_record_waits_for_its_last_delivery_and_its_last_change(h: Harness) {
     assert_eq!(h.take_all_movable(MOVE_AFTER_MS).await.len(), 1);
 }
 
-async fn a_taken_record_is_offered_again_when_its_lease_ends(h: Harness) {
+async fn a_leased_record_is_offered_again_when_its_lease_ends(h: Harness) {
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
     for (step_ms, expected_count) in [(0, 1), (MOVE_LEASE_MS - 1, 0), (1, 1), (0, 0)] {
@@ -113,24 +113,24 @@ async fn a_taken_record_is_offered_again_when_its_lease_ends(h: Harness) {
 
 async fn a_record_is_exported_whole_and_leaves_only_its_tombstone(h: Harness) {
     let attachments = [b"one", b"two"].map(|content| AttachmentBlob::new(&acme(), content.to_vec())).to_vec();
-    let new = NewNotification { attachments: attachments.clone(), ..as_sms(intent(&h, "k"), "phone") };
-    h.create(new.clone()).await;
-    h.accept(new.clone()).await;
+    let new_intent = NewNotification { attachments: attachments.clone(), ..as_sms(intent(&h, "k"), "phone") };
+    h.create(new_intent.clone()).await;
+    h.accept(new_intent.clone()).await;
     h.claim_and_finish(1, State::Delivered).await;
     let (id, record) = (notification_id("k"), h.load_record("k").await.unwrap());
     let duplicates = h.store.list_duplicates(id).await.unwrap();
     let page = h.store.search_with_positions(query_all(acme())).await.unwrap();
 
-    let whole = h.take_all_movable(0).await.remove(0);
-    assert_eq!(page.records, [(whole.position, record.clone())]);
-    assert_eq!((&whole.record, &whole.duplicates, duplicates.len()), (&record, &duplicates, 1));
-    assert_eq!(whole.content, Some(RecordContent { inputs: new.inputs.clone(), attachments }));
+    let whole_record = h.take_all_movable(0).await.remove(0);
+    assert_eq!(page.records, [(whole_record.position, record.clone())]);
+    assert_eq!((&whole_record.record, &whole_record.duplicates, duplicates.len()), (&record, &duplicates, 1));
+    assert_eq!(whole_record.content, Some(RecordContent { inputs: new_intent.inputs.clone(), attachments }));
     assert_eq!(state_of(&h, "k").await, LiveState::Record(Box::new(record)));
     // The second call is a retry after a lost reply.
-    assert!(h.try_replace_with_moved(&whole).await && h.try_replace_with_moved(&whole).await);
+    assert!(h.try_replace_with_moved(&whole_record).await && h.try_replace_with_moved(&whole_record).await);
 
-    let moved = tombstone_of(&whole);
-    assert!(matches!(h.accept(new).await, AcceptResult::Tombstoned(tombstone) if tombstone == moved.tombstone));
+    let moved = tombstone_of(&whole_record);
+    assert!(matches!(h.accept(new_intent).await, AcceptResult::Tombstoned(tombstone) if tombstone == moved.tombstone));
     assert_eq!(state_of(&h, "k").await, LiveState::Moved(moved));
     assert_eq!((h.load_record("k").await, h.store.get_inputs(id).await.unwrap()), (None, None));
     assert_eq!(h.store.list_duplicates(id).await.unwrap(), []);
@@ -138,7 +138,7 @@ async fn a_record_is_exported_whole_and_leaves_only_its_tombstone(h: Harness) {
     assert!(h.stored_attachment_sizes().is_none_or(|sizes| sizes.is_empty()));
 }
 
-async fn a_record_that_changed_after_it_was_taken_stays(h: Harness) {
+async fn a_record_that_changed_after_it_was_leased_is_not_moved(h: Harness) {
     h.create(intent(&h, "k")).await;
     let failed = h.claim_and_finish(1, State::Failed).await;
     let before_duplicate = h.take_all_movable(0).await.remove(0);

@@ -15,7 +15,7 @@ on_every_store!(
     a_moved_tombstone_lasts_until_its_record_expires,
     an_erased_record_cannot_be_restored_or_rebuilt,
     erasing_changes_only_moved_tombstones,
-    only_unused_ids_are_tombstoned_and_then_accept_nothing,
+    only_unused_ids_are_tombstoned_and_the_tombstone_blocks_accepts,
     rebuilding_never_lowers_a_revision_or_replaces_a_record,
     rebuilding_replaces_an_expired_tombstone,
     records_accepted_after_a_rebuild_get_higher_positions,
@@ -38,47 +38,49 @@ async fn rebuild(h: &Harness, tombstone: &Tombstone, moved_revision: Option<u64>
 }
 
 async fn a_moved_tombstone_lasts_until_its_record_expires(h: Harness) {
-    let whole = moved_record(&h, "k").await;
+    let whole_record = moved_record(&h, "k").await;
     h.clock.step(MOVED_LIFETIME_MS - 1);
     assert_eq!(purge(&h).await.tombstones, 0);
-    assert_eq!(state_of(&h, "k").await, LiveState::Moved(tombstone_of(&whole)));
+    assert_eq!(state_of(&h, "k").await, LiveState::Moved(tombstone_of(&whole_record)));
     h.clock.step(1);
     assert_eq!(purge(&h).await.tombstones, 1);
     assert_eq!(state_of(&h, "k").await, LiveState::Absent);
-    assert!(!h.try_restore(restore_request(&whole)).await);
+    assert!(!h.try_restore(restore_request(&whole_record)).await);
     // No trace of the move is left, so a later tombstone with this id is an ordinary one.
-    let ordinary = tombstone_for(&h, "k", DEDUP_WINDOW_MS);
-    assert!(rebuild(&h, &ordinary, None, 0).await);
-    assert_eq!(state_of(&h, "k").await, LiveState::Deleted(ordinary));
+    let ordinary_tombstone = tombstone_for(&h, "k", DEDUP_WINDOW_MS);
+    assert!(rebuild(&h, &ordinary_tombstone, None, 0).await);
+    assert_eq!(state_of(&h, "k").await, LiveState::Deleted(ordinary_tombstone));
 }
 
 async fn an_erased_record_cannot_be_restored_or_rebuilt(h: Harness) {
-    let whole = moved_record(&h, "k").await;
+    let whole_record = moved_record(&h, "k").await;
     let erased = tombstone_for(&h, "k", DEDUP_WINDOW_MS);
     for _ in 0..2 {
         assert_eq!(h.store.erase_moved(vec![erased.clone()]).await.unwrap(), [true]);
     }
-    assert!(!h.try_restore(restore_request(&whole)).await);
-    assert!(!h.try_replace_with_moved(&whole).await);
-    assert!(rebuild(&h, &tombstone_of(&whole).tombstone, Some(99), whole.position).await);
+    assert!(!h.try_restore(restore_request(&whole_record)).await);
+    assert!(!h.try_replace_with_moved(&whole_record).await);
+    assert!(rebuild(&h, &tombstone_of(&whole_record).tombstone, Some(99), whole_record.position).await);
     assert_eq!(state_of(&h, "k").await, LiveState::Deleted(erased));
 }
 
-async fn only_unused_ids_are_tombstoned_and_then_accept_nothing(h: Harness) {
-    let whole = moved_record(&h, "moved").await;
+async fn only_unused_ids_are_tombstoned_and_the_tombstone_blocks_accepts(h: Harness) {
+    let whole_record = moved_record(&h, "moved").await;
     h.create(intent(&h, "live")).await;
-    let unused = tombstone_for(&h, "unused", DEDUP_WINDOW_MS);
-    let others = [("moved", DEDUP_WINDOW_MS), ("live", DEDUP_WINDOW_MS), ("expired", -DEDUP_WINDOW_MS)];
-    let mut batch = vec![unused.clone()];
-    batch.extend(others.map(|(key, lifetime_ms)| tombstone_for(&h, key, lifetime_ms)));
+    let new_tombstone = tombstone_for(&h, "unused", DEDUP_WINDOW_MS);
+    let skipped_cases = [("moved", DEDUP_WINDOW_MS), ("live", DEDUP_WINDOW_MS), ("expired", -DEDUP_WINDOW_MS)];
+    let mut batch = vec![new_tombstone.clone()];
+    batch.extend(skipped_cases.map(|(key, lifetime_ms)| tombstone_for(&h, key, lifetime_ms)));
     // The second call simulates a retry after a lost reply.
     for _ in 0..2 {
         h.store.tombstone_unused_ids(batch.clone()).await.unwrap();
     }
-    assert_eq!(state_of(&h, "moved").await, LiveState::Moved(tombstone_of(&whole)));
+    assert_eq!(state_of(&h, "moved").await, LiveState::Moved(tombstone_of(&whole_record)));
     assert!(matches!(state_of(&h, "live").await, LiveState::Record(_)));
     assert_eq!(state_of(&h, "expired").await, LiveState::Absent);
-    assert!(matches!(h.accept(intent(&h, "unused")).await, AcceptResult::Tombstoned(stored) if stored == unused));
+    assert!(
+        matches!(h.accept(intent(&h, "unused")).await, AcceptResult::Tombstoned(stored) if stored == new_tombstone)
+    );
 }
 
 async fn erasing_changes_only_moved_tombstones(h: Harness) {

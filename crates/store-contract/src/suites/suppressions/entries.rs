@@ -23,7 +23,7 @@ on_every_store!(
     an_owner_can_lift_only_its_own_suppressions,
     the_number_of_entries_per_address_is_limited,
     expired_entries_free_capacity,
-    the_longer_entry_wins_in_any_order_if_asked_for,
+    keep_longer_retains_the_later_end_time_in_any_write_order,
     capacity_is_reserved_for_entries_without_a_category,
 );
 
@@ -132,12 +132,12 @@ async fn one_lookup_covers_many_addresses_of_many_owners(h: Harness) {
     }
     // Results are in request order, including an address requested twice.
     addressees.push(addressees[0].clone());
-    let found = h.store.find_suppressions(addressees).await;
-    assert_eq!(found.len(), 301);
-    for (index, found) in found.iter().enumerate() {
+    let results = h.store.find_suppressions(addressees).await;
+    assert_eq!(results.len(), 301);
+    for (index, result) in results.iter().enumerate() {
         let name = format!("ann {}", index % 300);
         let expected = if index % 3 == 0 { vec![manual_suppression(&name, START)] } else { vec![] };
-        assert_eq!(*found, Ok(expected), "{index}");
+        assert_eq!(*result, Ok(expected), "{index}");
     }
 }
 
@@ -174,7 +174,7 @@ async fn the_number_of_entries_per_address_is_limited(h: Harness) {
     assert_eq!(list_all_suppressions(&h, &acme(), 500).await.len(), MAX_ENTRIES_PER_ADDRESS + 1);
 }
 
-/// Otherwise 32 unsubscribes from last year's campaigns would leave no capacity for this year's.
+/// If expired entries counted, 32 unsubscribes from last year's campaigns would leave no capacity for this year's.
 async fn expired_entries_free_capacity(h: Harness) {
     let in_category = |index: usize| SuppressionEntry {
         category: Some(index.to_string()),
@@ -236,7 +236,7 @@ async fn concurrent_lookups_each_get_their_own_results(h: Harness) {
     futures::future::join_all((0..30).map(lookup)).await;
 }
 
-async fn the_longer_entry_wins_in_any_order_if_asked_for(h: Harness) {
+async fn keep_longer_retains_the_later_end_time_in_any_write_order(h: Harness) {
     let (early, late) = (Some(after_start(10)), Some(after_start(20)));
     let cases = [([None, early], None), ([early, None], None), ([late, early], late), ([early, late], late)];
     for (index, (end_times, latest_end)) in cases.into_iter().enumerate() {
