@@ -22,7 +22,8 @@ use crate::http_client::build_http_client;
 const CHAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long keys without an expiry time are cached. A changed profile takes effect after this time.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(20 * 60);
-/// Keeps a source that returns expired keys, or a wrong local clock, from causing a fetch for every request.
+/// Minimum time for which keys are cached. Without it, a source that returns expired keys, or a wrong local clock,
+/// would cause a fetch for every request.
 const MIN_LIFETIME: Duration = Duration::from_secs(10);
 const MAX_ERROR_CHARS: usize = 400;
 
@@ -62,7 +63,8 @@ pub(crate) struct KeyLoader {
 }
 
 impl KeyLoader {
-    /// Builds a new chain every time, because a chain reads the profile files only once.
+    /// Loads credentials from the standard chain. Builds a new chain every time, because a chain reads the profile
+    /// files only once.
     async fn load_from_chain(&self, profile: Option<&str>) -> Result<Credentials, CredentialsError> {
         let http_client = build_http_client().map_err(|error| unavailable(&*error))?;
         let region = Region::new(self.region.clone());

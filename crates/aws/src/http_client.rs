@@ -64,15 +64,15 @@ impl ReqwestConnector {
             }
             bytes.extend_from_slice(&chunk);
         }
-        let mut converted = http::Response::new(SdkBody::from(bytes));
-        *converted.status_mut() = response.status();
-        *converted.headers_mut() = std::mem::take(response.headers_mut());
-        HttpResponse::try_from(converted).map_err(|error| ConnectorError::other(error.into(), None))
+        let mut sdk_response = http::Response::new(SdkBody::from(bytes));
+        *sdk_response.status_mut() = response.status();
+        *sdk_response.headers_mut() = std::mem::take(response.headers_mut());
+        HttpResponse::try_from(sdk_response).map_err(|error| ConnectorError::other(error.into(), None))
     }
 }
 
 fn to_connector_error(error: reqwest::Error) -> ConnectorError {
-    // The path of a container's credential URL is a secret.
+    // Remove the URL from the error, because the path of a container's credential URL is a secret.
     let error = error.without_url();
     if error.is_timeout() { ConnectorError::timeout(error.into()) } else { ConnectorError::io(error.into()) }
 }

@@ -75,7 +75,8 @@ pub struct Field {
 #[derive(Debug)]
 pub struct Schema {
     pub fields: &'static [Field],
-    /// The field that a bare list of addresses fills, if such a list is allowed.
+    /// The field that a bare list of addresses fills, if such a list is allowed. A bare list is a file with one address
+    /// on each line and no header.
     pub bare_list_field: Option<&'static str>,
     /// Whether columns that are not fields are used as data.
     pub keeps_other_columns: bool,
@@ -107,7 +108,7 @@ pub struct Header {
 }
 
 impl Column {
-    /// Whether the column has its field's own name, in any case.
+    /// Whether the column has its field's own name, ignoring case.
     #[must_use]
     pub fn has_exact_field_name(&self) -> bool {
         self.field.is_some_and(|field| field.eq_ignore_ascii_case(&self.name))

@@ -63,8 +63,9 @@ pub struct Row {
     pub line: u64,
     /// Whether two stray quotes seem to have joined the following rows into one of this row's cells.
     pub has_joined_rows: bool,
-    /// The text of all cells, and the offset at which each ends.
+    /// The text of all cells, concatenated.
     pub(crate) text: String,
+    /// The offset in `text` at which each cell ends.
     pub(crate) cell_ends: Vec<usize>,
 }
 

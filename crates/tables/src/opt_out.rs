@@ -44,24 +44,26 @@ impl Notation {
         let key = column_name::comparison_key(name);
         if STATUS_NAMES.contains(&key.as_str()) {
             Some(Self::Status)
-        } else if key == "cleantime" || has_name(&key, OPT_OUT_STEMS, |ending| TIME_ENDINGS.contains(&ending)) {
+        } else if key == "cleantime"
+            || matches_name_pattern(&key, OPT_OUT_STEMS, |ending| TIME_ENDINGS.contains(&ending))
+        {
             Some(Self::Time)
-        } else if has_name(&key, OPT_OUT_STEMS, is_scope) {
+        } else if matches_name_pattern(&key, OPT_OUT_STEMS, is_scope_ending) {
             Some(Self::Flag)
         } else {
-            has_name(&key, CONSENT_STEMS, is_scope).then_some(Self::Consent)
+            matches_name_pattern(&key, CONSENT_STEMS, is_scope_ending).then_some(Self::Consent)
         }
     }
 }
 
-fn has_name(key: &str, stems: &[&str], is_ending: impl Fn(&str) -> bool) -> bool {
+fn matches_name_pattern(key: &str, stems: &[&str], is_ending: impl Fn(&str) -> bool) -> bool {
     let mut unprefixed_keys = PREFIXES.iter().filter_map(|prefix| key.strip_prefix(*prefix));
     unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_ending)))
 }
 
 /// Whether the end of a column name is empty or only says what was opted out of, such as `email`. False for the `link`
 /// in `Unsubscribe link`.
-fn is_scope(ending: &str) -> bool {
+fn is_scope_ending(ending: &str) -> bool {
     matches!(ending, "" | "all" | "email" | "sms") || ending.starts_with("from") || ending.starts_with("of")
 }
 
@@ -83,7 +85,7 @@ impl OptOutColumn {
             .collect()
     }
 
-    /// Whether the row's contact has opted out, or `None` if its cell does not tell.
+    /// Whether the row's contact has opted out, or `None` if its cell is inconclusive.
     #[must_use]
     pub fn has_opted_out(self, row: &Row) -> Option<bool> {
         let cell = row.cell(self.index);

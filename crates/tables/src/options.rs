@@ -27,8 +27,9 @@ pub struct Options {
 /// Assigns one column to a field, renames it or ignores it, overriding the automatic matching.
 #[derive(Clone, Debug)]
 pub(crate) struct ColumnMapping {
-    /// The column's name as given. The next field is its normalised form, for comparison.
+    /// The column's name as the caller wrote it.
     pub column: String,
+    /// The normalised form of `column`, for comparison.
     pub normalized_name: String,
     /// A field, a new name, or `ignore`.
     pub target: String,

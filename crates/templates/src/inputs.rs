@@ -18,7 +18,8 @@ use crate::stored_attachments::InputAttachment;
 /// The address slot (position among a notification's addresses on one channel) of a delivery to the recipient's inbox.
 pub const INBOX_SLOT: &str = "recipient";
 
-/// Stored as one JSON string alongside the record, and purged before it.
+/// Everything that a notification's messages are rendered from. Stored as one JSON string alongside the notification's
+/// record, and purged earlier than the record.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct RenderInputs {
     pub to: Destinations,

@@ -130,7 +130,7 @@ fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(),
                 write!(out, "{}", HtmlEscaped(text))?;
             }
         }
-        // The result of an `if` expression without `else`.
+        // An `if` expression without `else` yields an undefined value, which prints nothing.
         ValueKind::Undefined => {}
         _ if value.downcast_object_ref::<ExactNumber>().is_some() => write!(out, "{value}")?,
         _ => return Err(data_free_error("a list or an object cannot be printed; use a loop, `join` or `tojson`")),

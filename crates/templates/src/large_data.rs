@@ -57,7 +57,7 @@ impl LargeData {
     }
 
     fn push_child(&mut self, child: RawJson<'_>, keep: fn(RawJson<'_>) -> bool) {
-        // No request or event comes near 4 GiB.
+        // The offset fits in a `u32`, because no request or event comes near 4 GiB.
         let start = (child.as_str().as_ptr().addr() - self.text.as_ptr().addr()) as u32;
         self.children.push(start..start + child.as_str().len() as u32);
         if child.as_str().len() <= MAX_SMALL_CHILD_BYTES {
@@ -80,7 +80,7 @@ impl LargeData {
 /// Whether any number in `json` needs exact representation; see [`from_json`].
 pub fn has_exact_number(json: RawJson<'_>) -> bool {
     match json.kind() {
-        // Of the integers that fit, only `-0` prints differently.
+        // Of the integers that fit in an `i64`, only `-0` would not print as written.
         JsonKind::Number if json.as_str().parse::<i64>().is_ok() => json.as_str() == "-0",
         JsonKind::Number => from_json(&Json::from(json), NumberMode::Float).1,
         JsonKind::List => json.items().any(has_exact_number),
@@ -123,8 +123,8 @@ impl Object for LargeDataView {
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let Some(names) = &self.data.names else { return self.child(key.as_usize()?) };
-        let wanted_name = key.as_str()?;
-        self.child(names.binary_search_by(|name| name.as_str().unwrap_or_default().cmp(wanted_name)).ok()?)
+        let requested_name = key.as_str()?;
+        self.child(names.binary_search_by(|name| name.as_str().unwrap_or_default().cmp(requested_name)).ok()?)
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {

@@ -15,7 +15,7 @@ pub fn fallback_chain(requested: &str, fallback: &LocaleFallbacks) -> Vec<String
 }
 
 fn extend_chain(locale: &str, fallback: &LocaleFallbacks, chain: &mut Vec<String>) {
-    if locale.is_empty() || chain.iter().any(|known| known == locale) {
+    if locale.is_empty() || chain.iter().any(|listed_locale| listed_locale == locale) {
         return;
     }
     chain.push(locale.to_owned());

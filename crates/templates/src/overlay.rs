@@ -95,7 +95,8 @@ fn compile_built_in(
         },
         Err(errors) => {
             let reason = errors.first().map(ToString::to_string).unwrap_or_default();
-            // Shared files in a folder without templates can only be meant for the built-in ones.
+            // Warn about the errors only if the folder has no templates, because its shared files can then only be
+            // meant for the built-in templates.
             (reason, if folder.templates.is_empty() { errors } else { Vec::new() })
         }
     };

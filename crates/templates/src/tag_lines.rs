@@ -37,7 +37,8 @@ fn trim_tag_lines(text: &str) -> String {
     trimmed + &text[copied_until..]
 }
 
-/// Whether the tag itself prints nothing. After one that does, the line break separates its output from the next line.
+/// Whether the tag itself prints nothing. After a tag that prints something, the line break separates its output from
+/// the next line.
 fn prints_nothing(text: &str, tag: &TemplateTag) -> bool {
     match &tag.kind {
         TemplateTagKind::Value => false,

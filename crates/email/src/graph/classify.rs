@@ -6,7 +6,8 @@ use http::StatusCode;
 
 use crate::http_api::{Classification, Verdict};
 
-/// Whether Graph accepted the token but may not show the user, as for an application that has only `Mail.Send`.
+/// Whether Graph accepted the token but does not allow reading the user's directory entry, as for an application that
+/// has only `Mail.Send`.
 pub(super) fn lacks_directory_permission(response: &HttpsResponse) -> bool {
     let body = response.json();
     match body["error"]["code"].as_str() {
@@ -24,7 +25,7 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
     let body = response.json();
     let [code, message] = ["code", "message"].map(|name| body["error"][name].as_str().unwrap_or_default());
     if response.status == StatusCode::UNAUTHORIZED {
-        // The message may quote the token.
+        // Report only the code, because the error message may quote the token.
         return Classification::new(Verdict::Account(ReasonCode::CredentialRefused), code);
     }
     let verdict = if response.status.is_client_error() { refusal_verdict(code) } else { Verdict::ByStatus };
@@ -60,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn responses_are_classified_by_what_they_are_about() {
+    fn responses_are_classified_by_cause() {
         for (status, code, expected) in [
             (202_u16, "", Verdict::Accepted(None)),
             (200, "", Verdict::ByStatus),

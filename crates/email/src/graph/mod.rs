@@ -20,7 +20,7 @@ use http::{Request, Uri};
 use crate::http_api::{ApiEmail, Classification, EmailApi, limits, request};
 use crate::receipts::config::ReceiptsKind;
 
-/// Graph limits a request to 4 MB, and the request is the base64 of the whole email.
+/// Maximum size of an email. Graph limits a request to 4 MB, and the request is the base64 of the whole email.
 const MAX_EMAIL_MIB: usize = 3;
 
 pub struct GraphApi {

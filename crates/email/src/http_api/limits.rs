@@ -27,7 +27,8 @@ pub fn alternative_body(mail: &EmailMessage) -> Option<String> {
 #[must_use]
 pub fn repeated_header(mail: &EmailMessage) -> Option<String> {
     let names: Vec<&str> = mail.headers.iter().chain(&mail.raw_headers).map(|(name, _)| name.as_str()).collect();
-    let is_repeated = |index: &usize| names[..*index].iter().any(|earlier| earlier.eq_ignore_ascii_case(names[*index]));
+    let is_repeated =
+        |index: &usize| names[..*index].iter().any(|earlier_name| earlier_name.eq_ignore_ascii_case(names[*index]));
     (0..names.len()).find(is_repeated).map(|index| format!("the header {} more than once", names[index]))
 }
 

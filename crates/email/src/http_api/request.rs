@@ -34,7 +34,8 @@ pub enum Region {
 /// # Errors
 /// A [`ConfigError`] for the key `url`.
 pub fn endpoint(base_url: &str, path: &str) -> Result<Uri, ConfigError> {
-    let parse = |url: &str| parse_secure_url(url).map_err(|rule| config_error("url", format!("must {rule}")));
+    let parse =
+        |url: &str| parse_secure_url(url).map_err(|requirement| config_error("url", format!("must {requirement}")));
     if base_url.contains(['?', '#']) {
         return Err(config_error("url", "must not contain a query"));
     }

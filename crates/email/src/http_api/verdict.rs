@@ -68,7 +68,8 @@ impl Classification {
             }
             Verdict::Unknown(code) => Outcome::Unknown { retry_after, reason: reason(code) },
             Verdict::ByStatus => match status {
-                // A long run of unrecognised refusals is treated as an account error.
+                // The cause is unknown, so only this message fails. Many such refusals in a row are treated as an
+                // account error.
                 400 | 422 => Outcome::Refused { reason: reason(ReasonCode::Unrecognised) },
                 401 => credential_throttled_outcome(reason(ReasonCode::CredentialRefused)),
                 402 | 403 => credential_throttled_outcome(reason(ReasonCode::AccountRefused)),

@@ -24,7 +24,8 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
     Classification::new(verdict, message)
 }
 
-/// Mailgun's id is the Message-ID, `<local@domain>`. A stored id must not look like an address.
+/// Returns the `local` of Mailgun's id, which is the Message-ID, `<local@domain>`. The domain is dropped because a
+/// stored id must not look like an email address.
 fn local_part(message_id: &str) -> String {
     message_id.trim_start_matches('<').split(['@', '>']).next().unwrap_or_default().to_owned()
 }

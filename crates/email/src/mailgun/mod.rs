@@ -18,8 +18,8 @@ use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 
 const MAX_MESSAGE_MIB: usize = 25;
-/// No line of an email can begin with this boundary: a header name has no dot, and a body line that begins with `--` is
-/// encoded.
+/// The boundary of the multipart form. No line of an email can begin with it: a header name has no dot, and a body line
+/// that begins with `--` is encoded.
 const BOUNDARY: &str = "belfry.form.boundary";
 const MULTIPART_CONTENT_TYPE: &str = "multipart/form-data; boundary=belfry.form.boundary";
 

@@ -235,8 +235,8 @@ fn encode_custom_headers<'a>(
     fields
 }
 
-/// Returns an envelope that is never read; the real one is in [`BuiltMail`]. Without it, lettre would derive one from
-/// To, Cc and Bcc.
+/// Returns a dummy SMTP envelope, which stops lettre from deriving an envelope from To, Cc and Bcc. It is never read;
+/// the real envelope is in [`BuiltMail`].
 fn placeholder_envelope() -> lettre::address::Envelope {
     let placeholder = lettre::Address::new_dangerous("nobody", "invalid");
     lettre::address::Envelope::new(None, vec![placeholder])

@@ -45,7 +45,8 @@ pub(super) fn metadata_header(
     }
 }
 
-/// Serialises JSON as ASCII with a space wherever a line may be folded. Any other form would be sent as encoded words.
+/// Serialises JSON as ASCII with a space wherever a line may be folded. Any other form would be sent as RFC 2047
+/// encoded words.
 fn to_foldable_json(value: &Value) -> String {
     let single_line_json = format!("{value:#}").lines().map(str::trim_start).collect::<Vec<_>>().join(" ");
     let escape_non_ascii = |code_unit: u16| match u8::try_from(code_unit) {

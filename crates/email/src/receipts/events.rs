@@ -131,7 +131,7 @@ pub fn parse_sendgrid(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
             ("spamreport", _) => Some(MailStatus::Complained),
             _ => None,
         };
-        // The part before the first dot is the id from the server's reply to the final SMTP dot.
+        // The part before the first dot is the id from the server's reply to the end of SMTP DATA.
         let provider_message_id = str_or_empty(&event["sg_message_id"]).split('.').next().into();
         build_receipt(
             &event[MARK_METADATA_KEY],

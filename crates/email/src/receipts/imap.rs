@@ -170,7 +170,7 @@ impl MailboxSession for ImapPollSession {
                 return Ok(Some(receipt));
             }
         }
-        // async-imap treats a closed connection as an empty result for a search or fetch, but not for this NOOP.
+        // Send NOOP to detect a closed connection, which async-imap reports as an empty result for a search or fetch.
         run_step("the connection was lost", self.session.run_command_and_check_ok("NOOP")).await?;
         run_step("", self.session.logout()).await.ok();
         Ok(None)

@@ -1,5 +1,5 @@
-//! Parses the human-readable text of a bounce (the notice). A bounce without a machine-readable report part has nothing
-//! else. No I/O.
+//! Parses the human-readable text of a bounce (the notice). This text is the only evidence in a bounce without a
+//! machine-readable report part. No I/O.
 
 use belfry_core::message::Address;
 use belfry_core::ports::mail_receipts::RecipientStatus;
@@ -17,10 +17,10 @@ const ORIGINAL_HEADERS: [&str; 7] =
     ["received", "x-received", "return-path", "dkim-signature", "message-id", "mime-version", "x-belfry-mark"];
 /// Words that introduce an address which is not the failed recipient's.
 const OTHER_ADDRESS_LABELS: [&str; 4] = ["from", "sender", "contact", "cc"];
-/// Headers that only vacation responders set. Bounces are `Auto-Submitted` too.
+/// Headers that only vacation responders set. `Auto-Submitted` is not listed, because bounces have it too.
 const AUTO_REPLY_HEADERS: [&str; 2] = ["x-autoreply", "x-autorespond"];
 
-/// A line after which an email is quoted.
+/// Phrases in the line that introduces a quoted email.
 static QUOTE_MARKER: Phrases = Phrases::new(&[
     "^(?:the )?(?:original|returned|unsent|undelivered|forwarded) (?:message|mail)(?: headers?)?(?: (?:is as )?follows)?$",
     "^(?:this|below|below this line|included|attached|enclosed) is a copy of",
@@ -165,8 +165,9 @@ fn bounce_status(recipient: Option<&str>, text: &str) -> RecipientStatus {
     RecipientStatus { recipient: recipient.map(|address| Address(address.to_owned())), status }
 }
 
-/// Groups lines under the address that begins an earlier line. The addresses must be indented alike, so that one in a
-/// wrapped sentence does not start an entry. A notice in two languages lists each address twice.
+/// Splits the lines into one entry per recipient. An entry starts at a line that begins with an address. All such lines
+/// must have the same indentation, so that an address in a wrapped sentence does not start an entry. Entries for the
+/// same address are merged, because a notice in two languages lists each address twice.
 fn split_by_recipient<'a>(lines: &[&'a str], origin: &Origin<'_>) -> Vec<(&'a str, String)> {
     let mut entries: Vec<(&str, String)> = Vec::new();
     let (mut current_entry_index, mut list_indent) = (None, None);

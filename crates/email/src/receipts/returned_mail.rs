@@ -92,8 +92,8 @@ fn parse_sns_email(headers: &HeaderBlock, body: &str) -> Option<MailReceipt> {
     Some(MailReceipt { provider_ref: None, is_returned_mail: true, ..receipt })
 }
 
-/// Returns the report's status part. Some gateways attach the report to a notice of their own, but a report that a
-/// person forwards is just an attachment.
+/// Returns the report's status part. Some gateways attach the report to a notice of their own, so an attached email is
+/// searched too, but only if a mail system sent it. A report that a person forwards is ignored.
 fn status_part<'a>(parts: &'a [MessagePart<'_>], origin: &Origin<'_>) -> &'a [u8] {
     let top_level_status = part_contents(parts, &STATUS_SUBTYPES);
     match parts.iter().find_map(MessagePart::message) {

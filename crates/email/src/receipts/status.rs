@@ -91,7 +91,8 @@ fn is_mailbox_missing(
         (BounceVerdict::Forwarded, _) => false,
         (_, Some(cause)) if !cause.is_missing_mailbox() => false,
         (BounceVerdict::Hard, _) | (_, Some(FailureCause::NotInDirectory)) => true,
-        // Filters that answer "user unknown" to a blocked sender do so after they have seen the message.
+        // Trust "user unknown" only with a mailbox code or in reply to RCPT: filters give the same answer to a blocked
+        // sender, but only after they have seen the message.
         (_, Some(FailureCause::UnknownUser)) => has_mailbox_code || verdict == BounceVerdict::RefusedAtRcpt,
         (BounceVerdict::Unspecified | BounceVerdict::RefusedAtRcpt, None) if has_code(codes, 5, 0) => {
             MAILBOX_UNAVAILABLE.occur_in(&Words::from_prose(text))

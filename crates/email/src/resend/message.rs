@@ -86,12 +86,14 @@ pub(super) fn unsupported_content(mail: &EmailMessage, recipient: &Address) -> O
         .or_else(|| mail.attachments.iter().find_map(mismatched_extension))
 }
 
-/// Resend accepts an email whose attachment has the extension of another type, and then drops it without an event.
+/// Describes an attachment whose file name has the extension of another media type. Resend accepts an email with such
+/// an attachment, and then drops the email without reporting an event.
 fn mismatched_extension(attachment: &Attachment) -> Option<String> {
     let extension = limits::file_extension(attachment)?;
     let declared_type = attachment.content_type.split(';').next()?.trim();
     let (declared_type, extensions) = FILE_TYPES.iter().find(|(name, _)| name.eq_ignore_ascii_case(declared_type))?;
-    let is_known_extension = FILE_TYPES.iter().any(|(_, known)| known.contains(&extension.as_str()));
+    let is_known_extension =
+        FILE_TYPES.iter().any(|(_, known_extensions)| known_extensions.contains(&extension.as_str()));
     (is_known_extension && !extensions.contains(&extension.as_str())).then(|| {
         format!("an attachment of type {declared_type} whose file name ends in .{extension}; use .{}", extensions[0])
     })

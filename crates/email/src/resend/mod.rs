@@ -18,8 +18,8 @@ use crate::http_api::request::{self, ApiKey};
 use crate::http_api::{ApiEmail, Classification, EmailApi};
 use crate::receipts::config::ReceiptsKind;
 
-/// Resend remembers a key for 24 hours. Ten minutes less leaves time for a call that starts just inside the window,
-/// and for differences between clocks.
+/// How long Belfry relies on an idempotency key. Resend remembers a key for 24 hours; the ten-minute margin allows for
+/// a call that starts just inside the window, and for differences between clocks.
 const IDEMPOTENCY_WINDOW: Duration = Duration::from_secs(24 * 3600 - 600);
 
 /// A `[providers.<name>]` of kind `resend`.

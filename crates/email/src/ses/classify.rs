@@ -55,12 +55,13 @@ fn refusal_verdict(name: &str, lower_message: &str) -> Verdict {
         "TooManyRequests" | "Throttling" if mentions(&["daily"]) => Verdict::Account(ReasonCode::QuotaExceeded),
         "TooManyRequests" | "Throttling" => Verdict::RateLimited,
         "LimitExceeded" => Verdict::Account(ReasonCode::QuotaExceeded),
-        // A policy may allow some identities and not others.
+        // An IAM policy may allow some sender identities and not others, so only this sender is at fault.
         "AccessDenied" if mentions(&[":identity/"]) => Verdict::Sender,
         "AccessDenied" | "AccountSuspended" | "SendingPaused" => Verdict::Account(ReasonCode::AccountRefused),
         "NotFound" => Verdict::Account(ReasonCode::SetupRefused),
         "MailFromDomainNotVerified" => Verdict::Sender,
-        // In the sandbox, SES says the same about a recipient. The message is not at fault either way.
+        // The sender is not verified. In the sandbox, SES gives the same error for an unverified recipient. The email
+        // itself is not at fault in either case.
         "MessageRejected" if mentions(&["not verified", "authority to send"]) => Verdict::Sender,
         "MessageRejected" if mentions(&["sending paused", "sending suspended"]) => {
             Verdict::Account(ReasonCode::AccountRefused)
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_classified_by_what_they_are_about() {
+    fn errors_are_classified_by_cause() {
         use ReasonCode::{AccountRefused, ClockSkew, ContentRefused, CredentialRefused, QuotaExceeded, SetupRefused};
         for (status, code, message, expected) in [
             (429, "TooManyRequestsException", "Maximum sending rate exceeded.", Verdict::RateLimited),

@@ -21,7 +21,7 @@ use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 use crate::receipts::sns::is_valid_name;
 
-/// SES's limit is 40 MB, which includes the headers and the line breaks of base64.
+/// Maximum size of an email's content. SES's limit is 40 MB, which includes the headers and the line breaks of base64.
 const MAX_EMAIL_MIB: usize = 37;
 /// The header with which callers tag an email. SES ignores it if the request has tags, so it is converted to tags.
 const TAGS_HEADER: &str = "X-SES-MESSAGE-TAGS";

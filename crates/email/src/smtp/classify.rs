@@ -138,11 +138,12 @@ fn classify_account_error(
     let (delay, scope, code) = match RefusalCause::identify(reply, redactions) {
         Some(RefusalCause::Quota) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::QuotaExceeded),
         Some(RefusalCause::Account) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::AccountRefused),
-        // The caller of this function classifies these replies by code and phase, ignoring their text.
+        // Leave these replies to the caller, which classifies them by code and phase and ignores their text.
         _ if reply.code == 421 || requires_authentication(reply) || !has_sent_mail_from => return None,
         Some(RefusalCause::RateLimit) => (RATE_LIMIT_DELAY, ThrottleScope::Provider, ReasonCode::RateLimited),
         Some(RefusalCause::Sender) => (Duration::ZERO, ThrottleScope::Sender, ReasonCode::SenderRefused),
-        // In reply to MAIL, the server has seen nothing but the sender and the size.
+        // A permanent refusal of MAIL concerns the sender, because the server has seen only the sender and the size
+        // (552).
         Some(RefusalCause::Recipient) | None if phase == SmtpPhase::Mail && reply.class() == 5 && reply.code != 552 => {
             (Duration::ZERO, ThrottleScope::Sender, ReasonCode::SenderRefused)
         }

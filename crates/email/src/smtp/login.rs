@@ -79,10 +79,12 @@ pub(super) struct SmtpLogin {
 
 impl SmtpLogin {
     fn new(user: &str, mechanism: Mechanism, password: &str) -> Self {
-        let plain = format!("\0{user}\0{password}");
-        let bearer = format!("user={user}\x01auth=Bearer {password}\x01\x01");
-        let mut secret_encodings: Vec<String> =
-            [plain.as_str(), &bearer, password, user].iter().map(|text| STANDARD.encode(text)).collect();
+        let plain_response = format!("\0{user}\0{password}");
+        let xoauth2_response = format!("user={user}\x01auth=Bearer {password}\x01\x01");
+        let mut secret_encodings: Vec<String> = [plain_response.as_str(), &xoauth2_response, password, user]
+            .iter()
+            .map(|text| STANDARD.encode(text))
+            .collect();
         secret_encodings.push(password.to_owned());
         let credentials = Credentials::new(user.to_owned(), password.to_owned());
         Self { mechanism, credentials, user: user.to_owned(), secret_encodings, access_token: None }
@@ -139,7 +141,8 @@ impl LoginSource {
         })
     }
 
-    /// Re-reads the password file or fetches a new token. Returns `None` if that yields nothing other than `refused`.
+    /// Re-reads the password file or fetches a new token. Returns `None` unless that yields credentials that differ
+    /// from `refused`.
     pub async fn replace(&self, refused: &SmtpLogin) -> Result<Option<Arc<SmtpLogin>>, AccessTokenError> {
         let replacement = match &self.secret {
             SecretSource::Fixed => None,

@@ -221,7 +221,7 @@ fn a_failure_is_attributed_only_to_the_address_that_failed() {
 }
 
 #[test]
-fn the_quoted_original_supplies_the_mark_but_no_evidence() {
+fn the_quoted_original_supplies_the_mark_but_does_not_affect_classification() {
     for separator in ["--- Below this line is a copy of the message.", "Received: from shop.example"] {
         let email = format!(
             "{DAEMON_HEADERS}\n\n<ann@example.com>:\nSubject: Version 5.1.1\n550 no\n\n{separator}\nX-Belfry-Mark: {MARK}\n\n\

@@ -12,7 +12,7 @@ const ASCII: &[&str] =
 pub struct XorShiftRng(pub u64);
 
 impl XorShiftRng {
-    /// xorshift64*.
+    /// Returns the next number of the xorshift64* generator.
     pub fn next_u64(&mut self) -> u64 {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;

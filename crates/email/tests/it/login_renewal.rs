@@ -23,11 +23,11 @@ use crate::{outgoing_email, plain_email, reason_code, send, smtp_config};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-fn accepting(token: &str) -> SmtpScript {
+fn script_accepting_token(token: &str) -> SmtpScript {
     SmtpScript::default().with_login("ann", token)
 }
 
-fn granted(access_token: &str, refresh_token: Option<&str>) -> ApiReply {
+fn token_response(access_token: &str, refresh_token: Option<&str>) -> ApiReply {
     let body = json!({
         "access_token": access_token, "token_type": "Bearer", "expires_in": 3600, "refresh_token": refresh_token,
     });
@@ -72,34 +72,35 @@ async fn assert_sends(provider: &SmtpProvider) {
 
 #[tokio::test]
 async fn a_token_is_shared_and_renewed_before_it_expires() {
-    let (server, clock) = (SmtpStub::start(accepting("first")).await, Arc::new(ShiftedClock::frozen()));
-    let tokens = ApiStub::start([granted("first", None), granted("second", None)]);
+    let (server, clock) = (SmtpStub::start(script_accepting_token("first")).await, Arc::new(ShiftedClock::frozen()));
+    let tokens = ApiStub::start([token_response("first", None), token_response("second", None)]);
     let config = SmtpConfig { connections: 4, ..oauth2_config(&server, &tokens, None) };
     let provider = SmtpProvider::with_state(&config, clock.clone(), &RetainedState::default()).unwrap();
     futures::future::join_all((0..4).map(|_| assert_sends(&provider))).await;
     assert_eq!(sent_values(&tokens, "grant_type"), ["client_credentials"]);
 
     clock.advance(HOUR - Duration::from_secs(60));
-    server.set_script(accepting("second"));
+    server.set_script(script_accepting_token("second"));
     assert_sends(&provider).await;
     assert_eq!(server.command_count("AUTH"), 5, "no login was refused");
 }
 
 #[tokio::test]
 async fn a_refused_token_is_replaced_once_within_the_attempt() {
-    let server = SmtpStub::start(accepting("second")).await;
-    let tokens = ApiStub::start([granted("first", None), granted("second", None), granted("third", None)]);
+    let server = SmtpStub::start(script_accepting_token("second")).await;
+    let tokens =
+        ApiStub::start([token_response("first", None), token_response("second", None), token_response("third", None)]);
     let provider = SmtpProvider::new(&oauth2_config(&server, &tokens, None)).unwrap();
     assert_sends(&provider).await;
 
-    server.set_script(accepting("none of them"));
+    server.set_script(script_accepting_token("none of them"));
     assert_eq!(reason_code(&send_one(&provider).await), ReasonCode::CredentialRefused);
     assert_eq!((tokens.requests().len(), server.command_count("AUTH"), server.messages().len()), (3, 4, 1));
 }
 
 #[tokio::test]
 async fn without_a_token_nothing_is_sent_and_the_message_waits() {
-    let server = SmtpStub::start(accepting("first")).await;
+    let server = SmtpStub::start(script_accepting_token("first")).await;
     for (reply, kind) in [
         (ApiReply::json(400, &json!({"error": "invalid_grant"})), OutcomeKind::Throttled),
         (ApiReply::text(503, ""), OutcomeKind::NotAccepted),
@@ -113,11 +114,11 @@ async fn without_a_token_nothing_is_sent_and_the_message_waits() {
 
 #[tokio::test]
 async fn a_rotated_refresh_token_is_saved_and_a_replaced_file_takes_precedence() {
-    let (server, folder) = (SmtpStub::start(accepting("access")).await, tempfile::tempdir().unwrap());
+    let (server, folder) = (SmtpStub::start(script_accepting_token("access")).await, tempfile::tempdir().unwrap());
     let file = folder.path().join("token");
     fs::write(&file, "r1\n").unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
-    let tokens = ApiStub::start([granted("access", Some("r2")), granted("access", None)]);
+    let tokens = ApiStub::start([token_response("access", Some("r2")), token_response("access", None)]);
     let config = oauth2_config(&server, &tokens, Some(&file));
     assert_sends(&SmtpProvider::new(&config).unwrap()).await;
     assert_eq!(fs::read_to_string(&file).unwrap(), "r2\n");
@@ -135,11 +136,11 @@ async fn a_rotated_refresh_token_is_saved_and_a_replaced_file_takes_precedence()
 
 #[tokio::test]
 async fn a_refresh_token_that_cannot_be_saved_survives_a_reload_and_is_reported() {
-    let (server, folder) = (SmtpStub::start(accepting("access")).await, tempfile::tempdir().unwrap());
+    let (server, folder) = (SmtpStub::start(script_accepting_token("access")).await, tempfile::tempdir().unwrap());
     let file = folder.path().join("token");
     fs::write(&file, "r1").unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o400)).unwrap();
-    let tokens = ApiStub::start([granted("access", Some("r2")), granted("access", Some("r3"))]);
+    let tokens = ApiStub::start([token_response("access", Some("r2")), token_response("access", Some("r3"))]);
     let (config, state) = (oauth2_config(&server, &tokens, Some(&file)), RetainedState::default());
     let provider = SmtpProvider::with_state(&config, Arc::new(SystemClock), &state).unwrap();
     assert_sends(&provider).await;
@@ -152,7 +153,7 @@ async fn a_refresh_token_that_cannot_be_saved_survives_a_reload_and_is_reported(
 
 #[tokio::test]
 async fn a_token_file_is_read_again_after_a_refused_login() {
-    let (server, folder) = (SmtpStub::start(accepting("second")).await, tempfile::tempdir().unwrap());
+    let (server, folder) = (SmtpStub::start(script_accepting_token("second")).await, tempfile::tempdir().unwrap());
     let file = folder.path().join("token");
     fs::write(&file, "first\n").unwrap();
     let provider =
@@ -168,8 +169,8 @@ async fn a_token_file_is_read_again_after_a_refused_login() {
 
 #[tokio::test]
 async fn conflicting_login_settings_are_reported_by_key() {
-    let server = SmtpStub::start(accepting("access")).await;
-    let valid = oauth2_config(&server, &ApiStub::start([granted("access", None)]), None);
+    let server = SmtpStub::start(script_accepting_token("access")).await;
+    let valid = oauth2_config(&server, &ApiStub::start([token_response("access", None)]), None);
     assert!(valid.validate().is_empty());
     for (config, key) in [
         (SmtpConfig { auth: AuthMechanism::Plain, ..valid.clone() }, "auth"),

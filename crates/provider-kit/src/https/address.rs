@@ -12,7 +12,7 @@ pub(super) fn is_public(address: IpAddr) -> bool {
 }
 
 /// Whether a host is internal without resolving it: an internal IP address or a localhost name (RFC 6761 6.3). Any
-/// other name can only be judged after DNS resolution.
+/// other name can only be classified after DNS resolution.
 #[must_use]
 pub fn is_internal_host(host: &str) -> bool {
     let unbracketed = host.trim_start_matches('[').trim_end_matches(']');
@@ -83,7 +83,7 @@ mod tests {
         {
             assert!(is_internal_host(internal_host), "{internal_host}");
         }
-        // Public addresses, and names that can only be judged after DNS resolution.
+        // Public addresses, and names that can only be classified after DNS resolution.
         for host in ["1.1.1.1", "[2606:4700::1]", "push.example.com", "localhost.example", "127.1", "2130706433", ""] {
             assert!(!is_internal_host(host), "{host}");
         }

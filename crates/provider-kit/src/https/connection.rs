@@ -35,7 +35,7 @@ pub(super) struct HttpsConnection {
     /// Set when a request got no response, so that the connection is pinged before it is reused.
     needs_ping: AtomicBool,
     close_signal: Notify,
-    /// Read for every connection of the pool on every request, so it takes no lock.
+    /// An atomic instead of a lock, because every request reads it for every connection of the pool.
     is_closed: AtomicBool,
     closed: Notify,
 }

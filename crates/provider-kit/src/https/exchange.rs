@@ -54,7 +54,7 @@ fn request_head(request: &Request<Bytes>) -> Request<()> {
     let mut head = Request::new(());
     *head.method_mut() = request.method().clone();
     *head.uri_mut() = request.uri().clone();
-    // With room for `Content-Length` and `Host`.
+    // Reserve capacity for `Content-Length` and `Host` too.
     *head.headers_mut() = HeaderMap::with_capacity(request.headers().len() + 2);
     for (name, value) in request.headers() {
         head.headers_mut().append(name, value.clone());

@@ -187,7 +187,7 @@ impl OriginPool {
             connection.drive(driver, &settings).await;
             connection.mark_closed();
             if let Some(pool) = pool.upgrade() {
-                pool.lock().connections.retain(|pooled| !pooled.is_closed());
+                pool.lock().connections.retain(|pooled_connection| !pooled_connection.is_closed());
                 pool.changed.notify_waiters();
             }
         });

@@ -93,7 +93,7 @@ impl HttpsLimits {
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Shorter than the four minutes after which Google's front ends close idle connections.
+/// Default idle timeout. Shorter than the four minutes after which Google's front ends close idle connections.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
 
 impl HttpsSettings {

@@ -12,7 +12,8 @@ use crate::kind::SecretLoader;
 use crate::setting::{ConfigError, config_error};
 use crate::url::parse_secure_url;
 
-/// A response may hold an access token, a refresh token and an ID token, each of several kilobytes.
+/// Maximum size of a token response. It may hold an access token, a refresh token and an ID token, each of several
+/// kilobytes.
 const MAX_RESPONSE_BYTES: usize = 128 * 1024;
 
 /// An OAuth client. It uses the refresh-token grant if a refresh token is set, and otherwise client credentials.
@@ -72,7 +73,8 @@ impl OAuth2Config {
     }
 
     pub(super) fn token_uri(&self) -> Result<Uri, ConfigError> {
-        parse_secure_url(&self.token_url).map_err(|rule| config_error("oauth2.token_url", format!("must {rule}")))
+        parse_secure_url(&self.token_url)
+            .map_err(|requirement| config_error("oauth2.token_url", format!("must {requirement}")))
     }
 
     pub(super) fn build_client(&self) -> Result<HttpsClient, ConfigError> {

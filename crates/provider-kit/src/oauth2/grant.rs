@@ -107,12 +107,13 @@ impl CredentialSource for OAuth2Grant {
     async fn fetch(&self) -> Result<(AccessToken, Duration), AccessTokenError> {
         let request = self.build_request().await;
         let mut response = self.client.send(request, &|| Ok(())).await?;
-        // These grants contain no timestamp, so a refusal must not be blamed on clock skew.
+        // Remove `Date`, so that a refusal is not attributed to clock skew: these grants contain no timestamp.
         response.headers.remove(DATE);
-        let mut granted = response::parse_response(&response, self.clock.now())?;
-        if let Some((refresh_token, replacement)) = self.refresh_token.as_ref().zip(granted.refresh_token.take()) {
+        let mut granted_token = response::parse_response(&response, self.clock.now())?;
+        if let Some((refresh_token, replacement)) = self.refresh_token.as_ref().zip(granted_token.refresh_token.take())
+        {
             refresh_token.rotate(replacement).await;
         }
-        to_access_token(granted)
+        to_access_token(granted_token)
     }
 }

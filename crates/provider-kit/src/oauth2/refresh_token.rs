@@ -49,7 +49,7 @@ struct TokenState {
 }
 
 impl RefreshToken {
-    /// Returns the token to use. One that an operator or another process has put in the file takes precedence.
+    /// Returns the token to use. A token that an operator or another process has put in the file takes precedence.
     pub async fn current(&self) -> SecretString {
         if let Some(file) = &self.file
             && let Some(text) = reread_secret(file).await
@@ -86,7 +86,7 @@ impl RefreshToken {
     }
 }
 
-/// Replaces a file atomically and durably, keeping its owner and permissions. A read-only file is left alone.
+/// Replaces a file atomically and durably, keeping its owner and permissions. Fails if the file is read-only.
 fn replace_file(path: &Path, line: &str) -> io::Result<()> {
     let path = fs::canonicalize(path)?;
     let original = fs::metadata(&path)?;
@@ -94,7 +94,7 @@ fn replace_file(path: &Path, line: &str) -> io::Result<()> {
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the file is read-only"));
     }
     let temporary_path = path.with_added_extension(format!("{}.tmp", std::process::id()));
-    // A crashed process with the same id may have left one behind.
+    // A crashed process with the same id may have left its temporary file behind.
     fs::remove_file(&temporary_path).ok();
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary_path)?;
     let result = fchown(&file, Some(original.uid()), Some(original.gid()))

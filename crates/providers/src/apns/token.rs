@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_lives_forty_minutes_and_is_never_renewed_before_twenty() {
+    fn a_token_is_renewed_after_forty_minutes_and_never_before_twenty() {
         let clock = ManualClock(Mutex::new(100));
         let (id, pem) = generate_key();
         let issuer = JwtCache::new().get_or_insert(id, parse_signer(&pem), &clock);

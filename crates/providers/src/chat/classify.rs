@@ -113,10 +113,12 @@ mod tests {
             (Telegram, 429, r#"{"parameters":{"retry_after":7}}"#, 7_000, ThrottleScope::Recipient),
             (Telegram, 401, "", 1_000, ThrottleScope::Credential),
         ] {
-            let Outcome::Throttled { retry_after: after, scope, .. } = classify_response(platform, status, body) else {
+            let Outcome::Throttled { retry_after: throttle_delay, scope, .. } =
+                classify_response(platform, status, body)
+            else {
                 panic!("{platform:?} {body}")
             };
-            assert_eq!((after.as_millis(), scope), (expected_millis, expected_scope), "{platform:?} {body}");
+            assert_eq!((throttle_delay.as_millis(), scope), (expected_millis, expected_scope), "{platform:?} {body}");
         }
     }
 }

@@ -23,7 +23,7 @@ impl ProviderKind for ChatConfig {
     }
 
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
-        // Twice the per-platform limit, so that one slow platform cannot block the others.
+        // Allow twice the per-platform limit, so that one slow platform cannot block the others.
         let concurrency = self.connections.saturating_mul(2);
         Ok(BuiltProvider::new(ChatProvider::new(self, context.clock.clone())?, concurrency))
     }

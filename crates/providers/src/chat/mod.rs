@@ -144,7 +144,7 @@ impl Provider for ChatProvider {
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
-        self.post(outgoing, call).await.unwrap_or_else(|why| Outcome::Refused { reason: why })
+        self.post(outgoing, call).await.unwrap_or_else(|reason| Outcome::Refused { reason })
     }
 }
 

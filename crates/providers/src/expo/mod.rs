@@ -111,7 +111,7 @@ impl Provider for ExpoProvider {
         Some(self)
     }
 
-    /// A 400 does not say whether the message or the project is at fault.
+    /// A 400 does not say whether the message or the project is at fault, so a content refusal counts as unrecognised.
     fn is_unrecognised_refusal(&self, reason: &Reason) -> bool {
         matches!(reason.code, ReasonCode::Unrecognised | ReasonCode::ContentRefused)
     }

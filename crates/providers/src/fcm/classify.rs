@@ -51,7 +51,7 @@ pub fn classify(response: &FcmResponse<'_>) -> Outcome {
         Some("UNREGISTERED") => {
             Outcome::RecipientGone { since: None, reason: error.to_reason(ReasonCode::NoSuchRecipient) }
         }
-        // A new access token would not fix this.
+        // The project's APNs or web push credentials were rejected, so a new access token would not help.
         Some("THIRD_PARTY_AUTH_ERROR") => Outcome::Refused { reason: error.to_reason(ReasonCode::ThirdPartyRefused) },
         Some("SENDER_ID_MISMATCH") => Outcome::Refused { reason: error.to_reason(ReasonCode::WrongApp) },
         Some("QUOTA_EXCEEDED") => error.classify_quota_error(),

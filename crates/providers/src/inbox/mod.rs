@@ -107,7 +107,7 @@ impl Provider for InboxProvider {
             return Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) };
         };
         if let Some(evicted_id) = evicted {
-            // If this fails, the message is deleted when it expires.
+            // A failure is ignored, because the evicted message is also deleted when it expires.
             self.vault.remove(evicted_id.into()).await.ok();
         }
         Outcome::Accepted { provider_ref: Some(message_id.to_string()), reason: Reason::new(ReasonCode::Ok) }

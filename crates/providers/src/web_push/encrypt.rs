@@ -16,7 +16,7 @@ pub(super) const POINT_LEN: usize = 65;
 const SALT_LEN: usize = 16;
 /// Record size. Push services are only required to accept bodies of up to 4096 bytes (RFC 8030 7.2).
 const RECORD_SIZE: u32 = 4096;
-/// 4096 bytes minus the salt, record size, key length, key, delimiter and tag.
+/// Maximum plaintext size: 4096 bytes minus the salt, record size, key length, key, delimiter and tag.
 pub const MAX_PLAINTEXT_BYTES: usize = 3993;
 /// Delimiter that follows the plaintext of the last record (RFC 8188 section 2).
 const LAST_RECORD_DELIMITER: u8 = 2;

@@ -24,8 +24,8 @@ impl ProviderKind for WebPushConfig {
     }
 
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
-        // Twice the per-service limit, so that one push service can fill its own connections without taking the other
-        // services' share.
+        // Allow twice the per-service limit, so that one push service can fill its own connections without taking the
+        // other services' share.
         let concurrency = self.connections.saturating_mul(self.streams).saturating_mul(2);
         Ok(BuiltProvider::new(WebPushProvider::new(self, context.clock.clone())?, concurrency))
     }

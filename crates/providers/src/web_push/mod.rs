@@ -41,7 +41,7 @@ const TTL_HEADER: HeaderName = HeaderName::from_static("ttl");
 const URGENCY_HEADER: HeaderName = HeaderName::from_static("urgency");
 const TOPIC_HEADER: HeaderName = HeaderName::from_static("topic");
 
-/// Push services store a message for 28 to 30 days; some reject a longer TTL.
+/// Maximum time to live. Push services store a message for 28 to 30 days; some reject a longer TTL.
 const MAX_TTL: Duration = Duration::from_secs(28 * 24 * 60 * 60);
 
 /// A `[providers.<name>]` entry of kind `web_push`.
@@ -186,7 +186,7 @@ impl Provider for WebPushProvider {
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
         let (request, service) = match self.build_request(outgoing) {
             Ok(request_and_service) => request_and_service,
-            Err(why) => return Outcome::Refused { reason: why },
+            Err(reason) => return Outcome::Refused { reason },
         };
         match self.client.send(request, &|| call.commit()).await {
             Ok(response) => classify(&response, service, self.clock.now()),

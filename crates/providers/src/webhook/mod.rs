@@ -169,7 +169,7 @@ impl Provider for WebhookProvider {
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
         let mut request = match self.build_request(outgoing) {
             Ok(request) => request,
-            Err(why) => return Outcome::Refused { reason: why },
+            Err(reason) => return Outcome::Refused { reason },
         };
         request.headers_mut().extend(call.endpoint_headers.clone());
         if let Some(traceparent) = call.traceparent.as_ref().and_then(|traceparent| traceparent.parse().ok()) {

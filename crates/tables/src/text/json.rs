@@ -89,8 +89,9 @@ pub(super) struct JsonValuesParser {
     layout: JsonLayout,
     position: JsonPosition,
     line: u64,
-    /// The current record without its line breaks and indentation, and the line at which it starts.
+    /// The current record without its line breaks and indentation.
     record: Vec<u8>,
+    /// The line at which the current record starts.
     record_line: u64,
     record_length: usize,
     bracket_depth: usize,

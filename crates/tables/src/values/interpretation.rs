@@ -7,6 +7,7 @@ pub enum Interpretation<T, C> {
     Unambiguous(T),
     /// Valid under only this convention.
     ImpliesConvention(C, T),
+    /// A different value under each convention.
     Ambiguous([(C, T); 2]),
 }
 

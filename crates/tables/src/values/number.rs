@@ -74,7 +74,7 @@ fn split_mantissa(text: &str, mark: DecimalMark, allows_groups: bool) -> Option<
     };
     let groups: Vec<&str> = whole.split(|c: char| c == group_char || THOUSANDS_SEPARATORS.contains(&c)).collect();
     let has_valid_grouping = match groups.as_slice() {
-        // Indian numbers have groups of two before the last.
+        // Middle groups may have two digits, as in the Indian format `12,34,567`.
         [first_group, middle_groups @ .., last_group] => {
             allows_groups
                 && (1..=3).contains(&first_group.len())

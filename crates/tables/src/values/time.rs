@@ -48,8 +48,8 @@ impl fmt::Display for CellTime {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Day(day) => write!(formatter, "{day}"),
-            Self::Local(at) => write!(formatter, "{at}"),
-            Self::Instant(at) => write!(formatter, "{at}"),
+            Self::Local(date_time) => write!(formatter, "{date_time}"),
+            Self::Instant(timestamp) => write!(formatter, "{timestamp}"),
         }
     }
 }

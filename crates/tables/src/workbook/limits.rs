@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn one_cell_has_a_limit_even_in_many_pieces() {
+    fn the_cell_size_limit_covers_all_text_elements_of_a_cell() {
         let piece = format!("<t>{}</t>", "x".repeat(300_000));
         assert_eq!(check_sheet(format!("<row>{}</row>", format!("<c>{piece}</c>").repeat(4)).as_bytes()), Ok(()));
         let one_cell = format!("<row><c>{}</c></row>", piece.repeat(4));

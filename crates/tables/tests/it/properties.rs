@@ -19,7 +19,7 @@ fn write_row(cells: &[String], separator: char, quote_all_cells: bool) -> String
 
 proptest! {
     #[test]
-    fn cells_survive_any_way_of_saving_them(
+    fn cells_round_trip_with_any_separator_quoting_and_encoding(
         table in vec(vec("[a-c ,;|\t\"\nåж🔔]{0,6}", 2), 0..5),
         separator in select(vec![',', ';', '\t', '|']),
         line_end in select(vec!["\n", "\r\n", "\r"]),
@@ -31,12 +31,12 @@ proptest! {
         let mut lines = vec![title.to_owned(), write_row(&["ID", "a", "b"].map(String::from), separator, quotes_all)];
         lines.extend(rows.iter().map(|cells| write_row(cells, separator, quotes_all)));
         let text = lines.join(line_end);
-        let marked = format!("\u{feff}{text}");
+        let text_with_bom = format!("\u{feff}{text}");
         let file = match encoding {
             0 => text.into_bytes(),
-            1 => marked.into_bytes(),
-            2 => to_utf16_bytes(&marked, u16::to_le_bytes),
-            _ => to_utf16_bytes(&marked, u16::to_be_bytes),
+            1 => text_with_bom.into_bytes(),
+            2 => to_utf16_bytes(&text_with_bom, u16::to_le_bytes),
+            _ => to_utf16_bytes(&text_with_bom, u16::to_be_bytes),
         };
         let items = read_with_options(&file, &Options::default()).unwrap();
         prop_assert_eq!(items.len(), rows.len() + 1);
@@ -83,9 +83,9 @@ proptest! {
     }
 }
 
-/// Memory stays flat because every row is handed over as soon as its line ends.
+/// Memory use stays constant because every row is yielded as soon as its line ends.
 #[test]
-fn rows_are_not_held_back() {
+fn each_row_is_yielded_as_soon_as_it_ends() {
     for (file_start, row) in [("id,email\n", "1,mia@example.org\n"), ("[", "{\"id\":1},"), ("", "{\"id\":1}\n")] {
         let (mut reader, mut items) = (TableReader::new(&SCHEMA, Options::default()), Vec::new());
         reader.push(format!("{file_start}{}", row.repeat(100)).as_bytes(), &mut items).unwrap();

@@ -49,7 +49,7 @@ fn an_unclosed_quote_rejects_the_file_and_names_its_line() {
 }
 
 #[test]
-fn rows_joined_by_two_stray_quotes_are_noticed() {
+fn rows_joined_by_two_stray_quotes_are_detected() {
     let is_joined = |rows: &str| {
         let items = read_with_options(format!("id,email,note\n{rows}").as_bytes(), &Options::default()).unwrap();
         matches!(&items[1], Item::Row(row) if row.has_joined_rows)
@@ -61,7 +61,7 @@ fn rows_joined_by_two_stray_quotes_are_noticed() {
 }
 
 #[test]
-fn a_line_far_past_the_limit_ends_the_file_at_once() {
+fn a_line_far_past_the_limit_rejects_the_file_immediately() {
     for file_start in ["id,email\n1,", "", "{\"id\":\"", "[{\"id\":\""] {
         let (mut reader, mut items) = (TableReader::new(&SCHEMA, Options::default()), Vec::new());
         reader.push(file_start.as_bytes(), &mut items).unwrap();
@@ -83,7 +83,7 @@ fn utf16_is_read_with_and_without_a_byte_order_mark() {
 }
 
 #[test]
-fn windows_1252_is_read_and_named() {
+fn windows_1252_is_decoded_and_reported_in_a_note() {
     let item_lines =
         read_and_describe(b"id;street\r\n1;x\r\n2;\"Gro\xdfe Stra\xdfe 1\nM\xfcnchen\"\r\n3;\x805 \x96 O\x92Neil\r\n");
     assert!(item_lines[2].starts_with("line 3: is not UTF-8, so the file was read as Windows-1252"), "{item_lines:?}");
@@ -91,7 +91,7 @@ fn windows_1252_is_read_and_named() {
 }
 
 #[test]
-fn other_and_mixed_encodings_are_damage_unless_named() {
+fn other_and_mixed_encodings_are_corruption_unless_the_encoding_is_specified() {
     let cyrillic_file = b"id,name\n1,\xc8\xf0\xe8\xed\xe0\n";
     assert!(read_and_describe(cyrillic_file)[1].starts_with("damage 2: is neither UTF-8 nor Windows-1252"));
     assert!(read_and_describe(b"id,name\n1,J\x9frgen\n")[1].starts_with("damage 2: is neither"), "Mac OS Roman");
@@ -112,7 +112,7 @@ fn other_and_mixed_encodings_are_damage_unless_named() {
 }
 
 #[test]
-fn an_unsupported_format_is_named() {
+fn the_error_for_an_unsupported_format_names_the_format() {
     for (file, cause) in [
         (&b"\xd0\xcf\x11\xe0\xa1\xb1"[..], "an .xls workbook"),
         (b"\x1f\x8b\x08", "gzip"),

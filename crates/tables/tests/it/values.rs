@@ -66,7 +66,7 @@ fn the_usual_date_forms_are_read() {
 }
 
 #[test]
-fn phone_numbers_lose_their_punctuation() {
+fn punctuation_is_removed_from_phone_numbers() {
     for text in
         ["+46 70 123 45 67", "'+46701234567", "+46 (0)70-123 45 67", "\u{202a}(+46) 70.123.45.67", "=\"+46701234567\""]
     {
@@ -87,7 +87,7 @@ fn phone_numbers_lose_their_punctuation() {
 }
 
 #[test]
-fn email_addresses_lose_their_wrapping() {
+fn prefixes_and_separators_are_removed_from_email_addresses() {
     for text in [
         "'mia+1@example.org",
         "MAILTO:mia%2B1@example.org?subject=Hi",
@@ -128,7 +128,7 @@ fn locales_and_zones_get_their_standard_names() {
 }
 
 #[test]
-fn truth_values_and_placeholders_are_recognised() {
+fn booleans_and_placeholders_are_recognised() {
     assert_eq!(
         ["TRUE", "False", "FALSCH", "no"].map(words::parse_boolean),
         [Some(true), Some(false), Some(false), None]

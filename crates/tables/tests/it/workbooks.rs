@@ -50,7 +50,7 @@ fn the_table_is_found_below_titles_and_after_other_sheets() {
 }
 
 #[test]
-fn other_archives_and_oversized_workbooks_are_named() {
+fn other_archives_and_oversized_workbooks_get_specific_errors() {
     let rows = sheet_rows(&[&["id"], &["1"]]);
     let sheets = [("People", rows.as_str())];
     assert!(

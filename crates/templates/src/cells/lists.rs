@@ -6,7 +6,7 @@ use minijinja::value::{Kwargs, Rest, Value, ValueKind, ValueOrKwargs};
 use minijinja::{Environment, Error, State, filters};
 
 use super::BoundCells;
-use super::operators::{CONDITION, compare_order, input_conversion, to_number, typed_value};
+use super::operators::{CONDITION_FILTER, compare_order, input_conversion, to_number, typed_value};
 use crate::strict_filters::ensure_defined;
 
 const ATTRIBUTE: &str = "attribute";
@@ -40,7 +40,7 @@ pub(super) fn register(env: &mut Environment<'static>) {
 }
 
 fn test_or_default(test: Option<String>) -> Cow<'static, str> {
-    test.map_or(Cow::Borrowed(CONDITION), Cow::Owned)
+    test.map_or(Cow::Borrowed(CONDITION_FILTER), Cow::Owned)
 }
 
 /// The items of a list, each with the keys that it is sorted or summed by: the item itself, or some of its attributes.

@@ -1,10 +1,10 @@
 //! Template data that comes from the cells of a table, such as a broadcast's CSV file.
 //!
 //! A cell is text: it prints as written, equals its text and works with every string filter. It may also have a parsed
-//! value (its meaning), which applies where a template uses it as a number, a condition or a date. The template engine
-//! has no hook for comparing a string with a number, so a message with cells is rendered from a copy of its template in
-//! which those uses go through filters. The filters recognise a cell by the memory address of its string, so that
-//! strings in JSON data stay plain strings.
+//! value, which applies where a template uses it as a number, a condition or a date. The template engine has no hook
+//! for comparing a string with a number, so a message with cells is rendered from a copy of its template in which those
+//! uses go through filters. The filters recognise a cell by the memory address of its string, so that strings in JSON
+//! data stay plain strings.
 
 mod digest;
 mod lists;
@@ -56,7 +56,7 @@ impl Cells {
                 normalized_name: column_name::comparison_key(column),
                 item_index,
                 text: Arc::from(text.as_str()),
-                meaning: self.values.get(column).cloned(),
+                parsed_value: self.values.get(column).cloned(),
             })),
             _ => None,
         };
@@ -122,7 +122,7 @@ struct Cell {
     /// The position of the cell's row in its digest.
     item_index: Option<usize>,
     text: Arc<str>,
-    meaning: Option<CellValue>,
+    parsed_value: Option<CellValue>,
 }
 
 impl Cell {
@@ -232,9 +232,9 @@ impl CellContext {
 
 /// Finds the column that a variable refers to, ignoring case and spacing, or else by a synonym.
 fn find_column<'c>(cells: &'c [Arc<Cell>], variable: &str) -> Option<&'c Arc<Cell>> {
-    let wanted_key = column_name::comparison_key(variable);
+    let variable_key = column_name::comparison_key(variable);
     let is_synonym = |cell: &&Arc<Cell>| {
-        column_name::canonical_key(&cell.normalized_name) == column_name::canonical_key(&wanted_key)
+        column_name::canonical_key(&cell.normalized_name) == column_name::canonical_key(&variable_key)
     };
-    cells.iter().find(|cell| cell.normalized_name == wanted_key).or_else(|| cells.iter().find(is_synonym))
+    cells.iter().find(|cell| cell.normalized_name == variable_key).or_else(|| cells.iter().find(is_synonym))
 }

@@ -12,16 +12,16 @@ use crate::strict_filters::ensure_defined;
 use crate::value::{ExactNumber, NumberMode, from_json};
 
 /// Name of the comparison filter. Its input is a list of operands with the operators between them.
-pub(super) const COMPARE: &str = "cell_compare";
+pub(super) const COMPARE_FILTER: &str = "cell_compare";
 /// Name of both the filter and the test that evaluate a cell as a condition.
-pub(super) const CONDITION: &str = "cell_condition";
-pub(super) const NUMBER: &str = "cell_number";
-/// Like [`NUMBER`], but leaves a cell that is not a number as it is.
-pub(super) const MAYBE_NUMBER: &str = "cell_maybe_number";
+pub(super) const CONDITION_FILTER: &str = "cell_condition";
+pub(super) const NUMBER_FILTER: &str = "cell_number";
+/// Like [`NUMBER_FILTER`], but leaves a cell that is not a number as it is.
+pub(super) const MAYBE_NUMBER_FILTER: &str = "cell_maybe_number";
 /// Name of the filter that converts one term of a sum to a number. Its arguments are the sum's variables; if one of
 /// them is text, `+` concatenates and the term is left unchanged.
-pub(super) const TERM: &str = "cell_term";
-pub(super) const TIME: &str = "cell_time";
+pub(super) const TERM_FILTER: &str = "cell_term";
+pub(super) const TIME_FILTER: &str = "cell_time";
 
 const NOT_A_NUMBER: &str = "is not a number in this row, but the template uses it as one";
 const EMPTY_NUMBER: &str = "is empty in this row, but the template uses it as a number; test it with `if` first";
@@ -44,13 +44,15 @@ const COMPARISON_TESTS: [(&str, &[&str]); 7] = [
 ];
 
 pub(super) fn register(env: &mut Environment<'static>) {
-    env.add_filter(COMPARE, compare_chain);
-    env.add_filter(CONDITION, to_condition);
-    env.add_test(CONDITION, |state: &State, value: Value| to_condition(state, value).map(|value| value.is_true()));
-    env.add_filter(NUMBER, to_number);
-    env.add_filter(MAYBE_NUMBER, to_number_if_possible);
-    env.add_filter(TERM, to_term);
-    env.add_filter(TIME, to_time);
+    env.add_filter(COMPARE_FILTER, compare_chain);
+    env.add_filter(CONDITION_FILTER, to_condition);
+    env.add_test(CONDITION_FILTER, |state: &State, value: Value| {
+        to_condition(state, value).map(|value| value.is_true())
+    });
+    env.add_filter(NUMBER_FILTER, to_number);
+    env.add_filter(MAYBE_NUMBER_FILTER, to_number_if_possible);
+    env.add_filter(TERM_FILTER, to_term);
+    env.add_filter(TIME_FILTER, to_time);
     for (operator, names) in COMPARISON_TESTS {
         for name in names {
             env.add_test(*name, move |state: &State, left: Value, right: Value| {
@@ -76,12 +78,12 @@ pub(super) fn register(env: &mut Environment<'static>) {
 /// given a `base` argument.
 pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bool) -> Option<&'static str> {
     match filter {
-        "number" | "round" | "abs" | "decimal" | "percent" => Some(NUMBER),
+        "number" | "round" | "abs" | "decimal" | "percent" => Some(NUMBER_FILTER),
         // These two filters parse text themselves, and have a default for text that is not a number.
-        "int" | "float" if argument_count < 2 && !has_base => Some(MAYBE_NUMBER),
-        "date" | "time" | "datetime" => Some(TIME),
-        "bool" => Some(CONDITION),
-        "default" | "d" if argument_count > 1 => Some(CONDITION),
+        "int" | "float" if argument_count < 2 && !has_base => Some(MAYBE_NUMBER_FILTER),
+        "date" | "time" | "datetime" => Some(TIME_FILTER),
+        "bool" => Some(CONDITION_FILTER),
+        "default" | "d" if argument_count > 1 => Some(CONDITION_FILTER),
         _ => None,
     }
 }
@@ -89,14 +91,14 @@ pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bo
 impl Cell {
     /// Returns the cell's number, represented like the same number in JSON data.
     fn to_number(&self, mode: NumberMode) -> Option<Value> {
-        match &self.meaning {
+        match &self.parsed_value {
             Some(CellValue::Number(text)) => Some(from_json(&Json::Number(text.clone()), mode).0),
             _ => None,
         }
     }
 
     fn missing_number_reason(&self) -> &'static str {
-        if self.text.is_empty() || matches!(self.meaning, Some(CellValue::Missing)) {
+        if self.text.is_empty() || matches!(self.parsed_value, Some(CellValue::Missing)) {
             EMPTY_NUMBER
         } else {
             NOT_A_NUMBER
@@ -109,7 +111,7 @@ pub(super) fn typed_value(cells: &BoundCells, value: &Value) -> Value {
     let Some(cell) = cells.find(value) else {
         return value.downcast_object_ref::<ExactNumber>().map_or_else(|| value.clone(), |exact| exact.to_f64().into());
     };
-    match &cell.meaning {
+    match &cell.parsed_value {
         Some(CellValue::Boolean(flag)) => Value::from(*flag),
         Some(CellValue::Time(time)) => Value::from(time.as_str()),
         _ => cell.to_number(NumberMode::Float).unwrap_or_else(|| value.clone()),
@@ -164,7 +166,7 @@ pub(super) fn compare_order(cells: &BoundCells, left: &Value, right: &Value) -> 
     let (left_typed, right_typed) = (operand(left, right), operand(right, left));
     for (value, typed, other) in [(left, &left_typed, &right_typed), (right, &right_typed, &left_typed)] {
         let cell = cells.find(value);
-        if cell.is_some_and(|cell| cell.meaning == Some(CellValue::AmbiguousDate)) {
+        if cell.is_some_and(|cell| cell.parsed_value == Some(CellValue::AmbiguousDate)) {
             return Err(cells.record_failure(cell, AMBIGUOUS_DATE));
         }
         if is_text(typed) && other.kind() == ValueKind::Number {
@@ -180,7 +182,7 @@ pub(super) fn compare_order(cells: &BoundCells, left: &Value, right: &Value) -> 
 fn to_condition(state: &State, value: Value) -> Result<Value, Error> {
     let cells = BoundCells::from_state(state)?;
     Ok(match cells.find(&value) {
-        Some(cell) if cell.text.is_empty() || cell.meaning == Some(CellValue::Missing) => Value::from(""),
+        Some(cell) if cell.text.is_empty() || cell.parsed_value == Some(CellValue::Missing) => Value::from(""),
         Some(_) if !typed_value(&cells, &value).is_true() => typed_value(&cells, &value),
         _ => value,
     })
@@ -207,7 +209,7 @@ fn to_term(state: &State, value: Value, sum_variables: Rest<Value>) -> Result<Va
 fn to_time(state: &State, value: Value) -> Result<Value, Error> {
     let cells = BoundCells::from_state(state)?;
     let Some(cell) = cells.find(&value) else { return Ok(value) };
-    match &cell.meaning {
+    match &cell.parsed_value {
         Some(CellValue::Time(time)) => Ok(local_time_value(time).unwrap_or_else(|| Value::from(time.as_str()))),
         Some(CellValue::AmbiguousDate) => Err(cells.record_failure(Some(cell), AMBIGUOUS_DATE)),
         Some(CellValue::Number(number)) => {

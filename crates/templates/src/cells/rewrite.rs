@@ -6,7 +6,9 @@ use minijinja::machinery::ast::{BinOpKind, CallArg, Expr, Stmt, UnaryOpKind};
 use minijinja::machinery::{Span, parse, tokenize};
 use minijinja::syntax::SyntaxConfig;
 
-use super::operators::{COMPARE, CONDITION, MAYBE_NUMBER, NUMBER, TERM, TIME, input_conversion};
+use super::operators::{
+    COMPARE_FILTER, CONDITION_FILTER, MAYBE_NUMBER_FILTER, NUMBER_FILTER, TERM_FILTER, TIME_FILTER, input_conversion,
+};
 use crate::grammar::{argument_value, child_statements};
 
 /// Maximum number of a sum's variables that are checked for text.
@@ -28,7 +30,7 @@ pub(super) fn rewrite(source: &str, syntax: &SyntaxConfig) -> Option<String> {
 
 /// Removes the inserted conversions from a piece of rewritten source.
 pub(super) fn remove_conversions(text: &str) -> String {
-    let filters = [COMPARE, CONDITION, MAYBE_NUMBER, NUMBER, TERM, TIME];
+    let filters = [COMPARE_FILTER, CONDITION_FILTER, MAYBE_NUMBER_FILTER, NUMBER_FILTER, TERM_FILTER, TIME_FILTER];
     filters.iter().fold(text.to_owned(), |text, filter| text.replace(&format!("|{filter}"), ""))
 }
 
@@ -76,10 +78,10 @@ impl Rewriter<'_> {
     fn visit_statement(&mut self, statement: &Stmt<'_>) {
         match statement {
             Stmt::EmitExpr(node) => self.visit(&node.expr),
-            Stmt::IfCond(node) => self.visit_and_convert(&node.expr, CONDITION),
+            Stmt::IfCond(node) => self.visit_and_convert(&node.expr, CONDITION_FILTER),
             Stmt::ForLoop(node) => {
                 self.visit(&node.iter);
-                node.filter_expr.iter().for_each(|condition| self.visit_and_convert(condition, CONDITION));
+                node.filter_expr.iter().for_each(|condition| self.visit_and_convert(condition, CONDITION_FILTER));
             }
             Stmt::WithBlock(node) => node.assignments.iter().for_each(|(_, value)| self.visit(value)),
             Stmt::Set(node) => self.visit(&node.expr),
@@ -118,16 +120,18 @@ impl Rewriter<'_> {
                 let operands: Vec<_> = [&node.expr].into_iter().chain(node.ops.iter().map(|op| &op.expr)).collect();
                 self.visit_comparison(node.span(), &operands);
             }
-            Expr::UnaryOp(node) if matches!(node.op, UnaryOpKind::Not) => self.visit_and_convert(&node.expr, CONDITION),
+            Expr::UnaryOp(node) if matches!(node.op, UnaryOpKind::Not) => {
+                self.visit_and_convert(&node.expr, CONDITION_FILTER);
+            }
             Expr::UnaryOp(node) if matches!(node.expr, Expr::Const(_)) => {}
             // A minus sign binds tighter than a filter.
             Expr::UnaryOp(node) => {
                 self.insert(node.span().start_offset + 1, "(".into());
-                self.visit_and_convert(&node.expr, NUMBER);
+                self.visit_and_convert(&node.expr, NUMBER_FILTER);
                 self.insert(node.span().end_offset, ")".into());
             }
             Expr::IfExpr(node) => {
-                self.visit_and_convert(&node.test_expr, CONDITION);
+                self.visit_and_convert(&node.test_expr, CONDITION_FILTER);
                 [&node.true_expr].into_iter().chain(&node.false_expr).for_each(|branch| self.visit(branch));
             }
             Expr::Filter(node) => {
@@ -142,12 +146,12 @@ impl Rewriter<'_> {
             Expr::Test(node) => {
                 self.visit(&node.expr);
                 if matches!(node.name, "odd" | "even" | "divisibleby") {
-                    self.convert(&node.expr, NUMBER);
+                    self.convert(&node.expr, NUMBER_FILTER);
                 }
                 self.visit_arguments(&node.args);
             }
             Expr::Call(node) if matches!(&node.expr, Expr::Var(function) if function.id == "range") => {
-                node.args.iter().for_each(|argument| self.visit_and_convert(argument_value(argument), NUMBER));
+                node.args.iter().for_each(|argument| self.visit_and_convert(argument_value(argument), NUMBER_FILTER));
             }
             Expr::Call(node) => {
                 self.visit(&node.expr);
@@ -160,7 +164,7 @@ impl Rewriter<'_> {
                 [&node.start, &node.stop, &node.step]
                     .into_iter()
                     .flatten()
-                    .for_each(|end| self.visit_and_convert(end, NUMBER));
+                    .for_each(|end| self.visit_and_convert(end, NUMBER_FILTER));
             }
             Expr::List(node) => node.items.iter().for_each(|item| self.visit(item)),
             Expr::Tuple(node) => node.items.iter().for_each(|item| self.visit(item)),
@@ -173,12 +177,12 @@ impl Rewriter<'_> {
         match operator {
             Eq | Ne | Lt | Lte | Gt | Gte | In => self.visit_comparison(whole.span(), &[left, right]),
             ScAnd | ScOr => {
-                self.visit_and_convert(left, CONDITION);
+                self.visit_and_convert(left, CONDITION_FILTER);
                 self.visit(right);
             }
             Sub | Mul | Div | FloorDiv | Rem | Pow => {
-                self.visit_and_convert(left, NUMBER);
-                self.visit_and_convert(right, NUMBER);
+                self.visit_and_convert(left, NUMBER_FILTER);
+                self.visit_and_convert(right, NUMBER_FILTER);
             }
             Add => self.visit_sum(whole),
             Concat => {
@@ -197,7 +201,7 @@ impl Rewriter<'_> {
             return;
         }
         let variables = terms.iter().filter_map(|term| if let Expr::Var(node) = term { Some(node.id) } else { None });
-        let filter = format!("{TERM}({})", variables.take(MAX_CHECKED_TERMS).collect::<Vec<_>>().join(", "));
+        let filter = format!("{TERM_FILTER}({})", variables.take(MAX_CHECKED_TERMS).collect::<Vec<_>>().join(", "));
         terms.iter().for_each(|term| self.convert(term, &filter));
     }
 
@@ -211,7 +215,7 @@ impl Rewriter<'_> {
         let (Some(&(start, _)), Some(operators)) = (self.tokens.get(first_token_index), operators) else { return };
         self.edits.push(Edit { start, end: start, text: "(".into() });
         self.edits.extend(operators);
-        self.insert(span.end_offset, format!(")|{COMPARE} "));
+        self.insert(span.end_offset, format!(")|{COMPARE_FILTER} "));
     }
 
     /// Returns the edit that turns the operator after an operand into an item of the list.
@@ -239,7 +243,7 @@ impl Rewriter<'_> {
             }
             Expr::BinOp(node) if matches!(node.op, BinOpKind::ScAnd | BinOpKind::ScOr) => {
                 // The left side has already been converted to a condition.
-                if filter != CONDITION {
+                if filter != CONDITION_FILTER {
                     self.convert(&node.left, filter);
                 }
                 self.convert(&node.right, filter);

@@ -12,10 +12,11 @@ use crate::language::syntax;
 
 pub(super) const VARIABLES: [&str; 7] = ["data", "recipient", "actor", "brand", "steps", "items", "count"];
 pub(super) const RECIPIENT_MEMBERS: [&str; 4] = ["id", "locale", "time_zone", "attributes"];
-/// Expressions run on the caller's thread, so these limits keep the parser's recursion shallow.
+/// Limits on an expression's tokens and nesting. Expressions run on the caller's thread, so these limits keep the
+/// parser's recursion shallow.
 const MAX_TOKENS: usize = 200;
 const MAX_NESTING: usize = 8;
-/// The filters whose result is never much larger than their input.
+/// The allowed filters: those whose result is never much larger than their input.
 const FILTERS: [&str; 16] = [
     "abs", "bool", "count", "default", "first", "float", "int", "last", "length", "lower", "max", "min", "round",
     "string", "trim", "upper",
@@ -105,13 +106,13 @@ fn check_tokens(template: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn check_variable(path: &str, kind: ExpressionKind, earlier: &[Step]) -> Result<(), String> {
-    let follows_batch = earlier.iter().any(is_batch);
+fn check_variable(path: &str, kind: ExpressionKind, earlier_steps: &[Step]) -> Result<(), String> {
+    let follows_batch = earlier_steps.iter().any(is_batch);
     match path.split('.').collect::<Vec<_>>().as_slice() {
         [name @ ("steps" | "recipient"), ..] if kind == ExpressionKind::Text => {
             Err(format!("cannot use `{name}`, which can change; use `data`, `actor` or `brand`"))
         }
-        ["steps", step, fact] => check_step_fact(step, fact, earlier),
+        ["steps", step, fact] => check_step_fact(step, fact, earlier_steps),
         ["steps", ..] => Err("expected `steps.NAME.sent`, `.delivered`, `.seen` or `.failed`".to_owned()),
         ["recipient", member, ..] if !RECIPIENT_MEMBERS.contains(member) => {
             Err(unknown_name("recipient field", member, &RECIPIENT_MEMBERS))
@@ -123,13 +124,14 @@ fn check_variable(path: &str, kind: ExpressionKind, earlier: &[Step]) -> Result<
     }
 }
 
-fn check_step_fact(name: &str, fact: &str, earlier: &[Step]) -> Result<(), String> {
+fn check_step_fact(name: &str, fact: &str, earlier_steps: &[Step]) -> Result<(), String> {
     let is_send = |step: &Step| matches!(step.kind, StepKind::Send(_));
-    let Some(position) = earlier.iter().position(|step| step.name == name && is_send(step)) else {
-        let names: Vec<&str> = earlier.iter().filter(|step| is_send(step)).map(|step| step.name.as_str()).collect();
+    let Some(position) = earlier_steps.iter().position(|step| step.name == name && is_send(step)) else {
+        let names: Vec<&str> =
+            earlier_steps.iter().filter(|step| is_send(step)).map(|step| step.name.as_str()).collect();
         return Err(format!("`{name}` is not an earlier `send` step{}", hint(name, &names)));
     };
-    if earlier[position..].iter().any(is_batch) {
+    if earlier_steps[position..].iter().any(is_batch) {
         return Err(format!("`steps.{name}` differs for each item of the batch; use it in the batch's `drop_if`"));
     }
     let facts = SendFact::ALL.map(SendFact::name);
@@ -140,14 +142,14 @@ fn is_batch(step: &Step) -> bool {
     matches!(step.kind, StepKind::Batch(_))
 }
 
-fn unknown_name(what: &str, name: &str, known: &[&str]) -> String {
-    format!("unknown {what} `{name}`{}", hint(name, known))
+fn unknown_name(category: &str, name: &str, known_names: &[&str]) -> String {
+    format!("unknown {category} `{name}`{}", hint(name, known_names))
 }
 
-fn hint(name: &str, known: &[&str]) -> String {
-    match closest_match(name, known.iter().copied()) {
+fn hint(name: &str, known_names: &[&str]) -> String {
+    match closest_match(name, known_names.iter().copied()) {
         Some(closest) => format!("; did you mean `{closest}`?"),
-        None if known.is_empty() => String::new(),
-        None => format!("; expected one of {}", known.join(", ")),
+        None if known_names.is_empty() => String::new(),
+        None => format!("; expected one of {}", known_names.join(", ")),
     }
 }

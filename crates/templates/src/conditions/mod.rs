@@ -19,13 +19,13 @@ use crate::value::{NumberMode, from_json};
 pub use check::check_expressions;
 
 /// Maximum number of operations in one evaluation. Comparing and copying large values counts too.
-const FUEL: u64 = 100_000;
+const MAX_FUEL: u64 = 100_000;
 
 static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut env = Environment::new();
     // A missing value is false, but comparing it is an error, so that a mistyped name does not silently pick a branch.
     env.set_undefined_behavior(UndefinedBehavior::SemiStrict);
-    env.set_fuel(Some(FUEL));
+    env.set_fuel(Some(MAX_FUEL));
     env
 });
 

@@ -58,7 +58,7 @@ fn errors_name_the_missing_variable_and_never_a_value() {
 
 #[test]
 fn mistakes_in_conditions_name_the_step_and_the_cause() {
-    let deep = format!("{}1{}", "(".repeat(9), ")".repeat(9));
+    let deeply_nested = format!("{}1{}", "(".repeat(9), ")".repeat(9));
     for (condition, expected) in [
         ("steps.inapp.seen", "`inapp` is not an earlier `send` step; did you mean `in_app`?"),
         ("steps.check.seen", "`check` is not an earlier `send` step"),
@@ -72,15 +72,18 @@ fn mistakes_in_conditions_name_the_step_and_the_cause() {
         ("{{ data.total }}", "without braces"),
         ("data.text | replace('a', 'b')", "unknown filter `replace`"),
         ("data.text * 2", "cannot use `*`"),
-        (deep.as_str(), "too complex"),
+        (deeply_nested.as_str(), "too complex"),
     ] {
-        let found = mistakes(&[json!({"name": "check", "stop_if": condition})]).join("\n");
-        assert!(found.starts_with("step `check`: `stop_if`: ") && found.contains(expected), "{condition}: {found}");
+        let messages = mistakes(&[json!({"name": "check", "stop_if": condition})]).join("\n");
+        assert!(
+            messages.starts_with("step `check`: `stop_if`: ") && messages.contains(expected),
+            "{condition}: {messages}"
+        );
     }
 }
 
 #[test]
-fn a_batch_separates_the_steps_before_it_from_those_after_it() {
+fn a_batch_step_changes_which_variables_later_steps_may_use() {
     let batch = json!({"name": "b", "batch": {"window": "1m", "key": "{{ data.id }}", "drop_if": "steps.in_app.seen"}});
     let stop_if = |condition: &str| json!({"name": "s", "stop_if": condition});
     assert!(mistakes(&[batch.clone(), stop_if("count < 2")]).is_empty());

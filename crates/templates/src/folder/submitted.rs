@@ -128,7 +128,7 @@ fn normalize_content(path: &str, content: &str) -> Result<String, String> {
         let text = normalize_text(content.strip_prefix('\u{feff}').unwrap_or(content));
         return if text.len() as u64 > MAX_FILE_BYTES { too_large(MAX_FILE_BYTES) } else { Ok(text) };
     }
-    // The `base64` command wraps its output.
+    // Remove white space, because the `base64` command wraps its output into lines.
     let base64: String = content.split_ascii_whitespace().collect();
     match STANDARD.decode(&base64) {
         Err(_) => Err("must be base64, because it is an attachment".to_owned()),

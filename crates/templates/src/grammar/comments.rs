@@ -1,4 +1,4 @@
-//! Explains a `{#` that was not meant as a comment. Minified CSS has one wherever an id selector follows a brace.
+//! Explains a `{#` that was not meant as a comment. Minified CSS contains `{#` wherever an id selector follows a brace.
 
 use minijinja::machinery::tokenize;
 

@@ -16,7 +16,8 @@ enum ExprKind {
     Scalar,
     /// Any value from the data or from a variable; no larger than it already was.
     Any,
-    /// A lazy view of such a list (a slice, for example), which adds a layer of indirection.
+    /// A lazy view of a list from the data or from a variable (a slice, for example), which adds a layer of
+    /// indirection.
     View,
     /// A list or object literal that contains variables.
     CollectionLiteral,

@@ -14,7 +14,8 @@ pub use validation::{ParseJsonError, child_pointer, validate};
 /// Maximum nesting depth, which protects the stack. Deeper than the API accepts.
 pub const MAX_DEPTH: usize = 64;
 
-/// A fully built value, which takes many times the size of its text. Objects keep the order in which they were written.
+/// A fully parsed JSON tree, which takes many times as much memory as its text. Objects keep the order in which they
+/// were written.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Json {
     Null,
@@ -148,10 +149,10 @@ mod tests {
     proptest! {
         #[test]
         fn strings_survive_and_nothing_beyond_ascii_is_escaped(text: String) {
-            let written = Json::Text(text.clone()).to_string();
-            prop_assert_eq!(Json::parse(&written).unwrap(), Json::Text(text.clone()));
-            let plain = |c: &char| !c.is_ascii();
-            prop_assert!(written.chars().filter(plain).eq(text.chars().filter(plain)));
+            let serialized = Json::Text(text.clone()).to_string();
+            prop_assert_eq!(Json::parse(&serialized).unwrap(), Json::Text(text.clone()));
+            let is_non_ascii = |c: &char| !c.is_ascii();
+            prop_assert!(serialized.chars().filter(is_non_ascii).eq(text.chars().filter(is_non_ascii)));
         }
     }
 }

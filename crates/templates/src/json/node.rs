@@ -48,7 +48,7 @@ impl<'a> Node<'a> {
         RawJson::from_valid(self.raw)
     }
 
-    /// Returns the member with this name. One that is `null` counts as absent.
+    /// Returns the member with this name. A member that is `null` counts as absent.
     #[must_use]
     pub fn member(&self, name: &str) -> Option<&Node<'a>> {
         let Value::Object(members) = &self.value else { return None };

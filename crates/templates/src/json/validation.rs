@@ -182,9 +182,9 @@ mod tests {
     fn duplicate_keys_are_named() {
         let problem = parse(br#"{"a":{"x/y":1,"x/y":2},"b":1,"\u0062":2}"#).unwrap_err();
         assert_eq!(problem, ParseJsonError::Duplicates { pointers: vec!["/a/x~1y".into(), "/b".into()] });
-        for others in MAX_LINEAR_SCAN_MEMBERS - 2..=MAX_LINEAR_SCAN_MEMBERS {
-            let others: String = (0..others).map(|index| format!("\"k{index}\":0,")).collect();
-            let problem = parse(format!("{{\"a\":1,{others}\"a\":2}}").as_bytes()).unwrap_err();
+        for other_member_count in MAX_LINEAR_SCAN_MEMBERS - 2..=MAX_LINEAR_SCAN_MEMBERS {
+            let other_members: String = (0..other_member_count).map(|index| format!("\"k{index}\":0,")).collect();
+            let problem = parse(format!("{{\"a\":1,{other_members}\"a\":2}}").as_bytes()).unwrap_err();
             assert_eq!(problem, ParseJsonError::Duplicates { pointers: vec!["/a".into()] });
         }
     }

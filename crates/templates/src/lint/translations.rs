@@ -84,7 +84,7 @@ impl TemplateLinter<'_> {
         if used_in_chat && self.template.find_file(locale, TEXT).is_some_and(|path| !path.contains('/')) {
             self.report_untranslated(locale, TEXT, "this part in chat");
         }
-        // A folder reached by fallback is reported under its own locale only.
+        // If the body comes from a fallback locale's folder, its problems are reported for that locale only.
         if body_folder != locale {
             return;
         }

@@ -179,8 +179,8 @@ mod tests {
             ("<p class=\"again\">x</p>", None),
             ("<style>.again { }</style>", None),
         ] {
-            let found = find_repeat_unsafe_phrases(text, true);
-            assert_eq!(found.first().map(|(_, phrase)| *phrase), phrase, "{text}");
+            let detected_phrases = find_repeat_unsafe_phrases(text, true);
+            assert_eq!(detected_phrases.first().map(|(_, phrase)| *phrase), phrase, "{text}");
         }
         assert_eq!(find_repeat_unsafe_phrases("{{ a\n}}\n\njust now", false), [(4, "just now")]);
     }

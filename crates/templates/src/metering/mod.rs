@@ -14,13 +14,13 @@ use minijinja::{Environment, Error, State, filters, tests};
 use crate::language::data_free_error;
 
 /// Name of the filter that charges for a value's full size, including nested values.
-const DEEP: &str = "metered";
-/// Like [`DEEP`] for the right side of `in`, where an object is searched by key and so is free.
-const CONTAINER: &str = "metered_container";
+const FULL_SIZE_FILTER: &str = "metered";
+/// Like [`FULL_SIZE_FILTER`] for the right side of `in`, where an object is searched by key and so is free.
+const CONTAINER_FILTER: &str = "metered_container";
 /// Name of the filter that charges only for a string, which is scanned when it is indexed.
-const TEXT: &str = "metered_text";
+const TEXT_FILTER: &str = "metered_text";
 /// Name of the filter that limits the size of an argument that is used once per item.
-const PER_ITEM: &str = "metered_per_item";
+const ARGUMENT_LIMIT_FILTER: &str = "metered_per_item";
 /// The global that marks a metered environment.
 const ENABLED_GLOBAL: &str = "belfry metering";
 
@@ -44,12 +44,13 @@ pub fn enable(environment: &mut Environment<'static>) -> Result<(), String> {
         environment.add_template_owned(path.clone(), source).map_err(|_| path)?;
     }
     environment.add_global(ENABLED_GLOBAL, true);
-    environment.add_filter(DEEP, |state: &State, value: Value| charge(state, &value).map(|()| value));
-    environment.add_filter(CONTAINER, |state: &State, value: Value| charge_container(state, &value).map(|()| value));
-    environment.add_filter(TEXT, |state: &State, value: Value| {
+    environment.add_filter(FULL_SIZE_FILTER, |state: &State, value: Value| charge(state, &value).map(|()| value));
+    environment
+        .add_filter(CONTAINER_FILTER, |state: &State, value: Value| charge_container(state, &value).map(|()| value));
+    environment.add_filter(TEXT_FILTER, |state: &State, value: Value| {
         state.consume_fuel(fuel_for(value.as_str().map_or(0, str::len))).map(|()| value)
     });
-    environment.add_filter(PER_ITEM, limit_per_item_argument);
+    environment.add_filter(ARGUMENT_LIMIT_FILTER, limit_per_item_argument);
     // `select` and `map` call these by name, so rewriting the template cannot meter their arguments.
     environment.add_filter("trim", trim);
     environment.add_test("in", |state: &State, value: Value, container: Value| {
@@ -73,8 +74,10 @@ pub fn charge_search_if_enabled(state: &State, container: &Value) -> Result<(), 
 
 /// Removes the inserted filters from a piece of rewritten source, for an error message.
 pub fn remove_filters(source: &str) -> String {
-    let source = source.replace(&format!("|{TEXT}"), "");
-    [CONTAINER, PER_ITEM, DEEP].iter().fold(source, |source, filter| source.replace(&format!(")|{filter} "), ""))
+    let source = source.replace(&format!("|{TEXT_FILTER}"), "");
+    [CONTAINER_FILTER, ARGUMENT_LIMIT_FILTER, FULL_SIZE_FILTER]
+        .iter()
+        .fold(source, |source, filter| source.replace(&format!(")|{filter} "), ""))
 }
 
 const fn fuel_for(bytes: usize) -> u64 {
@@ -117,7 +120,8 @@ fn limit_per_item_argument(value: Value) -> Result<Value, Error> {
     Ok(value)
 }
 
-/// The engine's `trim` compares each character of the text with every character of `characters`.
+/// The `trim` filter, with fuel charged for its work: the engine's `trim` compares each character of the text with
+/// every character of `characters`.
 fn trim(state: &State, value: Value, characters: Option<String>) -> Result<Value, Error> {
     let text = StringInput::new(state, &value)?;
     let passes = characters.as_ref().map_or(0, |characters| characters.len() / BYTES_PER_FUEL_UNIT);

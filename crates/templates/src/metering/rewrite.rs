@@ -5,7 +5,7 @@ use minijinja::machinery::ast::{BinOpKind, Expr, Filter, Stmt};
 use minijinja::machinery::{parse, tokenize};
 use minijinja::syntax::SyntaxConfig;
 
-use super::{CONTAINER, DEEP, PER_ITEM, TEXT};
+use super::{ARGUMENT_LIMIT_FILTER, CONTAINER_FILTER, FULL_SIZE_FILTER, TEXT_FILTER};
 use crate::grammar::{argument_value, child_statements};
 
 /// Filters that compare or inspect the items of their input, and apply their arguments to each.
@@ -81,24 +81,24 @@ impl Rewriter<'_> {
         operands.iter().for_each(|operand| self.visit(operand));
         match expression {
             Expr::BinOp(node) if matches!(node.op, In) => {
-                self.wrap(&node.left, DEEP);
-                self.wrap(&node.right, CONTAINER);
+                self.wrap(&node.left, FULL_SIZE_FILTER);
+                self.wrap(&node.right, CONTAINER_FILTER);
             }
             // Comparing with a short literal is cheap, because a comparison stops at the end of the shorter operand.
             Expr::BinOp(_) if operands.iter().any(|operand| is_short_literal(operand)) => {}
             Expr::BinOp(node) if matches!(node.op, Eq | Ne | Lt | Lte | Gt | Gte) => {
-                operands.iter().for_each(|operand| self.wrap(operand, DEEP));
+                operands.iter().for_each(|operand| self.wrap(operand, FULL_SIZE_FILTER));
             }
-            Expr::Compare(_) => operands.iter().for_each(|operand| self.wrap(operand, DEEP)),
-            Expr::Map(node) => node.keys.iter().for_each(|key| self.wrap(key, DEEP)),
+            Expr::Compare(_) => operands.iter().for_each(|operand| self.wrap(operand, FULL_SIZE_FILTER)),
+            Expr::Map(node) => node.keys.iter().for_each(|key| self.wrap(key, FULL_SIZE_FILTER)),
             Expr::Test(node) if !TYPE_TESTS.contains(&node.name) => {
-                self.wrap(&node.expr, DEEP);
+                self.wrap(&node.expr, FULL_SIZE_FILTER);
                 node.args.first().into_iter().for_each(|first| self.bracket_bare_argument(argument_value(first)));
             }
             Expr::Filter(node) => self.meter_filter(node),
             Expr::GetItem(node) if !is_cheap_subscript(&node.subscript_expr) => {
                 self.wrap_indexed(&node.expr);
-                self.wrap(&node.subscript_expr, DEEP);
+                self.wrap(&node.subscript_expr, FULL_SIZE_FILTER);
             }
             Expr::Slice(node) => self.wrap_indexed(&node.expr),
             _ => {}
@@ -111,11 +111,14 @@ impl Rewriter<'_> {
         }
         let is_per_item = PER_ITEM_FILTERS.contains(&filter.name);
         if is_per_item || SELECTING_FILTERS.contains(&filter.name) {
-            filter.expr.iter().for_each(|input| self.wrap(input, DEEP));
+            filter.expr.iter().for_each(|input| self.wrap(input, FULL_SIZE_FILTER));
         }
         for (index, argument) in filter.args.iter().enumerate() {
             let is_attribute_name = index == 0 && matches!(filter.name, "selectattr" | "rejectattr");
-            self.wrap(argument_value(argument), if is_per_item || is_attribute_name { PER_ITEM } else { DEEP });
+            self.wrap(
+                argument_value(argument),
+                if is_per_item || is_attribute_name { ARGUMENT_LIMIT_FILTER } else { FULL_SIZE_FILTER },
+            );
         }
     }
 
@@ -148,7 +151,7 @@ impl Rewriter<'_> {
         let end = self.token_starts[next_token..].iter().find(|start| !self.source[**start..].starts_with(')'));
         if let (Some(start), Some(&end)) = (self.start_of(expression), end) {
             self.insertions.push((start, "(".to_owned()));
-            self.insertions.push((end, format!("|{TEXT})")));
+            self.insertions.push((end, format!("|{TEXT_FILTER})")));
         }
     }
 

@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn tag_and_attribute_ranges_are_correct() {
         let text = "<!-- <no> --><P CLASS='a b' style=\"x:'>'\" hidden data-x=1>t</P ><style>p > b{}</style><br/>";
-        let described: Vec<String> = tokenize_html(text)
+        let descriptions: Vec<String> = tokenize_html(text)
             .into_iter()
             .map(|token| match token {
                 HtmlToken::Start(start) => {
@@ -195,7 +195,7 @@ mod tests {
             })
             .collect();
         assert_eq!(
-            described,
+            descriptions,
             [
                 "p [class=a b, style=x:'>', hidden=-, data-x=1] false",
                 "/p </P >",

@@ -257,11 +257,11 @@ mod tests {
     proptest! {
         #[test]
         fn masking_and_restoring_round_trips(text in "(\\{\\{ a \\}\\}|\\{% if b %\\}|\\{# c #\\}|\\{% raw %\\}|\\{% endraw %\\}|<p>|belfrytag0z|é|\n| ){0,40}") {
-            let found = find_template_tags(&text);
-            prop_assert_eq!(blank_template_tags(&text, &found).len(), text.len());
+            let template_tags = find_template_tags(&text);
+            prop_assert_eq!(blank_template_tags(&text, &template_tags).len(), text.len());
             let mut source = MappedSource::default();
             source.push(&text, "f", 1);
-            let non_comment_tags: Vec<TemplateTag> = found.into_iter().filter(|tag| !text[tag.range.clone()].starts_with("{#")).collect();
+            let non_comment_tags: Vec<TemplateTag> = template_tags.into_iter().filter(|tag| !text[tag.range.clone()].starts_with("{#")).collect();
             let masked = MaskedText::new(&text, non_comment_tags);
             let (restored, _) = masked.restore(&masked.text, &source);
             prop_assert_eq!(&restored, &text);

@@ -57,7 +57,7 @@ const TEXT_FIELD_LIMITS: [(&str, usize); 10] = [
 /// A push must have at least one of these fields.
 const CONTENT_FIELDS: [&str; 11] =
     ["title", "body", "title_key", "body_key", "badge", "data", "silent", "apns", "fcm", "web_push", "expo"];
-/// Browsers show two actions, iOS four.
+/// Maximum number of action buttons. Browsers show two, iOS four.
 const MAX_ACTIONS: usize = 4;
 const MAX_ARGS: usize = 20;
 /// Maximum badge value. A badge is an absolute count, not an increment, so a duplicate push does not change it.

@@ -80,14 +80,15 @@ pub struct LocalizedMoment<'a> {
 }
 
 const NO_TIME_OF_DAY_MESSAGE: &str = "the value is a date without a time of day";
-/// Not expected to occur: the calendar's range is wider than the parser accepts, and the locale data is compiled in.
+/// This error is not expected to occur: the calendar's range is wider than the parser accepts, and the locale data is
+/// compiled in.
 const FORMAT_FAILED_MESSAGE: &str = "the date cannot be formatted";
 
 impl LocalizedMoment<'_> {
     fn to_civil(&self) -> (civil::DateTime, Option<Offset>) {
         match self.moment {
             Moment::Date(date) => (date.at(0, 0, 0, 0), None),
-            // A `Some` offset signals that the value has a time of day. This one is never printed.
+            // A `Some` offset signals that the value has a time of day. The placeholder UTC offset is never printed.
             Moment::Local(moment) => (moment, Some(Offset::UTC)),
             Moment::Instant(moment) => {
                 let offset = self.display_zone.zone.to_offset(moment);

@@ -19,7 +19,8 @@ use crate::thread_pool::AbandonedJobCount;
 
 /// Maximum concurrent jobs of all tenants: half of the template threads.
 const MAX_CONCURRENT_JOBS: usize = 2;
-/// Maximum jobs of all tenants that timed out and are still running: half of the spare template threads.
+/// Maximum jobs of all tenants that timed out and are still running: half of the extra threads that the pool allows for
+/// abandoned jobs.
 const MAX_ABANDONED_JOBS: usize = 4;
 /// Maximum wait for the tenant's earlier jobs and for a free slot.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_job_that_timed_out_holds_only_its_own_tenant() {
+    async fn a_job_that_timed_out_blocks_only_its_own_tenant() {
         let gate = AuthoringGate::default();
         let abandoned_jobs = gate.run("acme", |count: &AbandonedJobCount| Ok(Arc::clone(count))).await.unwrap();
         abandoned_jobs.fetch_add(1, Ordering::AcqRel);

@@ -175,7 +175,7 @@ fn complete_files(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -
     TemplateFiles::new(name.to_owned(), files)
 }
 
-/// Gives every error a line and a column. Where the exact column is unknown, it is that of the line's first character.
+/// Gives every error a line and a column. Where the exact column is unknown, uses the line's first non-blank character.
 fn with_columns(mut errors: Vec<TemplateError>, sources: &FilesByPath) -> Vec<TemplateError> {
     for error in errors.iter_mut().filter(|error| error.column == 0) {
         let Some(source) = sources.get(&error.file) else { continue };

@@ -115,8 +115,8 @@ impl StoredTemplates {
                 record.channels.clone_from(&version.channels);
                 unused_entries = record.add(entry.clone());
             }
-            let kept_entry = stored.as_ref().and_then(|record| record.find(&entry.version));
-            if kept_entry.is_none_or(|kept| kept.created_at != entry.created_at) {
+            let recorded_entry = stored.as_ref().and_then(|record| record.find(&entry.version));
+            if recorded_entry.is_none_or(|recorded| recorded.created_at != entry.created_at) {
                 unused_entries.push(entry.clone());
             }
             (outcome, unused_entries)

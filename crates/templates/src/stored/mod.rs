@@ -62,7 +62,7 @@ pub struct StoredTemplates {
 }
 
 impl StoredTemplates {
-    /// `folder` yields the folder's and the built-in templates.
+    /// `folder` yields the current catalog of folder and built-in templates.
     #[must_use]
     pub fn new(
         folder: watch::Receiver<Arc<TemplateCatalog>>,
@@ -82,7 +82,7 @@ impl StoredTemplates {
         })
     }
 
-    /// Returns the folder's and the built-in templates, which apply where an owner has published none.
+    /// Returns the catalog of folder and built-in templates, which apply where an owner has published none.
     #[must_use]
     pub fn folder(&self) -> Arc<TemplateCatalog> {
         self.folder.borrow().clone()

@@ -80,8 +80,8 @@ impl TemplateRecord {
     /// Makes a version the newest, and returns the entries that were pruned from the history. A version that is saved
     /// again keeps its original entry.
     pub(super) fn add(&mut self, entry: VersionEntry) -> Vec<VersionEntry> {
-        let known_index = self.versions.iter().position(|known| known.version == entry.version);
-        let entry = known_index.map_or(entry, |index| self.versions.remove(index));
+        let existing_index = self.versions.iter().position(|existing_entry| existing_entry.version == entry.version);
+        let entry = existing_index.map_or(entry, |index| self.versions.remove(index));
         self.versions.insert(0, entry);
         let mut removed = Vec::new();
         while let Some(index) = self.next_to_prune() {

@@ -36,7 +36,8 @@ pub fn publish_warnings(name: &str, live: Option<&Draft>, next: &Draft) -> Vec<P
 
 fn compare_versions(name: &str, live: &Draft, next: &Draft) -> Vec<PublishWarning> {
     // If the live version needs `order.id`, callers already supply `order`.
-    let is_supplied = |variable: &str| live.version.variables.iter().any(|known| is_within(known, variable));
+    let is_supplied =
+        |variable: &str| live.version.variables.iter().any(|used_variable| is_within(used_variable, variable));
     let mut new_variables: BTreeSet<String> =
         next.version.variables.iter().filter(|variable| !is_supplied(variable)).cloned().collect();
     new_variables.extend(missing_item_member(name, live, next));
@@ -92,7 +93,7 @@ fn missing_item_member(name: &str, live: &Draft, next: &Draft) -> Option<String>
     render_errors(name, next, live.version.sample("")?)
         .iter()
         .filter_map(missing_variable)
-        .find(|variable| !next.version.variables.iter().any(|known| known.starts_with(*variable)))
+        .find(|variable| !next.version.variables.iter().any(|used_variable| used_variable.starts_with(*variable)))
         .map(str::to_owned)
 }
 

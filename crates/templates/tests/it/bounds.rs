@@ -21,7 +21,7 @@ fn render_sms(text: &str, json: &str) -> Result<String, (RenderErrorKind, String
 }
 
 #[test]
-fn a_push_with_too_many_values_is_rejected_unless_it_was_already_waiting() {
+fn a_push_with_too_many_values_is_rejected_unless_it_has_the_v1_format() {
     let catalog = single_template(&[("sms.txt", "x")]);
     let push = format!(r#"{{"title":"T","web_push":{{"unused":[{}0]}}}}"#, "0,".repeat(MAX_VALUES));
     let mut inputs = inline_inputs(InlineMessage { push: Some(raw_json(&push)), ..InlineMessage::default() });
@@ -201,7 +201,8 @@ fn work_is_bounded_for_data_with_many_items() {
 /// budget).
 const SLOW_TEMPLATE: &str = "{% for x in range(9000) %}{% if a == b %}{% endif %}{% endfor %}x";
 
-/// Small enough to be read well within the time limit, so that the time runs out inside the template.
+/// Returns data that is small enough to be read well within the time limit, so that the time runs out inside the
+/// template.
 fn large_data() -> String {
     let rows = format!("[[{}1]]", "1,".repeat(50_000));
     format!("{{\"a\": {rows}, \"b\": {rows}}}")

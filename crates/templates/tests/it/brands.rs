@@ -53,7 +53,7 @@ fn every_built_in_template_shows_the_brand_instead_of_the_sender_variable() {
 }
 
 #[test]
-fn brand_values_stay_text() {
+fn markup_in_brand_values_is_escaped() {
     let catalog = TemplateCatalog::built_in().unwrap();
     for name in catalog.names() {
         for logo_url in [None, acme().logo_url] {
@@ -82,10 +82,14 @@ fn a_request_overrides_the_brands_senders() {
     let sms = render(&catalog, &inputs, ChannelKind::Sms).unwrap();
     assert_eq!(sms, RenderedContent::Sms { text: "Hello".into(), from: Some("AcmeSMS".into()) });
 
-    let own = mailbox(None, "sales@shop.example");
-    let inputs = branded(InlineMessage { from: Some(own.clone()), reply_to: vec![own.clone()], ..content });
+    let request_sender = mailbox(None, "sales@shop.example");
+    let inputs = branded(InlineMessage {
+        from: Some(request_sender.clone()),
+        reply_to: vec![request_sender.clone()],
+        ..content
+    });
     let email = render_email(&catalog, &inputs);
-    assert_eq!((email.from, email.reply_to), (Some(own.clone()), vec![own]));
+    assert_eq!((email.from, email.reply_to), (Some(request_sender.clone()), vec![request_sender]));
 }
 
 #[test]

@@ -70,7 +70,7 @@ fn a_cell_prints_as_written_and_is_still_text() {
 }
 
 #[test]
-fn a_number_compares_and_calculates_as_one() {
+fn a_numeric_cell_acts_as_a_number_in_comparisons_and_arithmetic() {
     assert_prints(&[
         ("points > 100", "false"),
         ("points == 5 and 5 == points and points != 6 and points in [4, 5] and points not in [50]", "true"),
@@ -171,7 +171,7 @@ fn the_items_of_a_digest_keep_their_cells() {
 }
 
 #[test]
-fn list_filters_use_the_meaning_of_cells() {
+fn list_filters_use_the_parsed_values_of_cells() {
     for (expression, expected) in [
         ("items|sort(attribute='data.points')|map(attribute='data.points')|join(' ')", "9 70 1.200"),
         ("items|sort(attribute='data.points,at', reverse=true)|map(attribute='at')|join", "abc"),

@@ -149,7 +149,7 @@ fn filters_wrapped_with_the_missing_variable_check_behave_normally() {
     let json = r#"{"a": {"x": 1, "y": 2}, "t": "p\nq", "l": [1, 3, 2]}"#;
     let message = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap();
     assert_eq!(crate::body_text(&message), "[[\"y\",2],[\"x\",1]]|  p\n  q|p\n q|1-2|p,q|2|321|31|&lt;");
-    // Their work is still bounded.
+    // The work of the wrapped filters is still bounded.
     let catalog = single_template(&[("sms.txt", "{{ t|indent(999999999) }}")]);
     let problem = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
     assert_eq!(

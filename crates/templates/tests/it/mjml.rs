@@ -25,7 +25,7 @@ fn mjml_template() -> TemplateCatalog {
 }
 
 #[test]
-fn mjml_is_escaped_as_html_is() {
+fn values_in_mjml_are_html_escaped() {
     let catalog = mjml_template();
     let email = render_email(&catalog, &template_inputs(&catalog, "t", None, SAMPLE_JSON));
     let html = email.html.unwrap();

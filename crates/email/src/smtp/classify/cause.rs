@@ -99,10 +99,12 @@ const LIMIT_RULES: &[CauseRule] = &[
 const RECIPIENT_WORDS: [&str; 3] = ["recipient", "mailbox", "receiving"];
 
 impl RefusalCause {
-    /// Returns the cause, or `None` if no rule recognises the reply. `sent` holds what the server may be quoting.
-    pub(super) fn identify(reply: &Reply, sent: &Redactions<'_>) -> Option<Self> {
-        let text = text_without_quoted_values(reply, sent);
-        // A relay that verifies recipients quotes their server, whose words say nothing about this account.
+    /// Returns the cause, or `None` if no rule recognises the reply. `redactions` holds the values that Belfry sent,
+    /// which the server may be quoting.
+    pub(super) fn identify(reply: &Reply, redactions: &Redactions<'_>) -> Option<Self> {
+        let text = text_without_quoted_values(reply, redactions);
+        // A relay that verifies recipients quotes the recipient's server ("… said:"). That text says nothing about the
+        // sending account.
         if matches!(reply.subject_and_detail(), Some((1, 1..=6 | 10))) || text.contains(" said:") {
             return Some(Self::Recipient);
         }
@@ -114,7 +116,7 @@ impl RefusalCause {
         // Amazon SES: the IAM user's policy does not allow this sender, although it may allow others. Elsewhere in a
         // reply, the same words refer to the client or the recipient.
         let is_access_denied = reply.code == 554 && reply.text.to_lowercase().starts_with("access denied");
-        // Postfix puts this before the response of any policy check, including limits on the sender.
+        // Strip this prefix: Postfix puts it before the response of any policy check, including limits on the sender.
         let explanation = text.trim_start_matches("recipient address rejected:");
         let may_be_recipient_limit = RECIPIENT_WORDS.iter().any(|word| explanation.contains(*word));
         let mut rules = RULES.iter().chain(LIMIT_RULES.iter().filter(|_| !may_be_recipient_limit));

@@ -19,14 +19,14 @@ use super::{API_KEY, Section, parse_section};
 
 pub(super) struct ApiCase {
     pub kind: &'static str,
-    /// `parse_section::<Config>`.
+    /// Parses the provider's configuration section: `parse_section` for its configuration type.
     pub parse: fn(Value) -> Box<dyn Section>,
     /// Returns the required settings besides `url` and `from`. May start a server, such as a token endpoint.
     pub settings: fn() -> Value,
     /// Returns a request's body with raw MIME decoded, so that its headers can be searched.
     pub readable_body: fn(&ApiRequest) -> String,
     pub accepted: ApiReply,
-    /// The id in `accepted`.
+    /// The provider's message id in the `accepted` reply.
     pub provider_ref: Option<&'static str>,
     /// Refusals and their reasons. The reason decides which outcome the suite expects.
     pub refusals: Vec<(ApiReply, ReasonCode)>,

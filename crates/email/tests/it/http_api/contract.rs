@@ -84,11 +84,11 @@ async fn a_disconnect_or_a_server_error_after_the_request_is_unknown_and_not_rep
     let outgoing = outgoing_email(plain_email());
     for case in cases() {
         let server_errors = [500, 502, 503].map(|status| (ApiReply::text(status, "oops"), ReasonCode::ProviderFailed));
-        let others = [
+        let other_failures = [
             (ApiReply::Disconnect, ReasonCode::CutAfter),
             (ApiReply::text(200, "<html>Welcome to our proxy</html>"), ReasonCode::Unrecognised),
         ];
-        for (reply, reason) in server_errors.into_iter().chain(others) {
+        for (reply, reason) in server_errors.into_iter().chain(other_failures) {
             let (outcome, _) = case.exchange(&outgoing, reply.clone()).await;
             assert_eq!(summary(&outcome), (OutcomeKind::Unknown, reason), "{} {reply:?}", case.kind);
         }

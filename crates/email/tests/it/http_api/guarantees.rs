@@ -13,7 +13,7 @@ use super::cases::{mailgun, postmark, resend, sendgrid};
 use super::mark_of;
 
 #[test]
-fn each_provider_declares_what_it_can_promise() {
+fn each_provider_declares_its_duplicate_protection() {
     let url = format!("http://{}", closed_address());
     let protections =
         [resend(), postmark(), sendgrid(), mailgun()].map(|case| case.provider(&url).duplicate_protection());

@@ -102,9 +102,10 @@ fn head(request: &ApiRequest) -> (&str, Option<&str>, [Option<&str>; 3]) {
 async fn json_requests_equal_those_of_the_sdks() {
     let outgoing = outgoing_email(full_email());
     for (case, script) in [(sendgrid(), SENDGRID), (postmark(), POSTMARK), (resend(), RESEND)] {
-        let (ours, theirs) = (case.request_for(&outgoing).await, sdk_request(&case, script, &outgoing, &Value::Null));
-        assert_eq!(head(&ours), head(&theirs), "{}", case.kind);
-        assert_eq!(ours.json(), theirs.json(), "{}", case.kind);
+        let (belfry_request, official_request) =
+            (case.request_for(&outgoing).await, sdk_request(&case, script, &outgoing, &Value::Null));
+        assert_eq!(head(&belfry_request), head(&official_request), "{}", case.kind);
+        assert_eq!(belfry_request.json(), official_request.json(), "{}", case.kind);
     }
 }
 
@@ -115,9 +116,9 @@ async fn the_mailgun_form_equals_that_of_the_sdk() {
         serde_json::from_str(&stdout_of(node(PARSE_FORM).args(arguments))).unwrap()
     };
     let outgoing = outgoing_email(full_email());
-    let ours = mailgun().request_for(&outgoing).await;
-    let form = parse_form(&ours);
-    let theirs = sdk_request(&mailgun(), MAILGUN, &outgoing, &form["message"]["file"]);
-    assert_eq!(head(&ours), head(&theirs));
-    assert_eq!(form, parse_form(&theirs));
+    let belfry_request = mailgun().request_for(&outgoing).await;
+    let form = parse_form(&belfry_request);
+    let official_request = sdk_request(&mailgun(), MAILGUN, &outgoing, &form["message"]["file"]);
+    assert_eq!(head(&belfry_request), head(&official_request));
+    assert_eq!(form, parse_form(&official_request));
 }

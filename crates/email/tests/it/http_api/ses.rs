@@ -48,7 +48,7 @@ async fn moto_accepts_the_signature_and_refuses_a_wrong_key_or_sender() {
 }
 
 #[tokio::test]
-async fn the_request_is_valid_for_botocore_and_equals_its_own() {
+async fn the_request_equals_the_one_that_botocore_serializes() {
     const SERIALIZE: &str = "
 import base64, json, sys, botocore.serialize, botocore.session
 parameters = json.loads(sys.argv[1])

@@ -27,8 +27,8 @@ fn response_with_reason(status: u16, reason: &str) -> ApnsResponse {
 fn summarize(outcome: &Outcome) -> String {
     let code = outcome.reason().code.name();
     match outcome {
-        Outcome::Throttled { retry_after: after, scope, .. } => {
-            format!("throttled {} {}s {code}", scope.name(), after.as_secs())
+        Outcome::Throttled { retry_after: throttle_delay, scope, .. } => {
+            format!("throttled {} {}s {code}", scope.name(), throttle_delay.as_secs())
         }
         other => format!("{} {code}", other.kind().name()),
     }
@@ -177,9 +177,12 @@ fn apns_id_timestamp_and_retry_after_are_parsed() {
         assert_eq!(summarize(&classify(&response, TopicKind::App)), expected);
     }
     let shutdown_response = parse_response(503, headers, Some(r#"{"reason":"Shutdown"}"#));
-    let why = Reason::with_detail(ReasonCode::TryLater, "503 Shutdown");
+    let expected_reason = Reason::with_detail(ReasonCode::TryLater, "503 Shutdown");
     let retry_after = Some(Duration::from_secs(7));
-    assert_eq!(classify(&shutdown_response, TopicKind::App), Outcome::NotAccepted { retry_after, reason: why });
+    assert_eq!(
+        classify(&shutdown_response, TopicKind::App),
+        Outcome::NotAccepted { retry_after, reason: expected_reason }
+    );
 }
 
 /// Apple's guide recommends waiting 15 minutes after any 5xx without `Retry-After`. A login code would have expired by

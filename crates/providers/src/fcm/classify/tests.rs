@@ -2,8 +2,8 @@
 //! reported.
 
 use belfry_domain::device::{DeviceStatus, TokenRejection};
-use belfry_domain::outcome::OutcomeKind as K;
-use belfry_domain::{ReasonCode as W, UnixMs};
+use belfry_domain::outcome::OutcomeKind as Kind;
+use belfry_domain::{ReasonCode as Code, UnixMs};
 
 use super::*;
 
@@ -28,31 +28,31 @@ fn classify_body(status: u16, body: &str) -> Outcome {
     classify(&FcmResponse { status, body: Some(body.as_bytes()), retry_after: None })
 }
 
-fn kind_and_code(outcome: &Outcome) -> (K, W) {
+fn kind_and_code(outcome: &Outcome) -> (Kind, Code) {
     (outcome.kind(), outcome.reason().code)
 }
 
 #[test]
 fn every_fcm_error_code_is_classified() {
     for (status, status_name, code, kind, reason_code) in [
-        (400, "INVALID_ARGUMENT", "INVALID_ARGUMENT", K::Refused, W::ContentRefused),
-        (404, "NOT_FOUND", "UNREGISTERED", K::RecipientGone, W::NoSuchRecipient),
-        (403, "PERMISSION_DENIED", "SENDER_ID_MISMATCH", K::Refused, W::WrongApp),
-        (429, "RESOURCE_EXHAUSTED", "QUOTA_EXCEEDED", K::Throttled, W::RateLimited),
-        (503, "UNAVAILABLE", "UNAVAILABLE", K::Unknown, W::ProviderFailed),
-        (500, "INTERNAL", "INTERNAL", K::Unknown, W::ProviderFailed),
-        (401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR", K::Refused, W::ThirdPartyRefused),
-        (400, "FAILED_PRECONDITION", "UNSPECIFIED_ERROR", K::NotAccepted, W::Unrecognised),
-        (403, "PERMISSION_DENIED", "UNSPECIFIED_ERROR", K::Throttled, W::SetupRefused),
-        (418, "ODD", "BRAND_NEW", K::NotAccepted, W::Unrecognised),
+        (400, "INVALID_ARGUMENT", "INVALID_ARGUMENT", Kind::Refused, Code::ContentRefused),
+        (404, "NOT_FOUND", "UNREGISTERED", Kind::RecipientGone, Code::NoSuchRecipient),
+        (403, "PERMISSION_DENIED", "SENDER_ID_MISMATCH", Kind::Refused, Code::WrongApp),
+        (429, "RESOURCE_EXHAUSTED", "QUOTA_EXCEEDED", Kind::Throttled, Code::RateLimited),
+        (503, "UNAVAILABLE", "UNAVAILABLE", Kind::Unknown, Code::ProviderFailed),
+        (500, "INTERNAL", "INTERNAL", Kind::Unknown, Code::ProviderFailed),
+        (401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR", Kind::Refused, Code::ThirdPartyRefused),
+        (400, "FAILED_PRECONDITION", "UNSPECIFIED_ERROR", Kind::NotAccepted, Code::Unrecognised),
+        (403, "PERMISSION_DENIED", "UNSPECIFIED_ERROR", Kind::Throttled, Code::SetupRefused),
+        (418, "ODD", "BRAND_NEW", Kind::NotAccepted, Code::Unrecognised),
         // The error detail takes precedence over the status.
-        (410, "GONE", "UNREGISTERED", K::RecipientGone, W::NoSuchRecipient),
-        (400, "INVALID_ARGUMENT", "SENDER_ID_MISMATCH", K::Refused, W::WrongApp),
+        (410, "GONE", "UNREGISTERED", Kind::RecipientGone, Code::NoSuchRecipient),
+        (400, "INVALID_ARGUMENT", "SENDER_ID_MISMATCH", Kind::Refused, Code::WrongApp),
         // But a 5xx or a success status with a rejection in its body is neither a rejection nor a success.
-        (500, "INTERNAL", "UNREGISTERED", K::Unknown, W::ProviderFailed),
-        (200, "OK", "UNREGISTERED", K::Unknown, W::Unrecognised),
-        (204, "OK", "UNREGISTERED", K::Unknown, W::Unrecognised),
-        (302, "FOUND", "UNREGISTERED", K::NotAccepted, W::Unrecognised),
+        (500, "INTERNAL", "UNREGISTERED", Kind::Unknown, Code::ProviderFailed),
+        (200, "OK", "UNREGISTERED", Kind::Unknown, Code::Unrecognised),
+        (204, "OK", "UNREGISTERED", Kind::Unknown, Code::Unrecognised),
+        (302, "FOUND", "UNREGISTERED", Kind::NotAccepted, Code::Unrecognised),
     ] {
         let outcome = classify_body(status, &fcm_error_body(status, status_name, code));
         assert_eq!(kind_and_code(&outcome), (kind, reason_code), "{status} {status_name} {code}: {outcome:?}");
@@ -62,23 +62,23 @@ fn every_fcm_error_code_is_classified() {
 #[test]
 fn status_decides_without_an_fcm_error_code() {
     for (status, status_name, kind, reason_code) in [
-        (400, "INVALID_ARGUMENT", K::Refused, W::ContentRefused),
-        (400, "FAILED_PRECONDITION", K::NotAccepted, W::Unrecognised),
-        (401, "UNAUTHENTICATED", K::Throttled, W::CredentialRefused),
-        (403, "PERMISSION_DENIED", K::Throttled, W::SetupRefused),
-        (404, "NOT_FOUND", K::Throttled, W::SetupRefused),
-        (413, "", K::Refused, W::TooLarge),
-        (429, "RESOURCE_EXHAUSTED", K::Throttled, W::RateLimited),
-        (429, "", K::Throttled, W::RateLimited),
-        (403, "RESOURCE_EXHAUSTED", K::Throttled, W::RateLimited),
-        (408, "", K::NotAccepted, W::Unrecognised),
-        (302, "", K::NotAccepted, W::Unrecognised),
-        (500, "INTERNAL", K::Unknown, W::ProviderFailed),
-        (502, "", K::Unknown, W::ProviderFailed),
-        (503, "UNAVAILABLE", K::Unknown, W::ProviderFailed),
-        (504, "DEADLINE_EXCEEDED", K::Unknown, W::ProviderFailed),
-        (200, "", K::Unknown, W::Unrecognised),
-        (202, "", K::Unknown, W::Unrecognised),
+        (400, "INVALID_ARGUMENT", Kind::Refused, Code::ContentRefused),
+        (400, "FAILED_PRECONDITION", Kind::NotAccepted, Code::Unrecognised),
+        (401, "UNAUTHENTICATED", Kind::Throttled, Code::CredentialRefused),
+        (403, "PERMISSION_DENIED", Kind::Throttled, Code::SetupRefused),
+        (404, "NOT_FOUND", Kind::Throttled, Code::SetupRefused),
+        (413, "", Kind::Refused, Code::TooLarge),
+        (429, "RESOURCE_EXHAUSTED", Kind::Throttled, Code::RateLimited),
+        (429, "", Kind::Throttled, Code::RateLimited),
+        (403, "RESOURCE_EXHAUSTED", Kind::Throttled, Code::RateLimited),
+        (408, "", Kind::NotAccepted, Code::Unrecognised),
+        (302, "", Kind::NotAccepted, Code::Unrecognised),
+        (500, "INTERNAL", Kind::Unknown, Code::ProviderFailed),
+        (502, "", Kind::Unknown, Code::ProviderFailed),
+        (503, "UNAVAILABLE", Kind::Unknown, Code::ProviderFailed),
+        (504, "DEADLINE_EXCEEDED", Kind::Unknown, Code::ProviderFailed),
+        (200, "", Kind::Unknown, Code::Unrecognised),
+        (202, "", Kind::Unknown, Code::Unrecognised),
     ] {
         let outcome = classify_body(status, &error_body(status, status_name, &[]));
         assert_eq!(kind_and_code(&outcome), (kind, reason_code), "{status} {status_name}: {outcome:?}");
@@ -91,13 +91,13 @@ fn non_fcm_bodies_are_classified_by_status() {
         ["", "{", "[]", "null", "1", "<html>Error 404</html>", r#"{"error":"x"}"#, r#"{"error":{"details":{}}}"#]
     {
         for (status, kind, reason_code) in [
-            (200, K::Unknown, W::Unrecognised),
-            (400, K::NotAccepted, W::Unrecognised),
-            (401, K::Throttled, W::CredentialRefused),
-            (404, K::Throttled, W::SetupRefused),
-            (413, K::Refused, W::TooLarge),
-            (429, K::Throttled, W::RateLimited),
-            (500, K::Unknown, W::ProviderFailed),
+            (200, Kind::Unknown, Code::Unrecognised),
+            (400, Kind::NotAccepted, Code::Unrecognised),
+            (401, Kind::Throttled, Code::CredentialRefused),
+            (404, Kind::Throttled, Code::SetupRefused),
+            (413, Kind::Refused, Code::TooLarge),
+            (429, Kind::Throttled, Code::RateLimited),
+            (500, Kind::Unknown, Code::ProviderFailed),
         ] {
             assert_eq!(kind_and_code(&classify_body(status, body)), (kind, reason_code), "{status} {body}");
         }
@@ -107,13 +107,13 @@ fn non_fcm_bodies_are_classified_by_status() {
 #[test]
 fn truncated_response_blames_neither_token_nor_credentials() {
     for (status, kind, reason_code) in [
-        (200, K::Unknown, W::CutAfter),
-        (400, K::NotAccepted, W::Unrecognised),
-        (401, K::NotAccepted, W::Unrecognised),
-        (404, K::NotAccepted, W::Unrecognised),
-        (429, K::Throttled, W::RateLimited),
-        (500, K::Unknown, W::CutAfter),
-        (503, K::Unknown, W::CutAfter),
+        (200, Kind::Unknown, Code::CutAfter),
+        (400, Kind::NotAccepted, Code::Unrecognised),
+        (401, Kind::NotAccepted, Code::Unrecognised),
+        (404, Kind::NotAccepted, Code::Unrecognised),
+        (429, Kind::Throttled, Code::RateLimited),
+        (500, Kind::Unknown, Code::CutAfter),
+        (503, Kind::Unknown, Code::CutAfter),
     ] {
         let response = FcmResponse { status, body: None, retry_after: None };
         assert_eq!(kind_and_code(&classify(&response)), (kind, reason_code), "{status}");
@@ -126,7 +126,7 @@ fn only_a_200_with_a_message_name_is_accepted() {
     let accepted_outcome =
         classify_body(200, r#"{"name":"projects/shop/messages/0:1500415314455276%31bd1c9631bd1c96"}"#);
     let id = "0:1500415314455276%31bd1c9631bd1c96".to_owned();
-    assert_eq!(accepted_outcome, Outcome::Accepted { provider_ref: Some(id), reason: Reason::new(W::Ok) });
+    assert_eq!(accepted_outcome, Outcome::Accepted { provider_ref: Some(id), reason: Reason::new(Code::Ok) });
     let name_with_space = r#"{"name":"projects/shop/messages/a b"}"#;
     let overlong_name = format!(r#"{{"name":"projects/shop/messages/{}"}}"#, "x".repeat(201));
     for invalid_body in [
@@ -137,11 +137,15 @@ fn only_a_200_with_a_message_name_is_accepted() {
         r#"{"name":7}"#,
         r#"{"name":"x"}"#,
     ] {
-        assert_eq!(kind_and_code(&classify_body(200, invalid_body)), (K::Unknown, W::Unrecognised), "{invalid_body}");
+        assert_eq!(
+            kind_and_code(&classify_body(200, invalid_body)),
+            (Kind::Unknown, Code::Unrecognised),
+            "{invalid_body}"
+        );
     }
     for status in (100..600).filter(|status| *status != 200) {
         let outcome = classify_body(status, r#"{"name":"projects/shop/messages/0:1"}"#);
-        assert_ne!(outcome.kind(), K::Accepted, "{status}");
+        assert_ne!(outcome.kind(), Kind::Accepted, "{status}");
     }
 }
 
@@ -173,7 +177,7 @@ fn third_party_auth_error_is_not_a_credential_failure() {
     let outcome = classify(&response);
     assert_eq!(
         (kind_and_code(&outcome), TokenRejection::from_outcome(&outcome)),
-        ((K::Refused, W::ThirdPartyRefused), None)
+        ((Kind::Refused, Code::ThirdPartyRefused), None)
     );
     assert_eq!(
         outcome.reason().detail.as_deref(),
@@ -215,7 +219,7 @@ fn a_429_uses_retry_after_and_the_scope_of_its_quota() {
             let outcome =
                 classify(&FcmResponse { status: 429, body: Some(quota_error_body(subjects).as_bytes()), retry_after });
             let summary = format!("429 RESOURCE_EXHAUSTED QUOTA_EXCEEDED{summary}");
-            let reason = Reason::with_detail(W::RateLimited, summary);
+            let reason = Reason::with_detail(Code::RateLimited, summary);
             assert_eq!(
                 outcome,
                 Outcome::Throttled { retry_after: Duration::from_secs(expected_secs), scope, reason },
@@ -230,7 +234,7 @@ fn apns_rate_limit_applies_to_one_device() {
     let fcm_detail = (FCM_ERROR_TYPE, r#""errorCode":"QUOTA_EXCEEDED""#);
     let apns_detail = (APNS_ERROR_TYPE, r#""statusCode":429,"reason":"TooManyRequests""#);
     let outcome = classify_body(429, &error_body(429, "RESOURCE_EXHAUSTED", &[fcm_detail, apns_detail]));
-    let reason = Reason::with_detail(W::RateLimited, "429 RESOURCE_EXHAUSTED QUOTA_EXCEEDED TooManyRequests");
+    let reason = Reason::with_detail(Code::RateLimited, "429 RESOURCE_EXHAUSTED QUOTA_EXCEEDED TooManyRequests");
     assert_eq!(
         outcome,
         Outcome::Throttled { retry_after: DEFAULT_THROTTLE_DELAY, scope: ThrottleScope::Recipient, reason }
@@ -245,12 +249,12 @@ fn an_invalid_argument_never_drops_a_token() {
     let apns_detail = |reason: &str| format!(r#""statusCode":400,"reason":"{reason}""#);
     let bad_request = "google.rpc.BadRequest";
     for (detail, code, expected_term) in [
-        ((bad_request, field_violation_details("message.token")), W::BadToken, "message.token"),
-        ((bad_request, field_violation_details("message.data[0].value")), W::ContentRefused, "message.data"),
-        ((bad_request, field_violation_details("message")), W::ContentRefused, "message"),
-        ((APNS_ERROR_TYPE, apns_detail("BadDeviceToken")), W::BadToken, "BadDeviceToken"),
-        ((APNS_ERROR_TYPE, apns_detail("Unregistered")), W::BadToken, "Unregistered"),
-        ((APNS_ERROR_TYPE, apns_detail("PayloadTooLarge")), W::ContentRefused, "PayloadTooLarge"),
+        ((bad_request, field_violation_details("message.token")), Code::BadToken, "message.token"),
+        ((bad_request, field_violation_details("message.data[0].value")), Code::ContentRefused, "message.data"),
+        ((bad_request, field_violation_details("message")), Code::ContentRefused, "message"),
+        ((APNS_ERROR_TYPE, apns_detail("BadDeviceToken")), Code::BadToken, "BadDeviceToken"),
+        ((APNS_ERROR_TYPE, apns_detail("Unregistered")), Code::BadToken, "Unregistered"),
+        ((APNS_ERROR_TYPE, apns_detail("PayloadTooLarge")), Code::ContentRefused, "PayloadTooLarge"),
     ] {
         let outcome = classify_body(400, &error_body(400, "INVALID_ARGUMENT", &[fcm_detail, (detail.0, &detail.1)]));
         assert_eq!(

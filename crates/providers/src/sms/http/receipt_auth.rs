@@ -18,8 +18,8 @@ use super::config::{ReceiptAuth, ReceiptsConfig};
 const TIMESTAMP_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 const MIN_SECRET_LEN: usize = 16;
 const ED25519_KEY_LEN: usize = 32;
-const BODY: &str = "{body}";
-const TIMESTAMP: &str = "{timestamp}";
+const BODY_PLACEHOLDER: &str = "{body}";
+const TIMESTAMP_PLACEHOLDER: &str = "{timestamp}";
 
 /// Checks one header of a receipt.
 pub(super) struct Verifier {
@@ -87,7 +87,7 @@ impl Verifier {
             }
         }
         let (before, after) = &self.signed_affixes;
-        let [before, after] = [before, after].map(|text| text.replace(TIMESTAMP, timestamp));
+        let [before, after] = [before, after].map(|text| text.replace(TIMESTAMP_PLACEHOLDER, timestamp));
         Some([before.as_bytes(), callback.body, after.as_bytes()].concat())
     }
 }
@@ -143,9 +143,9 @@ fn parse_header_name(key: &'static str, name: &str) -> Result<HeaderName, Config
 }
 
 fn signed_affixes(config: &ReceiptsConfig) -> Result<(String, String), ConfigError> {
-    let signed = config.signed.as_deref().unwrap_or(BODY);
-    let is_literal = |text: &str| !text.replace(TIMESTAMP, "").contains('{');
-    let affixes = signed.split_once(BODY).filter(|(before, after)| is_literal(before) && is_literal(after));
+    let signed = config.signed.as_deref().unwrap_or(BODY_PLACEHOLDER);
+    let is_literal = |text: &str| !text.replace(TIMESTAMP_PLACEHOLDER, "").contains('{');
+    let affixes = signed.split_once(BODY_PLACEHOLDER).filter(|(before, after)| is_literal(before) && is_literal(after));
     let Some((before, after)) = affixes else {
         return Err(config_error(
             "receipts.signed",
@@ -153,7 +153,7 @@ fn signed_affixes(config: &ReceiptsConfig) -> Result<(String, String), ConfigErr
         ));
     };
     // An unsigned timestamp does not prevent replay attacks.
-    if signed.contains(TIMESTAMP) != config.timestamp_header.is_some() {
+    if signed.contains(TIMESTAMP_PLACEHOLDER) != config.timestamp_header.is_some() {
         return Err(config_error("receipts.signed", "must contain {timestamp} if and only if timestamp_header is set"));
     }
     Ok((before.to_owned(), after.to_owned()))
@@ -169,8 +169,8 @@ mod tests {
     const SECRET: &str = "0123456789abcdef";
 
     fn verifier(keys: &str) -> Result<Option<Verifier>, ConfigError> {
-        let required = "id_pointer = '/id'\nstatus_pointer = '/status'\ndelivered = []\nfailed = []";
-        Verifier::new(&toml::from_str(&format!("{required}\n{}", keys.replace("; ", "\n"))).unwrap())
+        let required_settings = "id_pointer = '/id'\nstatus_pointer = '/status'\ndelivered = []\nfailed = []";
+        Verifier::new(&toml::from_str(&format!("{required_settings}\n{}", keys.replace("; ", "\n"))).unwrap())
     }
 
     fn is_authentic(verifier: &Verifier, value: &str, now_secs: i64) -> bool {

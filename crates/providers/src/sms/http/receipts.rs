@@ -75,8 +75,8 @@ impl ReceiptEndpoint {
         Ok(CallbackEvent::Report(CallbackReport {
             delivery: mark.delivery,
             send: mark.send,
-            // These two fields are used only to record a STOP reply. This provider reports none, because it could not
-            // report the START that lifts it.
+            // `environment` and `senders` are used only to record a STOP reply. This provider never reports a STOP,
+            // because it could not report the START that reverses it.
             environment: String::new(),
             senders: Vec::new(),
             report,

@@ -44,7 +44,7 @@ impl Placeholders<'_> {
 
     fn substitute_in_json(&mut self, value: &mut Value) -> Result<(), String> {
         match value {
-            Value::String(text) => self.substitute_in_text(text).map(|filled| *text = filled),
+            Value::String(text) => self.substitute_in_text(text).map(|substituted_text| *text = substituted_text),
             Value::Array(items) => items.iter_mut().try_for_each(|item| self.substitute_in_json(item)),
             Value::Object(items) => items.values_mut().try_for_each(|item| self.substitute_in_json(item)),
             Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),

@@ -20,13 +20,14 @@ enum TwilioErrorKind {
 
 const fn classify_error_code(code: u64) -> Option<(TwilioErrorKind, ReasonCode)> {
     Some(match code {
-        // Invalid, a short code, the sender itself or premium rate; not a mobile number; a landline; unknown to its
-        // carrier.
+        // The recipient's number is invalid, a short code, the sender itself, premium rate, not a mobile number, a
+        // landline, or unknown to its carrier.
         21211 | 21265 | 21266 | 21268 | 21614 | 21635 | 30006 | 30005 => {
             (TwilioErrorKind::Permanent, ReasonCode::BadNumber)
         }
         21610 => (TwilioErrorKind::Permanent, ReasonCode::SenderStopped),
-        // A region that the account may not send to; blocked; filtered by the carrier; suspected SMS pumping.
+        // The account may not send to this region, or the message was blocked, filtered by the carrier or suspected of
+        // SMS pumping.
         21408 | 30004 | 30007 | 30450 => (TwilioErrorKind::Permanent, ReasonCode::PolicyRefused),
         21617 => (TwilioErrorKind::Permanent, ReasonCode::TooLarge),
         // The sender's queue is full; the carrier gave no reason.
@@ -36,9 +37,9 @@ const fn classify_error_code(code: u64) -> Option<(TwilioErrorKind, ReasonCode)>
         20003 | 20005 | 30002 => (TwilioErrorKind::Account, ReasonCode::CredentialRefused),
         // No such account at this URL; the callback URL was rejected.
         20404 | 21609 => (TwilioErrorKind::Account, ReasonCode::SetupRefused),
-        // The account is not active; a trial account, which reaches only verified numbers.
+        // The account is not active, or is a trial account, which can send only to verified numbers.
         10001 | 21608 => (TwilioErrorKind::Account, ReasonCode::AccountRefused),
-        // The daily limit; the total limit of a trial account.
+        // The account's daily limit, or a trial account's total limit, was reached.
         63038 | 30454 => (TwilioErrorKind::Account, ReasonCode::QuotaExceeded),
         // `From` is invalid, is a name on a trial account, cannot send SMS to this destination, or is not this
         // account's.
@@ -131,10 +132,11 @@ mod tests {
             (&[30454, 63038], (ThrottleScope::Credential, ReasonCode::QuotaExceeded)),
         ] {
             for &code in codes {
-                let Outcome::Throttled { scope, reason: why, .. } = classify_failure(400, Some(code), None) else {
+                let Outcome::Throttled { scope, reason: actual_reason, .. } = classify_failure(400, Some(code), None)
+                else {
                     panic!("{code}")
                 };
-                assert_eq!((scope, why.code), expected, "{code}");
+                assert_eq!((scope, actual_reason.code), expected, "{code}");
             }
         }
     }

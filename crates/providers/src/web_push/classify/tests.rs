@@ -1,4 +1,4 @@
-use belfry_domain::outcome::{OutcomeKind as K, ReasonCode as W};
+use belfry_domain::outcome::{OutcomeKind as Kind, ReasonCode as Code};
 use belfry_provider_kit::https::HttpsError;
 use bytes::Bytes;
 use http::StatusCode;
@@ -29,33 +29,33 @@ fn mozilla_error_body(message: &str) -> String {
 #[test]
 fn classifies_every_status() {
     for (status, kind, code) in [
-        (200, K::Accepted, W::Ok),
-        (201, K::Accepted, W::Ok),
-        (202, K::Accepted, W::Ok),
-        (204, K::Unknown, W::Unrecognised),
-        (206, K::Unknown, W::Unrecognised),
-        (300, K::NotAccepted, W::Unrecognised),
-        (301, K::NotAccepted, W::Unrecognised),
-        (307, K::NotAccepted, W::Unrecognised),
-        (308, K::NotAccepted, W::Unrecognised),
-        (400, K::Refused, W::ContentRefused),
-        (401, K::Throttled, W::CredentialRefused),
-        (402, K::NotAccepted, W::Unrecognised),
-        (403, K::Refused, W::WrongApp),
-        (404, K::RecipientGone, W::NoSuchRecipient),
-        (405, K::NotAccepted, W::Unrecognised),
-        (406, K::NotAccepted, W::Unrecognised),
-        (410, K::RecipientGone, W::NoSuchRecipient),
-        (413, K::Refused, W::TooLarge),
-        (415, K::NotAccepted, W::Unrecognised),
-        (418, K::NotAccepted, W::Unrecognised),
-        (429, K::Throttled, W::RateLimited),
-        (500, K::Unknown, W::ProviderFailed),
-        (502, K::Unknown, W::ProviderFailed),
-        (503, K::NotAccepted, W::TryLater),
-        (504, K::Unknown, W::ProviderFailed),
-        (599, K::Unknown, W::ProviderFailed),
-        (600, K::NotAccepted, W::Unrecognised),
+        (200, Kind::Accepted, Code::Ok),
+        (201, Kind::Accepted, Code::Ok),
+        (202, Kind::Accepted, Code::Ok),
+        (204, Kind::Unknown, Code::Unrecognised),
+        (206, Kind::Unknown, Code::Unrecognised),
+        (300, Kind::NotAccepted, Code::Unrecognised),
+        (301, Kind::NotAccepted, Code::Unrecognised),
+        (307, Kind::NotAccepted, Code::Unrecognised),
+        (308, Kind::NotAccepted, Code::Unrecognised),
+        (400, Kind::Refused, Code::ContentRefused),
+        (401, Kind::Throttled, Code::CredentialRefused),
+        (402, Kind::NotAccepted, Code::Unrecognised),
+        (403, Kind::Refused, Code::WrongApp),
+        (404, Kind::RecipientGone, Code::NoSuchRecipient),
+        (405, Kind::NotAccepted, Code::Unrecognised),
+        (406, Kind::NotAccepted, Code::Unrecognised),
+        (410, Kind::RecipientGone, Code::NoSuchRecipient),
+        (413, Kind::Refused, Code::TooLarge),
+        (415, Kind::NotAccepted, Code::Unrecognised),
+        (418, Kind::NotAccepted, Code::Unrecognised),
+        (429, Kind::Throttled, Code::RateLimited),
+        (500, Kind::Unknown, Code::ProviderFailed),
+        (502, Kind::Unknown, Code::ProviderFailed),
+        (503, Kind::NotAccepted, Code::TryLater),
+        (504, Kind::Unknown, Code::ProviderFailed),
+        (599, Kind::Unknown, Code::ProviderFailed),
+        (600, Kind::NotAccepted, Code::Unrecognised),
     ] {
         let outcome = classify_body(PushServiceKind::Other, status, "");
         assert_eq!((outcome.kind(), outcome.reason().code), (kind, code), "{status}");
@@ -66,13 +66,13 @@ fn classifies_every_status() {
 #[test]
 fn a_201_is_only_accepted_and_its_location_is_not_stored() {
     let created_response = response(201, &[("location", "https://push.example.com/m/secret")], "");
-    let expected = Outcome::Accepted { provider_ref: None, reason: Reason::with_detail(W::Ok, "201") };
+    let expected = Outcome::Accepted { provider_ref: None, reason: Reason::with_detail(Code::Ok, "201") };
     assert_eq!(classify(&created_response, PushServiceKind::Known, NOW), expected);
     assert_eq!(classify(&HttpsResponse { body: None, ..created_response }, PushServiceKind::Known, NOW), expected);
 }
 
 /// Each row holds a status, a body exactly as a service sends it, and the expected reported text.
-fn assert_classified(rows: &[(u16, &str, &str)], kind: K, code: W) {
+fn assert_classified(rows: &[(u16, &str, &str)], kind: Kind, code: Code) {
     for (status, body, expected) in rows {
         let outcome = classify_body(PushServiceKind::Known, *status, body);
         assert_eq!(
@@ -99,7 +99,7 @@ fn a_vapid_key_mismatch_is_refused_as_wrong_app() {
         (403, r#"{"reason":"VapidPkHashMismatch"}"#, "403: VapidPkHashMismatch"),
         (403, "https://push.example.com/w/secret is no good", "403"),
     ];
-    assert_classified(&rows, K::Refused, W::WrongApp);
+    assert_classified(&rows, Kind::Refused, Code::WrongApp);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_token_expiry_error_is_clock_skew() {
         (401, &mozilla_bodies[1], "401: exp is too far in the future"),
         (401, &mozilla_bodies[2], "401: exp is invalid"),
     ];
-    assert_classified(&rows, K::Throttled, W::ClockSkew);
+    assert_classified(&rows, Kind::Throttled, Code::ClockSkew);
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn a_rejected_token_is_a_credential_error() {
         (400, r#"{"reason":"BadVapidPublicKey"}"#, "400: BadVapidPublicKey"),
         (401, "https://push.example.com/w/secret is no good", "401"),
     ];
-    assert_classified(&rows, K::Throttled, W::CredentialRefused);
+    assert_classified(&rows, Kind::Throttled, Code::CredentialRefused);
 }
 
 #[test]
@@ -142,14 +142,14 @@ fn an_invalid_request_is_refused() {
         (400, r#"{"code":400,"errno":110}"#, "400: errno 110"),
         (400, "https://push.example.com/w/secret is no good", "400"),
     ];
-    assert_classified(&rows, K::Refused, W::ContentRefused);
+    assert_classified(&rows, Kind::Refused, Code::ContentRefused);
 }
 
 #[test]
 fn error_phrases_apply_only_to_rejections() {
-    assert_eq!(classify_body(PushServiceKind::Known, 410, "VapidPkHashMismatch").kind(), K::RecipientGone);
-    assert_eq!(classify_body(PushServiceKind::Known, 500, "token has expired").kind(), K::Unknown);
-    assert_eq!(classify_body(PushServiceKind::Known, 201, "token has expired").kind(), K::Accepted);
+    assert_eq!(classify_body(PushServiceKind::Known, 410, "VapidPkHashMismatch").kind(), Kind::RecipientGone);
+    assert_eq!(classify_body(PushServiceKind::Known, 500, "token has expired").kind(), Kind::Unknown);
+    assert_eq!(classify_body(PushServiceKind::Known, 201, "token has expired").kind(), Kind::Accepted);
 }
 
 #[test]
@@ -246,31 +246,31 @@ fn classifies_wns_status_headers() {
             classify(&response(status, &[("x-wns-notificationstatus", wns_status)], ""), PushServiceKind::Known, NOW);
         (outcome.kind(), outcome.reason().code)
     };
-    assert_eq!(kind_and_code(201, "received"), (K::Accepted, W::Ok));
-    assert_eq!(kind_and_code(200, "channelThrottled"), (K::Throttled, W::RateLimited));
-    assert_eq!(kind_and_code(201, "dropped"), (K::Refused, W::PolicyRefused));
-    assert_eq!(kind_and_code(406, "appthrottled"), (K::Throttled, W::RateLimited));
-    assert_eq!(kind_and_code(406, "dropped"), (K::NotAccepted, W::Unrecognised));
+    assert_eq!(kind_and_code(201, "received"), (Kind::Accepted, Code::Ok));
+    assert_eq!(kind_and_code(200, "channelThrottled"), (Kind::Throttled, Code::RateLimited));
+    assert_eq!(kind_and_code(201, "dropped"), (Kind::Refused, Code::PolicyRefused));
+    assert_eq!(kind_and_code(406, "appthrottled"), (Kind::Throttled, Code::RateLimited));
+    assert_eq!(kind_and_code(406, "dropped"), (Kind::NotAccepted, Code::Unrecognised));
     let throttled_response = response(406, &[("x-wns-status", "appthrottled"), ("retry-after", "900")], "");
-    let Outcome::Throttled { retry_after: after, scope, .. } =
+    let Outcome::Throttled { retry_after: throttle_delay, scope, .. } =
         classify(&throttled_response, PushServiceKind::Known, NOW)
     else {
         panic!("not throttled")
     };
-    assert_eq!((after, scope), (Duration::from_secs(900), ThrottleScope::Recipient));
+    assert_eq!((throttle_delay, scope), (Duration::from_secs(900), ThrottleScope::Recipient));
 }
 
 #[test]
 fn classifies_transport_errors() {
     for (error, kind, code) in [
-        (HttpsError::LeaseLost, K::NotAccepted, W::LeaseLost),
+        (HttpsError::LeaseLost, Kind::NotAccepted, Code::LeaseLost),
         (
-            HttpsError::NotAccepted { code: W::TlsFailed, detail: Some("bad certificate".into()) },
-            K::NotAccepted,
-            W::TlsFailed,
+            HttpsError::NotAccepted { code: Code::TlsFailed, detail: Some("bad certificate".into()) },
+            Kind::NotAccepted,
+            Code::TlsFailed,
         ),
-        (HttpsError::Unknown { code: W::TimedOutAfter }, K::Unknown, W::TimedOutAfter),
-        (HttpsError::Unknown { code: W::CutAfter }, K::Unknown, W::CutAfter),
+        (HttpsError::Unknown { code: Code::TimedOutAfter }, Kind::Unknown, Code::TimedOutAfter),
+        (HttpsError::Unknown { code: Code::CutAfter }, Kind::Unknown, Code::CutAfter),
     ] {
         let outcome = error.to_outcome();
         assert_eq!((outcome.kind(), outcome.reason()), (kind, &Reason::new(code)));

@@ -77,8 +77,11 @@ async fn a_wrong_wall_clock_causes_no_extra_tokens_and_is_reported_as_clock_skew
     fixture.advance_clocks(41 * MINUTE);
     for index in 0..5 {
         let outcome = send(&provider, &push_to(&format!("skewed-{index}"), &device_token(1))).await;
-        let why = Reason::with_detail(ReasonCode::ClockSkew, "403 ExpiredProviderToken");
-        assert_eq!(outcome, Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: why });
+        let expected_reason = Reason::with_detail(ReasonCode::ClockSkew, "403 ExpiredProviderToken");
+        assert_eq!(
+            outcome,
+            Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: expected_reason }
+        );
     }
     assert_eq!(fixture.sim.requests().len(), 9, "one call each: a newly issued token is not retried");
     // The clock is corrected. Pushes are accepted again at once.
@@ -109,8 +112,11 @@ async fn a_wrong_key_throttles_the_credential_and_fails_no_message() {
     let wrong_key = SimKey::new(TEAM_ID, KEY_ID);
     let provider = fixture.provider_with(&ApnsConfig { key: Some(wrong_key.pem.into()), ..fixture.config() });
     let outcome = send(&provider, &push_to("a", &device_token(1))).await;
-    let why = Reason::with_detail(ReasonCode::CredentialRefused, "403 InvalidProviderToken");
-    assert_eq!(outcome, Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::CredentialRefused, "403 InvalidProviderToken");
+    assert_eq!(
+        outcome,
+        Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: expected_reason }
+    );
     assert_eq!(fixture.sim.requests().len(), 1);
 }
 
@@ -120,9 +126,12 @@ async fn too_many_token_updates_throttles_the_whole_provider() {
     let provider = fixture.provider();
     fixture.sim.script_next(1, &ApnsAction::throttled("TooManyProviderTokenUpdates", "30"));
     let outcome = send(&provider, &push_to("a", &device_token(1))).await;
-    let why = Reason::with_detail(ReasonCode::RateLimited, "429 TooManyProviderTokenUpdates");
-    let after = Duration::from_secs(30);
-    assert_eq!(outcome, Outcome::Throttled { retry_after: after, scope: ThrottleScope::Provider, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::RateLimited, "429 TooManyProviderTokenUpdates");
+    let throttle_delay = Duration::from_secs(30);
+    assert_eq!(
+        outcome,
+        Outcome::Throttled { retry_after: throttle_delay, scope: ThrottleScope::Provider, reason: expected_reason }
+    );
 }
 
 #[tokio::test]

@@ -131,15 +131,15 @@ async fn an_outcome_includes_apples_reason_but_never_the_device_token() {
         send(&provider, &push_to("a", &device_token(0xabc_def0))).await
     };
     let throttled_outcome = outcome_for(ApnsAction::throttled("TooManyRequests", "17")).await;
-    let why = Reason::with_detail(ReasonCode::RateLimited, "429 TooManyRequests");
-    let after = Duration::from_secs(17);
+    let expected_reason = Reason::with_detail(ReasonCode::RateLimited, "429 TooManyRequests");
+    let throttle_delay = Duration::from_secs(17);
     assert_eq!(
         throttled_outcome,
-        Outcome::Throttled { retry_after: after, scope: ThrottleScope::Recipient, reason: why }
+        Outcome::Throttled { retry_after: throttle_delay, scope: ThrottleScope::Recipient, reason: expected_reason }
     );
     let unrecognised_outcome = outcome_for(ApnsAction::rejection(400, "Something\\u0000 New\\u00e9")).await;
-    let why = Reason::with_detail(ReasonCode::Unrecognised, "400 SomethingNew");
-    assert_eq!(unrecognised_outcome, Outcome::NotAccepted { retry_after: None, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::Unrecognised, "400 SomethingNew");
+    assert_eq!(unrecognised_outcome, Outcome::NotAccepted { retry_after: None, reason: expected_reason });
     let long_reason_outcome = outcome_for(ApnsAction::rejection(400, &"A".repeat(1000))).await;
     assert_eq!(long_reason_outcome.reason().detail.as_deref(), Some(format!("400 {}", "A".repeat(64)).as_str()));
     let quoted_token_outcome =

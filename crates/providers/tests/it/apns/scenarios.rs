@@ -89,13 +89,13 @@ async fn an_invalid_token_is_reported_with_its_timestamp() {
     for (reason, timestamp) in [("Unregistered", 1_699_999_999_123), ("ExpiredToken", 1_700_000_000_456)] {
         fixture.sim.script_token(&device_token(1), ApnsAction::gone(reason, timestamp));
         let outcome = send(&provider, &push_to("a", &device_token(1))).await;
-        let why = Reason::with_detail(ReasonCode::NoSuchRecipient, format!("410 {reason}"));
-        assert_eq!(outcome, Outcome::RecipientGone { since: Some(UnixMs(timestamp)), reason: why });
+        let expected_reason = Reason::with_detail(ReasonCode::NoSuchRecipient, format!("410 {reason}"));
+        assert_eq!(outcome, Outcome::RecipientGone { since: Some(UnixMs(timestamp)), reason: expected_reason });
     }
     fixture.sim.script_token(&device_token(1), ApnsAction::rejection(410, "Unregistered"));
     let outcome = send(&provider, &push_to("a", &device_token(1))).await;
-    let why = Reason::with_detail(ReasonCode::NoSuchRecipient, "410 Unregistered");
-    assert_eq!(outcome, Outcome::RecipientGone { since: None, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::NoSuchRecipient, "410 Unregistered");
+    assert_eq!(outcome, Outcome::RecipientGone { since: None, reason: expected_reason });
 }
 
 #[tokio::test]

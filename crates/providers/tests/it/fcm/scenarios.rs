@@ -25,8 +25,8 @@ async fn a_404_drops_a_token_only_if_fcm_reports_unregistered() {
         ],
     );
     let unregistered_outcome = fixture.send_push("a").await;
-    let why = Reason::with_detail(ReasonCode::NoSuchRecipient, "404 NOT_FOUND UNREGISTERED");
-    assert_eq!(unregistered_outcome, Outcome::RecipientGone { since: None, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::NoSuchRecipient, "404 NOT_FOUND UNREGISTERED");
+    assert_eq!(unregistered_outcome, Outcome::RecipientGone { since: None, reason: expected_reason });
     let plain_404_outcome = fixture.send_push("b").await;
     assert!(
         matches!(plain_404_outcome, Outcome::Throttled { scope: ThrottleScope::Credential, .. }),
@@ -105,11 +105,13 @@ async fn a_429_is_retried_after_the_requested_delay() {
                 )],
             );
             let outcome = fixture.send_push("a").await;
-            let Outcome::Throttled { retry_after: requested_delay, scope: actual_scope, reason: why } = outcome else {
+            let Outcome::Throttled { retry_after: requested_delay, scope: actual_scope, reason: actual_reason } =
+                outcome
+            else {
                 panic!("{outcome:?}")
             };
             assert_eq!(
-                (requested_delay, actual_scope, why.code),
+                (requested_delay, actual_scope, actual_reason.code),
                 (Duration::from_secs(expected_delay_secs), scope, ReasonCode::RateLimited)
             );
             // The retry policy never retries earlier than requested, caps the delay at a day, and adds jitter.
@@ -184,7 +186,7 @@ async fn collapse_keys_of_any_length_and_script_yield_short_distinct_ids() {
             assert_eq!(reason_code(&fixture.send(&message).await), ReasonCode::Ok);
         }
     }
-    // Four keys give four entries on the screen. The simulator rejects ids that are too long.
+    // Four collapse keys result in four displayed notifications. The simulator rejects ids that are too long.
     let shown_notifications = fixture.sim.shown_notifications(DEVICE_TOKEN);
     assert_eq!(shown_notifications.len(), 4);
     assert!(shown_notifications.iter().all(|(tag, title)| tag.len() <= 32 && title == "b"), "{shown_notifications:?}");

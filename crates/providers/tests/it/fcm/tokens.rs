@@ -35,8 +35,8 @@ async fn fifty_concurrent_sends_fetch_one_token() {
 async fn fifty_concurrent_sends_share_one_failed_fetch_which_is_retried_after_a_second() {
     let fixture = FcmFixture::new().await;
     fixture.sim.script_token_requests([FcmAction::Respond(503, vec![("retry-after", "7".to_owned())], String::new())]);
-    let why = Reason::with_detail(ReasonCode::TryLater, "token endpoint: 503");
-    let failed_outcome = Outcome::NotAccepted { retry_after: Some(Duration::from_secs(7)), reason: why };
+    let expected_reason = Reason::with_detail(ReasonCode::TryLater, "token endpoint: 503");
+    let failed_outcome = Outcome::NotAccepted { retry_after: Some(Duration::from_secs(7)), reason: expected_reason };
     assert_eq!(send_fifty(&fixture).await, vec![failed_outcome.clone(); 50]);
     assert_eq!(fixture.send_push("right after").await, failed_outcome);
     assert_eq!(fixture.sim.with_log(|log| (log.token_request_count, log.send_count)), (1, 0));
@@ -160,8 +160,11 @@ async fn a_second_401_does_not_cause_a_retry_loop() {
     let unauthenticated_error = || FcmAction::error(401, "UNAUTHENTICATED", None, Vec::new());
     fixture.sim.script_sends(DEVICE_TOKEN, [unauthenticated_error(), unauthenticated_error(), unauthenticated_error()]);
     let outcome = fixture.send_push("a").await;
-    let why = Reason::with_detail(ReasonCode::CredentialRefused, "401 UNAUTHENTICATED");
-    assert_eq!(outcome, Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: why });
+    let expected_reason = Reason::with_detail(ReasonCode::CredentialRefused, "401 UNAUTHENTICATED");
+    assert_eq!(
+        outcome,
+        Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: expected_reason }
+    );
     assert_eq!(
         fixture.sim.with_log(|log| (log.token_request_count, log.send_count, log.accepted_messages.len())),
         (2, 2, 0)
@@ -221,7 +224,10 @@ async fn a_wrong_clock_is_reported_as_clock_skew() {
         let fixture = FcmFixture::with_sim(FcmSim::start().await.allow_violations(), |_| {});
         fixture.clock.step_wall_clock(skew_secs);
         let outcome = fixture.send_push("a").await;
-        let why = Reason::with_detail(ReasonCode::ClockSkew, "token endpoint: 400 invalid_grant");
-        assert_eq!(outcome, Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: why });
+        let expected_reason = Reason::with_detail(ReasonCode::ClockSkew, "token endpoint: 400 invalid_grant");
+        assert_eq!(
+            outcome,
+            Outcome::Throttled { retry_after: MINUTE, scope: ThrottleScope::Credential, reason: expected_reason }
+        );
     }
 }

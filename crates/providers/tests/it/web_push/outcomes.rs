@@ -45,12 +45,12 @@ async fn a_rate_limit_carries_its_delay_and_throttles_only_that_recipient() {
     let address = fixture.subscribe();
     for retry_after_header in ["120", "Tue, 14 Nov 2023 22:15:20 GMT"] {
         fixture.service.script_next(WebPushAction::with_header(429, "retry-after", retry_after_header));
-        let Outcome::Throttled { retry_after: after, scope, .. } =
+        let Outcome::Throttled { retry_after: throttle_delay, scope, .. } =
             fixture.send(&push_with_payload("a", &address, "{}")).await
         else {
             panic!("not throttled")
         };
-        assert_eq!((after, scope), (Duration::from_secs(120), ThrottleScope::Recipient));
+        assert_eq!((throttle_delay, scope), (Duration::from_secs(120), ThrottleScope::Recipient));
     }
     fixture.service.script_next(WebPushAction::with_header(503, "retry-after", "120"));
     let Outcome::NotAccepted { retry_after, .. } = fixture.send(&push_with_payload("a", &address, "{}")).await else {

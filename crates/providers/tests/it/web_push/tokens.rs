@@ -70,8 +70,8 @@ async fn a_clock_that_is_hours_off_is_reported_as_skew_and_recovers_once_fixed()
         let outcome = fixture.send(&message).await;
         assert_eq!((outcome.kind(), reason_code(&outcome)), (OutcomeKind::Throttled, ReasonCode::ClockSkew));
         // The service is not a well-known one, so its rejection of Belfry's token affects only its own recipients.
-        let Outcome::Throttled { scope, retry_after: after, .. } = outcome else { panic!("not throttled") };
-        assert_eq!((scope, after), (ThrottleScope::Recipient, Duration::from_secs(60)));
+        let Outcome::Throttled { scope, retry_after: throttle_delay, .. } = outcome else { panic!("not throttled") };
+        assert_eq!((scope, throttle_delay), (ThrottleScope::Recipient, Duration::from_secs(60)));
         assert_eq!(fixture.service.rejections(), [expected_rejection]);
         // Correct the clock with no time passing: the token made with the wrong time is not reused.
         fixture.clock.set_wall_clock(START);
