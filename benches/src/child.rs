@@ -127,8 +127,9 @@ impl ChildServer {
         Ok(kib / 1024.0)
     }
 
-    /// Total CPU time, user and system, used so far by the whole process group and by the server's children,
-    /// including those that have exited. Each Postgres child leads a group of its own.
+    /// Total CPU time, user and system, used so far by the whole process group and by the server's children, including
+    /// those that have exited. Children are matched by parent too, because each Postgres child has its own process
+    /// group.
     pub(crate) fn cpu_time(&self) -> Result<Duration> {
         let id = self.process_group.as_raw_nonzero().get();
         let mut total = Duration::ZERO;
@@ -136,7 +137,7 @@ impl ChildServer {
             let path = entry?.path();
             let is_process_dir =
                 path.file_name().and_then(|name| name.to_str()).is_some_and(|text| text.parse::<u32>().is_ok());
-            // A process that exits during the scan is not one of those being measured.
+            // Skip a process that exits during the scan: it is not one of those being measured.
             let Some(stat) = is_process_dir.then(|| fs::read_to_string(path.join("stat")).ok()).flatten() else {
                 continue;
             };

@@ -53,7 +53,8 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     loaded.stop().await
 }
 
-/// Returns the latencies of `count` codes. The node runs only meanwhile, so that it does not disturb the other sample.
+/// Returns the latencies of `count` codes. The node runs only during this call, so that it takes no CPU time while the
+/// other installation is measured.
 async fn time_codes(
     installation: &mut Installation,
     sink: &WebhookSink,

@@ -27,7 +27,7 @@ fn get(path: &str) -> Request {
     (format!("GET {path}"), String::new())
 }
 
-/// Appends the requests that are not in `first` already, as a preloaded file is.
+/// Returns `first` followed by `later`, skipping requests that `first` already has, such as preloaded files.
 fn followed_by(first: &[Request], later: Vec<Request>) -> Vec<Request> {
     first.iter().cloned().chain(later.into_iter().filter(|request| !first.contains(request))).collect()
 }
@@ -134,19 +134,19 @@ fn overview_requests(script: &str) -> Result<Vec<Request>> {
 }
 
 /// Returns the downloads of a screen, and of the menus and dialogs that every screen loads. Vite starts the script with
-/// a table of files, and follows each dynamic import with the indexes of those that it needs.
+/// a table of files, and follows each dynamic import with the indexes of the files that the import needs.
 fn chunk_requests(script: &str, screen: &str) -> Result<Vec<Request>> {
     let table = text_between(script, "=[", "]").context("the script has no table of files")?;
     let files: Vec<String> = serde_json::from_str(&format!("[{table}]"))?;
-    let mut needed = BTreeSet::new();
+    let mut needed_files = BTreeSet::new();
     for chunk in [screen, "Dialogs"] {
         let import = script.split_once(&format!("./assets/{chunk}-")).map(|(_, rest)| rest);
         let indexes = import.and_then(|rest| text_between(rest, "__vite__mapDeps([", "]"));
         for index in indexes.with_context(|| format!("the script does not import {chunk}"))?.split(',') {
-            needed.insert(files.get(index.parse::<usize>()?).context("a file is missing from the table")?);
+            needed_files.insert(files.get(index.parse::<usize>()?).context("a file is missing from the table")?);
         }
     }
-    Ok(needed.into_iter().map(|file| get(&format!("/admin/{file}"))).collect())
+    Ok(needed_files.into_iter().map(|file| get(&format!("/admin/{file}"))).collect())
 }
 
 fn text_between<'t>(text: &'t str, start: &str, end: &str) -> Option<&'t str> {

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::installation::SECRET_FILE;
 use crate::sampling::wait_for_count;
 
-/// Requests in flight for a class of normal priority.
+/// Maximum concurrent requests for a class of normal priority.
 pub(crate) const CONNECTIONS: usize = 32;
 /// The provider's `connections`. A quarter is reserved for high priority, which leaves [`CONNECTIONS`].
 const PROVIDER_CONNECTIONS: usize = 43;

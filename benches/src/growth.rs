@@ -34,7 +34,7 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         let count = store.tombstone_count;
         if is_redis {
             let label = format!("Redis memory per tombstone, of {count}");
-            // A small store's figure is mostly fixed overhead.
+            // Only the largest size has a target, because a small store's memory is mostly fixed overhead.
             let row = if index + 1 == plan.growth_sizes.len() {
                 ReportRow::lower_is_better(&label, "bytes", 64.0, 48.0)
             } else {

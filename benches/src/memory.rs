@@ -16,7 +16,7 @@ use crate::stores::{StoreBackend, StoreKind};
 use crate::webhook_sink::{INSTANT_PATH, WebhookSink, provider_config};
 
 const SAMPLE_SIZE: usize = 100_000;
-/// Sent before the first reading, so that scripts and shared keys are not counted.
+/// Number of notifications sent before the first memory reading, so that scripts and shared keys are not counted.
 const WARM_UP_COUNT: usize = 200;
 /// Written with the key names of version 0.1.0, which every version accepts.
 const NO_CONTENT_CONFIG: &str = "[engine]\npurge = \"1s\"\n[classes.receipt]\nkeep_content = \"0s\"\n";
@@ -86,7 +86,8 @@ async fn bytes_per_pending(plan: &BenchPlan, count: usize) -> Result<f64> {
     Ok(per_item(added_bytes, count))
 }
 
-/// Sends `count` webhooks, waits until `stage` has counted all of them, and returns Redis's growth for each.
+/// Sends `count` webhooks, waits until the counter `stage` includes all of them, and returns the bytes that Redis grew
+/// by per webhook.
 async fn bytes_per_sent(plan: &BenchPlan, config: &str, stage: Metric, count: usize) -> Result<f64> {
     let (sink, node) = (WebhookSink::start()?, start(plan, config).await?);
     let mut readings = Vec::new();

@@ -8,7 +8,7 @@ use crate::api_client::ApiClient;
 use crate::installation::Installation;
 use crate::sampling::wait_for_count;
 
-/// Each scrape costs the node CPU time, which some benchmarks measure.
+/// Delay between scrapes. Each scrape costs the node CPU time, which some benchmarks measure.
 const SCRAPE_INTERVAL: Duration = Duration::from_millis(100);
 /// Longer than the interval at which a node updates its queue depth gauges.
 const GAUGE_REFRESH_TIME: Duration = Duration::from_secs(6);

@@ -93,7 +93,7 @@ impl BenchPlan {
         let selected = &self.selected_benchmarks;
         BENCHMARKS
             .into_iter()
-            .filter(|name| selected.is_empty() || selected.iter().any(|given| given == name))
+            .filter(|name| selected.is_empty() || selected.iter().any(|selected_name| selected_name == name))
             .collect()
     }
 

@@ -14,37 +14,37 @@ use crate::stores::StoreKind;
 pub(crate) struct Program {
     pub path: PathBuf,
     /// Whether it was named with `--program`, and may therefore be an older version.
-    is_given: bool,
+    is_explicit: bool,
 }
 
 impl Program {
-    /// Finds the given binary or, by default, the release build of this checkout.
-    pub(crate) fn locate(given_path: Option<String>) -> Result<Self> {
-        let is_given = given_path.is_some();
-        let path = given_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
+    /// Finds the binary at `explicit_path` or, by default, the release build of this checkout.
+    pub(crate) fn locate(explicit_path: Option<String>) -> Result<Self> {
+        let is_explicit = explicit_path.is_some();
+        let path = explicit_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
         let path = path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))?;
-        Ok(Self { path, is_given })
+        Ok(Self { path, is_explicit })
     }
 
     /// Whether the program has the feature that a benchmark needs. An older version refuses to start with the feature's
     /// configuration keys.
     pub(crate) async fn can_run(&self, benchmark: &str) -> Result<bool> {
-        if !self.is_given {
+        if !self.is_explicit {
             return Ok(true);
         }
         match benchmark {
-            "history" | "history-memory" | "search" => self.starts_with("[history]\nmove_after = \"1m\"\n").await,
-            "templates" => self.starts_with("[templates]\nstored = []\n").await,
-            "workflows" => self.starts_with("[workflows]\n").await,
+            "history" | "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
+            "templates" => self.accepts_config("[templates]\nstored = []\n").await,
+            "workflows" => self.accepts_config("[workflows]\n").await,
             "email-api" => {
                 let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
-                self.starts_with(&sink.config()).await
+                self.accepts_config(&sink.config()).await
             }
             _ => Ok(true),
         }
     }
 
-    async fn starts_with(&self, config: &str) -> Result<bool> {
+    async fn accepts_config(&self, config: &str) -> Result<bool> {
         if let Ok(installation) = Installation::start(self, StoreKind::Sqlite, config, &[]).await {
             return installation.stop().await.map(|()| true);
         }

@@ -130,7 +130,7 @@ fn median(mut values: Vec<f64>) -> f64 {
     }
 }
 
-/// The benchmark machine. Without it, absolute figures mean nothing and ratios little.
+/// A description of the benchmark machine, which is needed to interpret the results.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct MachineInfo {
     day: String,

@@ -28,7 +28,7 @@ const RECEIPT_FILES: [(&str, &str); 7] = [
 ];
 const EMAILS_PER_SAMPLE: usize = 4_000;
 const FEW_TEMPLATES: usize = 10;
-/// The most that one environment can have.
+/// The maximum number of templates in one environment.
 const MANY_TEMPLATES: usize = 10_000;
 const REQUESTS_PER_SAMPLE: usize = 300;
 const CONCURRENT_PUBLISHERS: usize = 4;
@@ -93,7 +93,7 @@ impl Operation {
         }
     }
 
-    /// Makes request `number` for a template, and returns its latency.
+    /// Sends request `number` for a template, and returns its latency.
     async fn time(self, client: &mut ApiClient, template_number: usize, number: usize) -> Result<Duration> {
         let (name, data) = (template_name(template_number), json!({"name": "Ada", "order": number}));
         let started = Instant::now();

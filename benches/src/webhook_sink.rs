@@ -58,14 +58,14 @@ impl WebhookSink {
             unsigned_count: AtomicUsize::new(0),
             watched_arrival: watch::Sender::new(Instant::now()),
         });
-        let (stop, stopped) = oneshot::channel();
-        let listening = listen(listener, state.clone());
+        let (stop, stop_receiver) = oneshot::channel();
+        let listen_future = listen(listener, state.clone());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::spawn(move || {
             runtime.block_on(async {
                 tokio::select! {
-                    _ = stopped => {}
-                    Err(error) = listening => eprintln!("the webhook receiver failed: {error}"),
+                    _ = stop_receiver => {}
+                    Err(error) = listen_future => eprintln!("the webhook receiver failed: {error}"),
                 }
             });
         });

@@ -56,7 +56,8 @@ impl Prober {
         self.probe_problems(path).into_iter().find(is_rejection).map(|(_, message)| message)
     }
 
-    /// Adds the keys below `prefix`, taken from the list of known keys in the message about an unknown one.
+    /// Adds the keys below `prefix`, taken from the list of known keys in the message about an unknown one. Returns
+    /// whether there was such a message.
     fn add_children(&self, prefix: &str, names: &mut Names) -> bool {
         let Some(message) = self.rejection_message(&format!("{prefix}{UNKNOWN_KEY}")) else { return false };
         for child in parse_trailing_list(&message) {
@@ -84,7 +85,7 @@ pub fn discover_keys() -> Names {
     prober.add_children("", &mut names);
     for kind in parse_trailing_list(&prober.rejection_message(&format!("providers.{UNKNOWN_KEY}.url")).unwrap()) {
         prober.add_children(&format!("providers.{kind}."), &mut names);
-        // Common to all kinds, and not listed with their own keys.
+        // `pace` is common to all kinds, and the message about a kind's keys does not list it.
         prober.add_key(&format!("providers.{kind}.pace"), &mut names);
     }
     names

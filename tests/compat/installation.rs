@@ -36,7 +36,8 @@ pub struct Installation {
     store: Store,
     directory: tempfile::TempDir,
     pub provider: MockProvider,
-    /// Off for recorded stores: their endpoints name a port that may now belong to something else.
+    /// Whether webhooks may go to loopback. False for recorded stores: their endpoints name a port that may now belong
+    /// to something else.
     pub allow_loopback_receivers: bool,
 }
 

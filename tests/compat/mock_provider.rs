@@ -1,4 +1,4 @@
-//! A loopback HTTP server that plays the SMS gateway, the push service and the webhook receivers.
+//! A loopback HTTP server that mocks the SMS gateway, the push service and the webhook receivers.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

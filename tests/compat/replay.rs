@@ -41,7 +41,7 @@ impl Replay {
     }
 }
 
-/// Workers re-examine these while they wait, so their records change. [`SEND`] covers them.
+/// Keys of notifications that workers re-examine while they wait, so their records change. [`SEND`] covers them.
 const VOLATILE_KEYS: [&str; 4] = ["escalating", "paused", "delayed", "cap-deferred"];
 
 const RESOURCES: &str = "recipients/ann recipients/cy devices/dead preferences/ann suppressions pauses schedules \
@@ -82,7 +82,8 @@ fn read_everything(api: &Api, manifest: &Value) -> Value {
     let admin = api.with_session(expect_str(&manifest["session"]));
     results["users"] = admin.get("/admin/api/users");
     results["audit"] = admin.get("/admin/api/audit");
-    // Held deliveries are counted within a time limit, and while workers re-examine them.
+    // Ignore the counts of held deliveries. They vary, because counting has a time limit and runs while workers
+    // re-examine the deliveries.
     for pause in results["pauses"]["data"].as_array_mut().unwrap() {
         pause.as_object_mut().unwrap().retain(|member, _| !member.starts_with("held"));
     }

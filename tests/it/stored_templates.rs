@@ -9,57 +9,59 @@ use tokio::runtime::Runtime;
 
 use crate::server::{LiveServer, on_both_stores, on_two_nodes};
 
-fn save(server: &LiveServer, subject: &str) -> Value {
+fn save_draft(server: &LiveServer, subject: &str) -> Value {
     let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
     let files = json!({"meta.toml": meta, "subject.txt": subject, "text.txt": "Hello"});
     server.call("PUT", "/v1/templates/note", None, Some(&json!({ "files": files }))).1["version"].clone()
 }
 
 fn publish(server: &LiveServer, subject: &str) {
-    let body = json!({"version": save(server, subject)});
+    let body = json!({"version": save_draft(server, subject)});
     assert_eq!(server.call("POST", "/v1/templates/note/publish", None, Some(&body)).0, 200);
 }
 
 /// Returns the messages that the outbox has for a notification's delivery, once there are `count` of them.
-fn messages(server: &LiveServer, id: &str, count: usize) -> Vec<Value> {
+fn wait_for_messages(server: &LiveServer, id: &str, count: usize) -> Vec<Value> {
     let delivery = server.wait_until_terminal(id)["deliveries"][0]["id"].clone();
     wait_until("the outbox has the messages", Duration::from_secs(60), || {
         let outbox = server.get("/v1/outbox?limit=100");
         let entries = outbox["messages"].as_array().unwrap().iter().filter(|entry| entry["delivery"] == delivery);
-        Some(entries.map(|entry| entry["message"].clone()).collect::<Vec<_>>()).filter(|found| found.len() == count)
+        Some(entries.map(|entry| entry["message"].clone()).collect::<Vec<_>>())
+            .filter(|messages| messages.len() == count)
     })
 }
 
 #[test]
 fn a_publication_reaches_the_other_node_and_earlier_mail_keeps_its_version() {
     on_two_nodes("", |editor, sender| {
-        let mail = json!({"class": "transactional", "template": "note", "to": {"email": "ada@example.com"}});
+        let email_request = json!({"class": "transactional", "template": "note", "to": {"email": "ada@example.com"}});
         publish(&editor, "Helo");
-        let earlier = sender.send("earlier", &mail);
-        assert_eq!(messages(&sender, &earlier, 1)[0]["subject"], "Helo");
+        let earlier_id = sender.send("earlier", &email_request);
+        assert_eq!(wait_for_messages(&sender, &earlier_id, 1)[0]["subject"], "Helo");
 
         publish(&editor, "Hello");
-        assert_eq!(messages(&editor, &editor.send("at-once", &mail), 1)[0]["subject"], "Hello");
+        assert_eq!(wait_for_messages(&editor, &editor.send("at-once", &email_request), 1)[0]["subject"], "Hello");
         let mut attempt = 0;
         wait_until("the other node has the fix", Duration::from_secs(60), || {
             attempt += 1;
-            let mail = json!({"class": "transactional", "template": "note", "to": {"email": format!("u{attempt}@example.com")}});
-            let id = sender.send(&format!("later-{attempt}"), &mail);
-            (messages(&sender, &id, 1)[0]["subject"] == "Hello").then_some(())
+            let email_request = json!({"class": "transactional", "template": "note",
+                "to": {"email": format!("u{attempt}@example.com")}});
+            let id = sender.send(&format!("later-{attempt}"), &email_request);
+            (wait_for_messages(&sender, &id, 1)[0]["subject"] == "Hello").then_some(())
         });
 
-        let test = json!({"version": save(&editor, "Draft"), "to": "me@example.com"});
-        let (status, accepted) = editor.call("POST", "/v1/templates/note/test", Some("test"), Some(&test));
-        assert_eq!(status, 202, "{accepted}");
-        assert_eq!(messages(&editor, accepted["id"].as_str().unwrap(), 1)[0]["subject"], "Draft");
+        let test_request = json!({"version": save_draft(&editor, "Draft"), "to": "me@example.com"});
+        let (status, test_response) = editor.call("POST", "/v1/templates/note/test", Some("test"), Some(&test_request));
+        assert_eq!(status, 202, "{test_response}");
+        assert_eq!(wait_for_messages(&editor, test_response["id"].as_str().unwrap(), 1)[0]["subject"], "Draft");
 
         assert_eq!(editor.call("DELETE", "/v1/templates/note?purge=true", None, None).0, 204);
-        assert_eq!(editor.send("earlier", &mail), earlier, "a repeated request is still a duplicate");
-        let delivery = sender.wait_until_terminal(&earlier)["deliveries"][0]["id"].as_str().unwrap().to_owned();
+        assert_eq!(editor.send("earlier", &email_request), earlier_id, "a repeated request is still a duplicate");
+        let delivery = sender.wait_until_terminal(&earlier_id)["deliveries"][0]["id"].as_str().unwrap().to_owned();
         let path = format!("/v1/deliveries/{delivery}/send-again");
         let (status, response) = editor.call("POST", &path, Some("again"), Some(&json!({"after_send": 1})));
         assert!(status < 300, "{response}");
-        let copies = messages(&sender, &earlier, 2);
+        let copies = wait_for_messages(&sender, &earlier_id, 2);
         assert_eq!(copies[0], copies[1]);
     });
 }
@@ -67,8 +69,8 @@ fn a_publication_reaches_the_other_node_and_earlier_mail_keeps_its_version() {
 #[test]
 fn a_retry_is_byte_identical_after_the_template_and_the_brand_change() {
     let runtime = Runtime::new().unwrap();
-    let busy = SmtpScript::default().always(SmtpStage::Dot, SmtpAction::Reply("451 4.2.0 Mailbox busy".into()));
-    let stub = runtime.block_on(SmtpStub::start(busy));
+    let busy_script = SmtpScript::default().always(SmtpStage::Dot, SmtpAction::Reply("451 4.2.0 Mailbox busy".into()));
+    let stub = runtime.block_on(SmtpStub::start(busy_script));
     let config = format!(
         "[channels.email]\nproviders = ['main']\n[providers.main]\nkind = 'smtp'\nurl = '{}'\nfrom = 'a@example.com'\n",
         stub.url()
@@ -147,7 +149,7 @@ fn editors_and_keys_may_write_and_every_write_is_audited() {
         admin.call("POST", "/admin/api/users", Some(&json!({"name": role, "role": role, "password": PASSWORD})));
         Session::sign_in(&server, &json!({"name": role, "password": PASSWORD}))
     });
-    let version = save(&server, "Hello");
+    let version = save_draft(&server, "Hello");
     let writes = [
         ("PUT", "/v1/templates/note", Some(json!({"files": server.get("/v1/templates/note")["files"]}))),
         ("POST", "/v1/templates/note/publish", Some(json!({ "version": version }))),

@@ -27,7 +27,7 @@ pub(crate) struct Tuning {
     concurrency: usize,
 }
 
-/// The configurations to try. A quick run without a remembered one uses the first.
+/// The configurations to try. A quick run uses the first, unless an earlier run has saved its fastest.
 const TUNINGS: [Tuning; 5] = [
     Tuning { workers: 1, concurrency: 200 },
     Tuning { workers: 1, concurrency: 100 },
@@ -62,6 +62,7 @@ pub(crate) enum TuningChoice {
     Remembered,
     /// Tries each configuration, and remembers the fastest.
     Tune,
+    /// The configuration named on the command line.
     Given(Tuning),
 }
 
@@ -73,19 +74,19 @@ impl FromStr for TuningChoice {
     }
 }
 
-/// Chooses the configuration. A trial of one sends `count` messages.
+/// Chooses the configuration. Each trial run sends `count` messages.
 pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -> Result<Tuning> {
     let path = target_dir().join(match sink {
         Sink::Webhook(_) => "bench/bullmq-webhook.txt",
         Sink::Smtp(_) => "bench/bullmq-smtp.txt",
     });
-    let remembered = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse::<Tuning>().ok());
-    match (plan.bullmq, remembered) {
+    let saved_tuning = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse::<Tuning>().ok());
+    match (plan.bullmq, saved_tuning) {
         (TuningChoice::Given(tuning), _) | (TuningChoice::Remembered, Some(tuning)) => Ok(tuning),
         (TuningChoice::Remembered, None) if plan.is_quick => Ok(TUNINGS[0]),
         (TuningChoice::Remembered | TuningChoice::Tune, _) => {
             let fastest = find_fastest("BullMQ", &TUNINGS, async |tuning| run(sink, tuning, count).await).await?;
-            // The trials of a quick run are too short to rely on later.
+            // A quick run's result is not saved, because its trials are too short to be reliable.
             if !plan.is_quick {
                 fs::write(path, fastest.to_string())?;
             }
@@ -95,7 +96,7 @@ pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -
 }
 
 struct BullMq {
-    /// The front end comes first.
+    /// The front end, followed by the workers.
     servers: Vec<ChildServer>,
     redis: RedisServer,
 }

@@ -39,7 +39,7 @@ impl fmt::Display for Tuning {
     }
 }
 
-/// Chooses the configuration. A trial of one sends `count` messages.
+/// Chooses the configuration. Each trial run sends `count` messages.
 pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -> Result<Tuning> {
     if plan.is_quick {
         return Ok(TUNINGS[0]);
@@ -94,7 +94,7 @@ impl Celery {
 }
 
 impl System for Celery {
-    /// A line for the producer.
+    /// A command for the producer process: the first message's number and the message count.
     type Messages = String;
 
     fn prepare(&self, _sink: &Sink, numbers: Range<usize>) -> String {

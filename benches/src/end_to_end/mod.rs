@@ -24,9 +24,10 @@ use run::{RunResult, Sink};
 
 /// Messages sent per round, after a warm-up of a quarter as many.
 const MESSAGE_COUNT: usize = 24_000;
-/// Fewer for Celery, which is slower per message.
+/// Messages per round for Celery: fewer, because it is slower per message.
 const CELERY_MESSAGE_COUNT: usize = 8_000;
-/// More with history, because the second that the last record waits before it moves is timed too.
+/// Messages per round with a history store: more, because the measured time includes the one second that the last
+/// record waits before it moves.
 const HISTORY_MESSAGE_COUNT: usize = 100_000;
 
 /// The results of one system's rounds, each with its baseline's result if there is a baseline.
@@ -53,7 +54,8 @@ impl Rounds {
     fn row(&self, name: &str, unit: &'static str, figure: fn(RunResult) -> f64) -> ReportRow {
         let mut row = ReportRow::informational(&format!("{}: {name}", self.label), unit);
         row.baseline = self.baseline.map(str::to_owned);
-        row.rounds = self.results.iter().map(|(ours, other)| (figure(*ours), other.map_or(1.0, figure))).collect();
+        row.rounds =
+            self.results.iter().map(|(result, baseline)| (figure(*result), baseline.map_or(1.0, figure))).collect();
         row
     }
 

@@ -99,7 +99,7 @@ pub(super) struct CpuTimes {
 
 /// A running system under test.
 pub(super) trait System {
-    /// Prepared before any clock starts.
+    /// The messages to submit, which are built before timing starts.
     type Messages;
 
     fn prepare(&self, sink: &Sink, numbers: Range<usize>) -> Self::Messages;

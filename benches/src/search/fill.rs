@@ -14,7 +14,7 @@ use crate::metrics::MOVED;
 use crate::postgres_server::PostgresServer;
 use crate::sampling::per_second;
 
-/// The default record retention.
+/// The default record retention, in days.
 pub(super) const DAYS: usize = 15;
 const COPIES_PER_STEP: usize = 100_000;
 

@@ -22,7 +22,8 @@ use fill::{DAYS, copy_sample, sample_key, send_sample};
 const SEARCH_PATH: &str = "/v1/notifications/search";
 const SAMPLE_SIZE_PER_DAY: usize = 1_000;
 const SEARCHES_PER_SAMPLE: usize = 100;
-/// A prime, so that successive searches ask for different records from different days.
+/// Step between the records searched for. It is a prime, so that successive searches look for different records from
+/// different days.
 const STRIDE: usize = 7_919;
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
@@ -104,10 +105,11 @@ impl Search {
 
 /// Returns a search for each kind of filter. Those that have a match are built from the email `number`.
 async fn build_searches(client: &mut ApiClient, number: usize, per_day: usize) -> Result<Vec<Search>> {
-    // Another email supplies the values that Belfry chose, so that the one searched for is not yet in any cache.
+    // Read the values that Belfry assigns from another email, so that the email searched for is not yet cached.
     let page = client.post(SEARCH_PATH, &json!({"keys": [sample_key(number ^ 2, per_day)]})).await?;
-    let other = page["data"].get(0).context("a sample record was not found by its key")?;
-    let second = other["created_at"].as_str().and_then(|time| time.split('.').next()).context("no created_at")?;
+    let other_email = page["data"].get(0).context("a sample record was not found by its key")?;
+    let created_second =
+        other_email["created_at"].as_str().and_then(|time| time.split('.').next()).context("no created_at")?;
     let matching = [
         json!({}),
         json!({"reference": format!("order-{number}")}),
@@ -120,9 +122,9 @@ async fn build_searches(client: &mut ApiClient, number: usize, per_day: usize) -
         json!({"except_classes": ["receipt"]}),
         json!({"channel": "webhook"}),
         json!({"template": "receipt"}),
-        json!({"template": "receipt", "template_version": other["template"]["version"]}),
-        json!({"asked_by": other["asked_by"]}),
-        json!({"accepted_from": format!("{second}.000Z"), "accepted_until": format!("{second}.999Z")}),
+        json!({"template": "receipt", "template_version": other_email["template"]["version"]}),
+        json!({"asked_by": other_email["asked_by"]}),
+        json!({"accepted_from": format!("{created_second}.000Z"), "accepted_until": format!("{created_second}.999Z")}),
     ];
     let not_matching = [
         json!({"trace_id": format!("{:032x}", number + 1)}),

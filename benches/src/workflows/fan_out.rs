@@ -106,7 +106,7 @@ async fn measure_delivered(plan: &BenchPlan, report: &mut Report) -> Result<()> 
     node.stop().await
 }
 
-/// Waits until a third of the `count` runs have completed. Returns how many are left, and the time.
+/// Waits until a third of the `count` runs have completed. Returns how many are left, and the current time.
 async fn wait_for_first_third(node: &mut WorkflowNode, trigger: &str, count: usize) -> Result<(usize, Instant)> {
     let completed_count = node.wait_for_runs(trigger, "completed", count / 3).await?;
     Ok((count.saturating_sub(completed_count), Instant::now()))

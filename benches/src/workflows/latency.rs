@@ -102,7 +102,8 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         let mut idle_latencies = time_codes(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
         let idle_p99 = percentile_ms(&mut idle_latencies, 99);
         for (load, row, slowest_row, rate_row) in &mut loads {
-            // The first codes must meet a fan-out that runs at its full rate.
+            // Wait out the throttling caused by earlier codes, so that the fan-out is at its full rate when the next
+            // codes start.
             sleep(THROTTLE_PERIOD).await;
             let key = format!("{}{round}", load.workflow);
             let trigger = node.trigger(load.workflow, load.workflow, &key).await?;

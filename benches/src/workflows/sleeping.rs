@@ -33,13 +33,14 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let mut total_row = ReportRow::informational(&label, unit).with_baseline("none");
     // CPU time is counted in ticks of 10 ms, and an idle server uses so few that only the difference has a target.
     let mut added_row = ReportRow::lower_is_better(&format!("{label}, minus with none"), unit, 5.0, 2.0);
-    let (full, empty) = (&node.installation, &empty_node.installation);
+    let (full_installation, empty_installation) = (&node.installation, &empty_node.installation);
     for _ in 0..plan.rounds {
-        let (full_before, empty_before, started) = (full.cpu_time()?, empty.cpu_time()?, Instant::now());
+        let (full_before, empty_before, started) =
+            (full_installation.cpu_time()?, empty_installation.cpu_time()?, Instant::now());
         tokio::time::sleep(Duration::from_millis(u64::try_from(plan.scaled(IDLE_SAMPLE_MS))?)).await;
         let ms_per_second = |cpu_time: Duration| cpu_time.div_duration_f64(started.elapsed()) * 1e3;
-        let full_cpu = ms_per_second(full.cpu_time()? - full_before);
-        let empty_cpu = ms_per_second(empty.cpu_time()? - empty_before);
+        let full_cpu = ms_per_second(full_installation.cpu_time()? - full_before);
+        let empty_cpu = ms_per_second(empty_installation.cpu_time()? - empty_before);
         total_row.rounds.push((full_cpu, empty_cpu));
         added_row.rounds.push((full_cpu - empty_cpu, 1.0));
     }

@@ -65,12 +65,12 @@ impl Builder {
     /// A URL, an API key or a root certificate is invalid.
     pub fn build(self) -> Result<Client, Error> {
         let regions = Regions {
-            first: self.primary_region?,
-            listed: self.additional_regions.into_iter().collect::<Result<_, _>>()?,
+            primary: self.primary_region?,
+            additional: self.additional_regions.into_iter().collect::<Result<_, _>>()?,
         };
         let http = reqwest::Client::builder();
         // Bypass the environment's proxy for loopback: it would send local traffic over the network unencrypted.
-        let http = if regions.first.is_loopback() { http.no_proxy() } else { http }
+        let http = if regions.primary.is_loopback() { http.no_proxy() } else { http }
             .tls_backend_preconfigured(tls_config(&self.root_certificates)?)
             .redirect(redirect::Policy::none())
             .user_agent(concat!("belfry-client/", env!("CARGO_PKG_VERSION")))
@@ -78,7 +78,7 @@ impl Builder {
             .map_err(|error| Error::Usage(format!("failed to build the HTTP client: {error}")))?;
         Ok(Client {
             http,
-            start_region: regions.first.clone(),
+            start_region: regions.primary.clone(),
             regions: Arc::new(regions),
             retry: self.retry,
             timeout: self.timeout,

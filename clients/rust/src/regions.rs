@@ -44,26 +44,29 @@ impl Region {
 
 #[derive(Debug)]
 pub(crate) struct Regions {
-    pub first: Region,
-    pub listed: Vec<Region>,
+    /// The region that the client was built with.
+    pub primary: Region,
+    /// The regions added with `Builder::home`.
+    pub additional: Vec<Region>,
 }
 
 impl Regions {
-    /// Resolves a redirect target to a region and key. The server that named `region_url` has just received the key, so
+    /// Resolves a redirect target to a region and key. The server that named `home` has just received the key, so
     /// trusting its redirect reveals nothing new. The remaining risk is a server misconfiguration that would send the
     /// key over the network unencrypted.
     pub(crate) fn resolve(&self, home: &str) -> Result<Region, Error> {
         let Some(url) = parse_base_url(home) else {
             return Err(Error::NotFollowed { home: "another region".to_owned(), why: "whose URL is invalid" });
         };
-        if let Some(known_region) = self.listed.iter().chain([&self.first]).find(|known_region| known_region.url == url)
+        if let Some(known_region) =
+            self.additional.iter().chain([&self.primary]).find(|known_region| known_region.url == url)
         {
             return Ok(known_region.clone());
         }
-        let reason = if !self.listed.is_empty() {
+        let reason = if !self.additional.is_empty() {
             "which is not one of the client's configured regions"
-        } else if url.scheme() == "https" || is_loopback(&url) && is_loopback(&self.first.url) {
-            return Ok(Region { url, bearer: self.first.bearer.clone() });
+        } else if url.scheme() == "https" || is_loopback(&url) && is_loopback(&self.primary.url) {
+            return Ok(Region { url, bearer: self.primary.bearer.clone() });
         } else {
             "which is not https; add it with `Builder::home` to send the API key there"
         };
@@ -71,9 +74,9 @@ impl Regions {
     }
 
     /// Resolves the next region for a call that has already been redirected `redirect_count` times.
-    pub(crate) fn follow_redirect(&self, home: &str, hops: u32) -> Result<Region, Error> {
+    pub(crate) fn follow_redirect(&self, home: &str, redirect_count: u32) -> Result<Region, Error> {
         let region = self.resolve(home)?;
-        if hops < MAX_REDIRECTS {
+        if redirect_count < MAX_REDIRECTS {
             return Ok(region);
         }
         Err(Error::NotFollowed {

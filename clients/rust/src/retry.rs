@@ -31,12 +31,12 @@ impl Default for Retry {
 
 impl Retry {
     /// Returns the delay after `failure_count` failed attempts, the last with `error`, or `None` to give up.
-    pub(crate) fn next_delay(&self, failures: u32, error: &Error, repeatable: bool) -> Option<Duration> {
+    pub(crate) fn next_delay(&self, failure_count: u32, error: &Error, is_idempotent: bool) -> Option<Duration> {
         let retry_after = error.problem().and_then(|problem| problem.retry_after).unwrap_or_default();
-        if failures >= self.attempts || retry_after > self.longest_wait || !is_retryable(error, repeatable) {
+        if failure_count >= self.attempts || retry_after > self.longest_wait || !is_retryable(error, is_idempotent) {
             return None;
         }
-        let max_backoff = self.base.saturating_mul(2_u32.saturating_pow(failures - 1)).min(self.cap);
+        let max_backoff = self.base.saturating_mul(2_u32.saturating_pow(failure_count - 1)).min(self.cap);
         let jitter = system::random_bytes().map_or(u16::MAX, u16::from_be_bytes);
         Some(retry_after.saturating_add(max_backoff / u32::from(u16::MAX) * u32::from(jitter)))
     }

@@ -1,4 +1,4 @@
-//! Tokens with which a browser or app reaches one recipient's own data.
+//! Tokens that give a browser or app access to one recipient's data.
 
 use std::fmt;
 use std::time::Duration;

@@ -36,13 +36,13 @@ impl Trigger {
         self
     }
 
-    /// Leaves a recipient out.
+    /// Excludes a recipient from the audience.
     pub fn exclude(mut self, id: &str) -> Self {
         self.excluded.push(id.to_owned());
         self
     }
 
-    /// Names the recipient who caused the event. They are left out.
+    /// Names the recipient who caused the event. They are excluded from the audience.
     pub fn actor(self, id: &str) -> Self {
         self.with_field("actor", id.into())
     }
@@ -125,7 +125,7 @@ pub struct Run {
 pub struct RunStep {
     pub name: String,
     pub outcome: String,
-    /// The outcome and its reason, for people.
+    /// A human-readable description of the outcome and its reason.
     pub sentence: String,
     /// The id of the notification that the step created.
     pub notification: Option<String>,
@@ -135,9 +135,9 @@ pub struct RunStep {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct WorkflowCancellation {
-    /// Triggers that have the key.
+    /// Number of triggers that have the cancel key.
     pub triggers: u64,
-    /// Those of them that were still creating runs, which the cancellation covers too.
+    /// Number of those triggers that were still creating runs. The cancellation also covers their remaining runs.
     pub unfinished_fan_outs: u64,
     pub runs_cancelled: u64,
     pub batch_items_removed: u64,

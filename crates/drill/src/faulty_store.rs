@@ -28,7 +28,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 
 /// How long a write stays in the write-behind buffer when [`Guard::DurableBeforeReply`] is disabled.
 const WRITE_BEHIND_DELAY: Duration = Duration::from_secs(1);
-/// Maximum claims to list; more than any scenario holds.
+/// Maximum claims to list; more than any scenario creates.
 const MAX_ACTIVE_CLAIMS: u32 = 100;
 
 pub struct FaultyStore {

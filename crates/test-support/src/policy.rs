@@ -44,7 +44,7 @@ pub fn policy() -> Policy {
     }
 }
 
-/// One class has unsubscribe links, and another class has the same title in Spanish.
+/// Only `marketing` has unsubscribe links. It deliberately has the same Spanish title as `receipt`.
 fn link_policy() -> LinkPolicy {
     let page = |unsubscribe, titles: &[(&str, &str)]| {
         let titles = titles.iter().map(|(locale, title)| ((*locale).to_owned(), (*title).to_owned()));

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 pub fn free_ports<const N: usize>() -> [u16; N] {
     const PORTS: std::ops::Range<u16> = 12_000..32_000;
     static RESERVATIONS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
-    // Each process starts elsewhere, so that a port is rarely reused right after its server was stopped.
+    // Each process starts at a different offset, so that a port is rarely reused right after its server was stopped.
     let start_offset = std::process::id() as usize * 8 % PORTS.len();
     let mut available_ports = PORTS.cycle().skip(start_offset).take(PORTS.len()).filter_map(|port| {
         let reservation = UdpSocket::bind(("127.0.0.1", port)).ok()?;

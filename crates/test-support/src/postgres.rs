@@ -16,7 +16,8 @@ use crate::wait::wait_until;
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Makes a server cheap. Without `fsync`, a commit still survives a crash of the server, though not of the machine.
+/// Settings that make a server fast and small. Without `fsync`, a commit still survives a crash of the server, though
+/// not of the machine.
 const TEST_SETTINGS: &str = "
 fsync = off
 autovacuum = off
@@ -25,7 +26,7 @@ dynamic_shared_memory_type = mmap
 ";
 
 /// Runs a command as an unprivileged user who owns the current folder, because neither server runs as root.
-const UNPRIVILEGED: &str = r#"
+const RUN_UNPRIVILEGED_SCRIPT: &str = r#"
 export PATH="$PATH:/usr/sbin"
 if [ "$(id -u)" -eq 0 ]; then
   chown -R nobody .
@@ -34,7 +35,7 @@ fi
 "#;
 
 /// Runs a command until standard input is closed, and then sends it the signal `$0`.
-const UNTIL_STDIN_CLOSES: &str = r#"
+const WATCHDOG_SCRIPT: &str = r#"
 "$@" >>log 2>&1 </dev/null &
 read -r _
 kill "-$0" "$!"
@@ -50,7 +51,12 @@ fn program(name: &str) -> PathBuf {
 
 fn unprivileged(folder: &Path, script: &str, script_name: &str) -> Command {
     let mut command = Command::new("bash");
-    command.arg("-c").arg(format!("{UNPRIVILEGED}{script}")).arg(script_name).current_dir(folder).env("LC_ALL", "C");
+    command
+        .arg("-c")
+        .arg(format!("{RUN_UNPRIVILEGED_SCRIPT}{script}"))
+        .arg(script_name)
+        .current_dir(folder)
+        .env("LC_ALL", "C");
     command
 }
 
@@ -80,7 +86,7 @@ struct Process(Child);
 
 impl Process {
     fn start(folder: &Path, stop_signal: &str, server: &Path, args: &[&str]) -> Self {
-        let mut command = unprivileged(folder, UNTIL_STDIN_CLOSES, stop_signal);
+        let mut command = unprivileged(folder, WATCHDOG_SCRIPT, stop_signal);
         command.arg(server).args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Self(command.spawn().expect("failed to run bash"))
     }

@@ -84,7 +84,8 @@ fn poll<T, P: PartialEq>(
     }
 }
 
-/// Grows with the length of the wait: short waits react at once, and long ones leave the CPU to the server under test.
+/// Returns an interval that grows with the length of the wait: short waits react at once, and long ones leave the CPU
+/// to the server under test.
 fn poll_interval(elapsed: Duration) -> Duration {
     (elapsed / 50).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
 }

@@ -253,9 +253,9 @@ fn templates_and_groups_are_held_by_name(app: LiveServer) {
     };
     create_pause(&app, &json!({"what": "group", "name": "launch"}));
     create_pause(&app, &json!({"what": "template", "name": "order_shipped"}));
-    let held = app.send("held", &email_in_group("launch"));
+    let held_id = app.send("held", &email_in_group("launch"));
     assert!(
-        wait_until_deferred(&app, &held)["reason"]
+        wait_until_deferred(&app, &held_id)["reason"]
             .as_str()
             .unwrap()
             .starts_with("Held: the group launch has been paused")
@@ -266,8 +266,8 @@ fn templates_and_groups_are_held_by_name(app: LiveServer) {
         "data": sample});
     let reason = wait_until_deferred(&app, &app.send("shipped", &template_request))["reason"].clone();
     assert!(reason.as_str().unwrap().starts_with("Held: the template order_shipped has been paused"), "{reason}");
-    let held: Vec<Value> = list_pauses(&app).iter().map(|active_pause| active_pause["held"].clone()).collect();
-    assert_eq!(held, [json!(1), json!(1)]);
+    let held_counts: Vec<Value> = list_pauses(&app).iter().map(|active_pause| active_pause["held"].clone()).collect();
+    assert_eq!(held_counts, [json!(1), json!(1)]);
 }
 
 #[test]

@@ -39,9 +39,9 @@ fn a_workflow_adds_its_channel_to_preferences_and_can_be_paused_and_cancelled() 
             (search("tour")["data"][0]["state"] == "deferred").then_some(())
         });
         assert_eq!(search("other")["data"], json!([]));
-        let unrelated = json!({"class": "transactional", "to": {"email": "bob@example.com"},
+        let unrelated_request = json!({"class": "transactional", "to": {"email": "bob@example.com"},
             "content": {"subject": "S", "text": "T"}});
-        assert_eq!(app.wait_until_terminal(&app.send("unrelated", &unrelated))["state"], "accepted");
+        assert_eq!(app.wait_until_terminal(&app.send("unrelated", &unrelated_request))["state"], "accepted");
 
         let page = post(app, "/v1/cancellations", &json!({"filter": {"workflow": "tour"}, "why": "wrong text"}));
         // The delivery is in flight if a worker is checking the pause again at this moment.
@@ -95,19 +95,23 @@ fn a_send_step_shares_its_recipients_cap_with_other_notifications() {
         [caps.two]\nper = 'recipient'\nlimit = 2\nwindow = '1h'\non_limit = 'suppress'\n";
     on_both_stores(config, |app| {
         define_mail_workflow(app);
-        // They share an address, so only their ids tell them apart.
+        // Both recipients have the same address, so only their ids distinguish them.
         for recipient in ["ann", "bob"] {
             app.put(&format!("/v1/recipients/{recipient}"), &json!({"email": "x@example.com"}));
         }
-        let direct = json!({"class": "transactional", "to": {"recipient": "ann"}, "channels": ["email"],
+        let direct_request = json!({"class": "transactional", "to": {"recipient": "ann"}, "channels": ["email"],
             "content": {"subject": "S", "text": "T"}});
-        assert_eq!(app.wait_until_terminal(&app.send("direct", &direct))["state"], "accepted");
+        assert_eq!(app.wait_until_terminal(&app.send("direct", &direct_request))["state"], "accepted");
         assert_eq!(app.wait_until_terminal(&send_by_workflow(app, "second", "ann"))["state"], "accepted");
 
-        let capped = app.wait_until_terminal(&send_by_workflow(app, "third", "ann"));
-        let delivery = &capped["deliveries"][0];
-        assert_eq!((&delivery["state"], &delivery["attempts"]), (&json!("suppressed"), &json!(0)), "{capped}");
-        assert!(delivery["reason"].as_str().unwrap().contains("the cap \"two\""), "{capped}");
+        let capped_notification = app.wait_until_terminal(&send_by_workflow(app, "third", "ann"));
+        let delivery = &capped_notification["deliveries"][0];
+        assert_eq!(
+            (&delivery["state"], &delivery["attempts"]),
+            (&json!("suppressed"), &json!(0)),
+            "{capped_notification}"
+        );
+        assert!(delivery["reason"].as_str().unwrap().contains("the cap \"two\""), "{capped_notification}");
         assert_eq!(app.wait_until_terminal(&send_by_workflow(app, "other", "bob"))["state"], "accepted");
     });
 }

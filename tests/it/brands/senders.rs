@@ -38,8 +38,8 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
     let name = "Acme: <script>\"Bcc\" x@example.com, Inc.";
     server.put("/v1/brands/acme", &json!({"name": name, "from": "hi@acme.example", "reply_to": "help@acme.example"}));
     let code = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "acme"});
-    let sent = server.post("/v1/codes", "code", &code);
-    expect_final_state(&server, sent["notification"]["id"].as_str().unwrap(), "accepted");
+    let code_response = server.post("/v1/codes", "code", &code);
+    expect_final_state(&server, code_response["notification"]["id"].as_str().unwrap(), "accepted");
     let email = stub.messages().pop().unwrap();
     let parsed = MessageParser::default().parse(&email.bytes).unwrap();
     let from: Vec<_> = parsed.from().unwrap().iter().map(|from| (from.name(), from.address())).collect();

@@ -11,7 +11,7 @@ use super::server_process::ServerProcess;
 use crate::server::KEY;
 
 const MIB: usize = 1024 * 1024;
-/// The default of `http.body_memory_mib`. Building one of these bodies in full takes twice as much.
+/// The default of `http.body_memory_mib`. Fully parsing one of the test bodies would take twice as much.
 const BUDGET_MIB: u64 = 256;
 
 /// Returns a gzip file of a few kilobytes that expands to `prefix`, `mebibytes` MiB of repeated `item`, and `suffix`.
@@ -44,7 +44,7 @@ fn concurrent_bodies_of_tiny_values_stay_within_the_budget() {
             .map(|()| scope.spawn(|| post("/v1/notifications", &numbers_body).0))
             .map(|thread| thread.join().unwrap())
     });
-    // On a slow machine, the last may time out while it waits for the budget.
+    // On a slow machine, the last request may time out while it waits for the memory budget.
     assert!(statuses.contains(&413) && statuses.iter().all(|status| [413, 503].contains(status)), "{statuses:?}");
 
     // The batch and Apprise bodies are valid, so they are accepted despite their large unused fields.

@@ -139,7 +139,7 @@ fn check_config_and_serve_reject_the_same_configurations() {
     }
 }
 
-/// Such a cap would never count the messages it is meant to limit.
+/// A cap on an unknown template would never count the messages it is meant to limit.
 #[test]
 fn a_cap_on_an_unknown_template_is_rejected_with_its_name() {
     let dir = tempfile::tempdir().unwrap();

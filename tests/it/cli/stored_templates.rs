@@ -24,24 +24,24 @@ fn a_folder_is_pushed_compared_and_pulled() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, bytes).unwrap();
     }
-    let expect = |args: &[&str], code: i32, text: &str| {
+    let assert_templates_command = |args: &[&str], code: i32, text: &str| {
         let output = run(dir, &[&["templates"], args].concat(), &[]);
         assert!(
             output.code == code && format!("{}{}", output.stdout, output.stderr).contains(text),
             "{args:?}: {output:?}"
         );
     };
-    expect(&["push", "--folder", "git"], 0, "draft");
-    expect(&["diff", "--to", "git"], 3, "+Grüße");
-    expect(&["push", "--folder", "git", "--publish"], 0, "published");
-    expect(&["diff", "--folder", "git"], 0, "no differences");
-    expect(&["pull", "--folder", "copy"], 0, "note  tpl_");
+    assert_templates_command(&["push", "--folder", "git"], 0, "draft");
+    assert_templates_command(&["diff", "--to", "git"], 3, "+Grüße");
+    assert_templates_command(&["push", "--folder", "git", "--publish"], 0, "published");
+    assert_templates_command(&["diff", "--folder", "git"], 0, "no differences");
+    assert_templates_command(&["pull", "--folder", "copy"], 0, "note  tpl_");
     assert_eq!(fs::read(dir.join("copy/note/attachments/a.pdf")).unwrap(), [0, 159, 146, 150]);
-    expect(&["push", "--folder", "copy", "--publish"], 0, "unchanged");
+    assert_templates_command(&["push", "--folder", "copy", "--publish"], 0, "unchanged");
 
     fs::write(dir.join("copy/note/subject.txt"), "{{ a b }}").unwrap();
-    expect(&["push", "--folder", "copy", "--publish"], 2, "note/subject.txt:1:6: ");
-    expect(&["pull", "--folder", "copy"], 1, "add --force");
-    expect(&["pull", "--folder", "copy", "--force"], 0, "note");
+    assert_templates_command(&["push", "--folder", "copy", "--publish"], 2, "note/subject.txt:1:6: ");
+    assert_templates_command(&["pull", "--folder", "copy"], 1, "add --force");
+    assert_templates_command(&["pull", "--folder", "copy", "--force"], 0, "note");
     assert_eq!(fs::read_to_string(dir.join("copy/note/subject.txt")).unwrap(), "Grüße");
 }

@@ -119,8 +119,8 @@ fn a_topic_is_the_audience_of_a_notification_and_of_a_schedule() {
         (["--topic", "news", "--notification", "mail.json"], "to the topic news."),
         (["--workflow", "reminder", "--trigger", "trigger.json"], "Triggers the workflow reminder."),
     ] {
-        let set = ["schedules", "set", "yearly", "--cron", "0 0 29 2 *", "--time-zone", "UTC"];
-        let output = run(dir, &[&set[..], &flags].concat(), &[]);
+        let set_args = ["schedules", "set", "yearly", "--cron", "0 0 29 2 *", "--time-zone", "UTC"];
+        let output = run(dir, &[&set_args[..], &flags].concat(), &[]);
         assert!(output.code == 0 && output.stdout.contains(description), "{output:?}");
     }
 }
@@ -136,8 +136,8 @@ fn failed_runs_are_redriven_and_discarded() {
     belfry(dir, "workflows trigger broken --recipient ann");
     let wait_for_failure = |redrive_count: u64| {
         wait_until("the run to fail", TIMEOUT, || {
-            let failed = belfry_json(dir, "workflows runs --failed")["data"][0].clone();
-            (failed["redrives"] == redrive_count).then(|| failed["id"].as_str().unwrap().to_owned())
+            let failed_run = belfry_json(dir, "workflows runs --failed")["data"][0].clone();
+            (failed_run["redrives"] == redrive_count).then(|| failed_run["id"].as_str().unwrap().to_owned())
         })
     };
     let id = wait_for_failure(0);

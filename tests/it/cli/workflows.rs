@@ -38,20 +38,20 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
     let dir = dir.path();
     let server = ServerProcess::start(dir, &["--port", "0"], &[]);
     std::fs::write(dir.join("shipping.toml"), SHIPPING).unwrap();
-    let pushed = run_workflows(dir, &["push", "shipping.toml"]);
-    assert!(pushed.code == 0 && pushed.stdout.ends_with("is stored\n"), "{pushed:?}");
+    let push_output = run_workflows(dir, &["push", "shipping.toml"]);
+    assert!(push_output.code == 0 && push_output.stdout.ends_with("is stored\n"), "{push_output:?}");
 
     // What `show` prints can be pushed again, and is the same version.
     std::fs::write(dir.join("shipping.toml"), run_workflows(dir, &["show", "shipping"]).stdout).unwrap();
-    assert_eq!(run_workflows(dir, &["push", "shipping.toml"]).stdout, pushed.stdout);
+    assert_eq!(run_workflows(dir, &["push", "shipping.toml"]).stdout, push_output.stdout);
     assert!(run_workflows(dir, &["delete", "shipping"]).stdout.starts_with("shipping deleted"));
     assert!(run_workflows(dir, &["list"]).stdout.starts_with("no workflows"));
 
     write_to_folder(dir, "shipping.toml", SHIPPING);
     server.signal(Signal::HUP);
     wait_until("the reload", TIMEOUT, || run_workflows(dir, &["list"]).stdout.contains("folder").then_some(()));
-    let refused = run_workflows(dir, &["delete", "shipping"]);
-    assert!(refused.code != 0 && refused.stderr.contains("Remove its file"), "{refused:?}");
+    let delete_output = run_workflows(dir, &["delete", "shipping"]);
+    assert!(delete_output.code != 0 && delete_output.stderr.contains("Remove its file"), "{delete_output:?}");
 }
 
 #[test]
@@ -71,18 +71,24 @@ fn another_programs_workflows_folder_is_ignored_unless_it_is_configured() {
     let dir = dir.path();
     write_to_folder(dir, "deploy.toml", "class = \"large\"\n[[steps]]\nrun = \"make\"\n");
     write_to_folder(dir, "notes.toml", "not TOML");
-    let checked = run(dir, &["check-config"], &[]);
-    assert!(checked.code == 0 && format!("{checked:?}").contains("./workflows is ignored"), "{checked:?}");
+    let default_path_output = run(dir, &["check-config"], &[]);
+    assert!(
+        default_path_output.code == 0 && format!("{default_path_output:?}").contains("./workflows is ignored"),
+        "{default_path_output:?}"
+    );
     let server = ServerProcess::start(dir, &["--port", "0"], &[]);
     assert!(run_workflows(dir, &["list"]).stdout.starts_with("no workflows"));
     drop(server);
 
-    let configured = run(dir, &["check-config"], &[("BELFRY__WORKFLOWS__PATH", "workflows")]);
-    assert!(configured.code == 78 && configured.stderr.contains("deploy.toml"), "{configured:?}");
+    let explicit_path_output = run(dir, &["check-config"], &[("BELFRY__WORKFLOWS__PATH", "workflows")]);
+    assert!(
+        explicit_path_output.code == 78 && explicit_path_output.stderr.contains("deploy.toml"),
+        "{explicit_path_output:?}"
+    );
 }
 
 #[test]
-fn a_test_whose_message_does_not_render_exits_with_findings() {
+fn workflows_test_exits_with_findings_if_a_message_does_not_render() {
     let dir = tempfile::tempdir().unwrap();
     write_to_folder(dir.path(), "shipping.toml", SHIPPING);
     write_to_folder(

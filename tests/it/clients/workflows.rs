@@ -18,13 +18,13 @@ fn the_client_subscribes_triggers_reads_and_cancels() {
         assert_eq!(client.unsubscribe("buyers", &["cat", "absent"]).await.unwrap(), 1);
         assert_eq!(client.topics().next().await.unwrap().unwrap().subscribers, 2);
         assert_eq!(client.subscribers("buyers").next().await.unwrap().unwrap().recipient, "ann");
-        let first = client.trigger("reminder", "order-42", &trigger).await.unwrap();
-        let repeated = client.trigger("reminder", "order-42", &trigger).await.unwrap();
+        let first_response = client.trigger("reminder", "order-42", &trigger).await.unwrap();
+        let duplicate_response = client.trigger("reminder", "order-42", &trigger).await.unwrap();
         assert_eq!(
-            (first.replayed, repeated.replayed, &repeated.id, &repeated.home),
-            (false, true, &first.id, &eu.url)
+            (first_response.replayed, duplicate_response.replayed, &duplicate_response.id, &duplicate_response.home),
+            (false, true, &first_response.id, &eu.url)
         );
-        first.id
+        first_response.id
     });
     let status = wait_until("the run to wait", TIMEOUT, || {
         let status = runtime.block_on(client.read_trigger(&id)).unwrap();

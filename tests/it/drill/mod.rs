@@ -215,7 +215,7 @@ fn guards_can_be_switched_off_in_a_drill_only() {
     );
     let references_outside_drill: Vec<&String> =
         referencing_files.iter().filter(|path| !path.starts_with("src/cli/drill/")).collect();
-    // No other crate may depend on it: see the dependency table in the tidy tests.
+    // No other crate may depend on `belfry-drill`: see the dependency table in the tidy tests.
     assert_eq!(references_outside_drill, Vec::<&String>::new(), "serving code can reach the guard switches");
     let serve_source = std::fs::read_to_string("src/cli/serve.rs").unwrap();
     assert!(!serve_source.contains("drill"));

@@ -187,7 +187,7 @@ fn trials_during_a_streak_fail_no_further_email() {
 }
 
 #[test]
-fn a_bad_list_does_not_delay_a_login_code() {
+fn a_mailing_to_refused_recipients_does_not_delay_a_login_code() {
     let refusal = SmtpAction::Reply(UNRECOGNISED_REPLY.into());
     let relays = RelayFixture::start(SmtpScript::default().when_contains(SmtpStage::Rcpt, "<user", refusal), &["main"]);
     let ids = relays.send_receipt_emails(12);

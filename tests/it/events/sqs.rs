@@ -18,7 +18,7 @@ use super::{ROUTE, TIMEOUT, login_event, source_metric};
 use crate::kill::server::ServerDir;
 use crate::kill::sink::SmtpSink;
 
-/// moto scans its whole queue for every request, so the queue is kept this short.
+/// Number of events enqueued at a time. It is small because moto scans its whole queue for every request.
 const PORTION_SIZE: usize = 100;
 
 fn connector(url: &str, from: &str, secret: &str) -> SourceConnector {
@@ -66,8 +66,9 @@ async fn messages_are_deleted_only_when_acknowledged_and_errors_say_what_to_chec
     moto.publish_through_sns(&json!({"code": "1"}), &json!({"ce-id": "1"}));
     moto.enqueue((2..=10).map(login_event));
     let clock = Arc::new(ShiftedClock::frozen());
-    let valid = SourceConnector { clock: clock.clone(), ..connector(&moto.sqs_url(), "e", &moto.secret_access_key) };
-    let mut source = valid.connect().await.unwrap();
+    let valid_connector =
+        SourceConnector { clock: clock.clone(), ..connector(&moto.sqs_url(), "e", &moto.secret_access_key) };
+    let mut source = valid_connector.connect().await.unwrap();
     let batch = next_batch(&mut *source).await;
     assert_eq!(batch.len(), 10);
     assert_eq!((batch[0].body.as_slice(), batch[0].attributes["id"].as_str()), (br#"{"code":"1"}"#.as_slice(), "1"));

@@ -78,8 +78,11 @@ fn a_sink_receives_the_seen_receipts_and_ends_of_runs_that_it_asks_for() {
         request.respond(200, &json!({}));
         event
     };
-    let ended = confirm_next_event();
-    assert_eq!((&ended["type"], &ended["data"]["trigger"]), (&json!("belfry.run.ended"), &trigger["id"]));
+    let run_ended_event = confirm_next_event();
+    assert_eq!(
+        (&run_ended_event["type"], &run_ended_event["data"]["trigger"]),
+        (&json!("belfry.run.ended"), &trigger["id"])
+    );
 
     let message_id = wait_until("the message is in the inbox", Duration::from_secs(60), || {
         node.get("/v1/inbox/ann")["data"][0]["id"].as_str().map(str::to_owned)
@@ -87,6 +90,10 @@ fn a_sink_receives_the_seen_receipts_and_ends_of_runs_that_it_asks_for() {
     let (status, _) =
         node.call("PUT", "/v1/inbox/ann/state", None, Some(&json!({"ids": [message_id], "state": "read"})));
     assert_eq!(status, 200);
-    let seen = std::iter::repeat_with(confirm_next_event).find(|event| event["id"] != ended["id"]).unwrap();
-    assert_eq!((&seen["type"], &seen["data"]["workflow"]["run"]), (&json!("belfry.delivery.seen"), &ended["subject"]));
+    let seen_event =
+        std::iter::repeat_with(confirm_next_event).find(|event| event["id"] != run_ended_event["id"]).unwrap();
+    assert_eq!(
+        (&seen_event["type"], &seen_event["data"]["workflow"]["run"]),
+        (&json!("belfry.delivery.seen"), &run_ended_event["subject"])
+    );
 }

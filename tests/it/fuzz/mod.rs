@@ -59,13 +59,13 @@ fn fuzz(corpus: &str, mutation_count: u64, mut target: impl FnMut(&[u8]) -> bool
     let ((case_sender, case_receiver), thread_seeds) = (sync_channel(1024), seeds.clone());
     // Runs on a separate thread, so that an input that hangs the target can be reported too.
     let runner = std::thread::spawn(move || {
-        let parsed = (0..seed_count + mutation_count).filter(|case| {
+        let parsed_cases = (0..seed_count + mutation_count).filter(|case| {
             case_sender.send(*case).unwrap();
-            let parsed = target(&case_input(&thread_seeds, rng_seed, *case));
-            assert!(parsed || *case >= seed_count, "a seed does not parse");
-            parsed
+            let is_parsed = target(&case_input(&thread_seeds, rng_seed, *case));
+            assert!(is_parsed || *case >= seed_count, "a seed does not parse");
+            is_parsed
         });
-        parsed.count() as u64 - seed_count
+        parsed_cases.count() as u64 - seed_count
     });
     let mut last_case = 0;
     let result = loop {
@@ -75,11 +75,11 @@ fn fuzz(corpus: &str, mutation_count: u64, mut target: impl FnMut(&[u8]) -> bool
             Err(RecvTimeoutError::Timeout) => break Err("hangs"),
         }
     };
-    let parsed = result.unwrap_or_else(|failure| {
+    let parsed_count = result.unwrap_or_else(|failure| {
         let escaped_input = case_input(&seeds, rng_seed, last_case).escape_ascii().to_string();
         panic!("{corpus} {failure} at case {last_case} of BELFRY_FUZZ_SEED={rng_seed}: b\"{escaped_input:.4000}\"")
     });
-    assert!(parsed * 50 >= mutation_count, "{corpus}: only {parsed} of {mutation_count} mutations parsed");
+    assert!(parsed_count * 50 >= mutation_count, "{corpus}: only {parsed_count} of {mutation_count} mutations parsed");
 }
 
 /// Like [`fuzz`], for a parser of text.

@@ -74,15 +74,15 @@ fn create_key(server_dir: &ServerDir, tenant: &str) -> String {
     let mut server = server_dir.start();
     server.signal(Signal::TERM);
     assert!(server.wait_for_exit(TIMEOUT).success());
-    let created = Command::new(env!("CARGO_BIN_EXE_belfry"))
+    let output = Command::new(env!("CARGO_BIN_EXE_belfry"))
         .args(["keys", "create", "--tenant", tenant, "--env", "live", "--can", "send,read", "--config", "belfry.toml"])
         .args(["--output", "json"])
         .current_dir(server_dir.folder())
         .output()
         .unwrap();
-    assert!(created.status.success(), "{}", String::from_utf8_lossy(&created.stderr));
-    let created: Value = serde_json::from_slice(&created.stdout).unwrap();
-    created["key"].as_str().unwrap_or_else(|| panic!("{created}")).to_owned()
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let created_key: Value = serde_json::from_slice(&output.stdout).unwrap();
+    created_key["key"].as_str().unwrap_or_else(|| panic!("{created_key}")).to_owned()
 }
 
 #[test]

@@ -15,8 +15,9 @@ use super::http::Client;
 
 const CALLER_COUNT: usize = 8;
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(50);
-/// Response timeouts: with a single node, and when there is another node to try.
+/// Response timeout when there is only one node.
 const SINGLE_NODE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Response timeout when there is another node to try.
 const MULTI_NODE_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 const NODE_DOWN_DELAY: Duration = Duration::from_millis(1);

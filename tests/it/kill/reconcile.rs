@@ -23,9 +23,9 @@ pub(crate) struct Tally {
     pub lost_count: usize,
     /// Intents checked: each was acknowledged, or is stored although its caller got no response.
     pub checked_count: usize,
-    /// Duplicates of at-most-once intents. The next field counts duplicates that no recorded outcome explains or that
-    /// differ from the first copy. Both are subsets of `duplicate_count`.
+    /// The part of `duplicate_count` that belongs to at-most-once intents.
     pub at_most_once_duplicate_count: usize,
+    /// The part of `duplicate_count` that no recorded outcome explains or that differs from the first copy.
     pub unexplained_duplicate_count: usize,
 }
 

@@ -159,7 +159,7 @@ fn every_subscriber_is_notified_once_while_three_nodes_are_killed_twenty_times()
     for kill_index in 0..KILL_COUNT {
         if kill_index >= NODE_COUNT {
             sink.release_replies();
-            // Spread over the first three quarters of the emails.
+            // Spread the kills over the first three quarters of the emails.
             let target = count * 3 / 2 * (kill_index + 1 - NODE_COUNT) / (KILL_COUNT - NODE_COUNT);
             wait_for_count("enough emails arrive for the next kill", TIMEOUT, target, || sink.total_received());
         }

@@ -146,12 +146,12 @@ fn assert_both_reports_are_listed(server: &LiveServer) {
 
 /// Schedules an email in the tenant `other` and returns the id of its notification.
 fn schedule_in_other_tenant(server: &LiveServer) -> String {
-    let created = server.post("/v1/keys", "key", &json!({"can": ["send"], "tenant": "other"}));
+    let created_key = server.post("/v1/keys", "key", &json!({"can": ["send"], "tenant": "other"}));
     let request = with_field(email_to("bo@example.com"), "send_at", in_an_hour());
-    let other_tenant_key = created["key"].as_str().unwrap();
-    let (_, accepted) =
+    let other_tenant_key = created_key["key"].as_str().unwrap();
+    let (_, response) =
         server.call_with_api_key(other_tenant_key, "POST", "/v1/notifications", (Some("k"), Some(&request)));
-    accepted["id"].as_str().unwrap().to_owned()
+    response["id"].as_str().unwrap().to_owned()
 }
 
 #[test]

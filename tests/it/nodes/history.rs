@@ -21,20 +21,21 @@ use crate::kill::load::{self, AcceptLedger, NodeEndpoint, intent_name};
 use crate::kill::reconcile::Tally;
 use crate::kill::sink::SmtpSink;
 
-/// Even, so that the first intent of each round is sent at least once.
+/// An even number, so that the first intent of each round has an at-least-once class.
 const INTENTS_PER_ROUND: usize = 60;
 /// Well above the time for which a killed mover's records stay leased.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug)]
-enum Victim {
+enum KillTarget {
     Node(usize),
     Redis,
     Postgres,
     Everything,
 }
 
-const VICTIMS: [Victim; 5] = [Victim::Node(0), Victim::Postgres, Victim::Redis, Victim::Node(1), Victim::Everything];
+const KILL_TARGETS: [KillTarget; 5] =
+    [KillTarget::Node(0), KillTarget::Postgres, KillTarget::Redis, KillTarget::Node(1), KillTarget::Everything];
 
 /// The fields are dropped in this order, so that the nodes stop first.
 struct Servers {
@@ -50,15 +51,15 @@ impl Servers {
         Self { fleet: Fleet::start(2, &config, sink.address), redis, postgres }
     }
 
-    fn kill_and_restart(&mut self, victim: Victim) {
-        match victim {
-            Victim::Node(index) => {
+    fn kill_and_restart(&mut self, target: KillTarget) {
+        match target {
+            KillTarget::Node(index) => {
                 self.fleet.kill(index);
                 self.fleet.restart_node(index);
             }
-            Victim::Redis => self.redis.restart(),
-            Victim::Postgres => self.postgres.restart(),
-            Victim::Everything => {
+            KillTarget::Redis => self.redis.restart(),
+            KillTarget::Postgres => self.postgres.restart(),
+            KillTarget::Everything => {
                 (0..2).for_each(|index| self.fleet.kill(index));
                 self.postgres.stop();
                 self.redis.restart();
@@ -73,7 +74,7 @@ impl Servers {
     }
 }
 
-/// The API behind a load balancer, and what its callers have been told.
+/// The API behind a load balancer, and the acknowledgements that its callers have received.
 struct Api {
     endpoints: Vec<NodeEndpoint>,
     request_count: AtomicUsize,
@@ -154,14 +155,14 @@ impl Api {
 
 /// The notifications of earlier rounds that users have changed, by intent index.
 #[derive(Default)]
-struct Changes {
+struct UserChanges {
     erased_ids: BTreeMap<usize, String>,
     sent_again: BTreeSet<usize>,
 }
 
-impl Changes {
+impl UserChanges {
     /// Changes two notifications of the round that starts at `first_index`, and checks the list.
-    fn make(&mut self, api: &Api, first_index: usize) {
+    fn apply_to_round(&mut self, api: &Api, first_index: usize) {
         self.sent_again.extend(api.send_again(first_index).then_some(first_index));
         self.erased_ids.insert(first_index + 1, api.erase(first_index + 1));
         api.check_list(&self.erased_ids.values().cloned().collect());
@@ -169,7 +170,7 @@ impl Changes {
 }
 
 /// Checks every intent against its record and the emails that arrived.
-fn audit(api: &Api, sink: &SmtpSink, changes: &Changes, intent_count: usize) {
+fn audit(api: &Api, sink: &SmtpSink, changes: &UserChanges, intent_count: usize) {
     let mut tally = Tally::default();
     for index in 0..intent_count {
         if let Some(id) = changes.erased_ids.get(&index) {
@@ -194,32 +195,32 @@ fn killing_nodes_redis_and_postgres_loses_no_record_and_brings_back_no_erased_on
     let sink = SmtpSink::start();
     let mut servers = Servers::start(&sink);
     let (endpoints, ledger) = (servers.fleet.endpoints.clone(), AcceptLedger::default());
-    let (api, mut changes) = (Api { endpoints, request_count: AtomicUsize::new(0), ledger }, Changes::default());
+    let (api, mut changes) = (Api { endpoints, request_count: AtomicUsize::new(0), ledger }, UserChanges::default());
     let round = |index: usize| index * INTENTS_PER_ROUND..(index + 1) * INTENTS_PER_ROUND;
     api.submit(round(0));
-    for (index, victim) in VICTIMS.into_iter().enumerate() {
+    for (index, target) in KILL_TARGETS.into_iter().enumerate() {
         let kill_at = sink.total_received() + INTENTS_PER_ROUND / 6;
         thread::scope(|scope| {
             let load = scope.spawn(|| api.submit(round(index + 1)));
-            scope.spawn(|| changes.make(&api, round(index).start));
+            scope.spawn(|| changes.apply_to_round(&api, round(index).start));
             wait_until("sending is under way", TIMEOUT, || {
                 (sink.total_received() >= kill_at || load.is_finished()).then_some(())
             });
-            servers.kill_and_restart(victim);
+            servers.kill_and_restart(target);
         });
     }
 
     // During an outage, new requests are sent, and duplicates of all earlier ones are recognised.
-    let last_round = round(VICTIMS.len() + 1);
+    let last_round = round(KILL_TARGETS.len() + 1);
     servers.postgres.stop();
     api.submit(0..last_round.end);
     last_round.clone().for_each(|index| drop(api.wait_for_terminal_delivery(index)));
     servers.postgres.restart();
 
-    let kept_count = last_round.end - changes.erased_ids.len();
-    wait_for_count("every record is in Postgres", TIMEOUT, kept_count, || servers.moved_count());
+    let unerased_count = last_round.end - changes.erased_ids.len();
+    wait_for_count("every record is in Postgres", TIMEOUT, unerased_count, || servers.moved_count());
     audit(&api, &sink, &changes, last_round.end);
-    assert_eq!(servers.moved_count(), kept_count, "Postgres has a row for an erased record, or two for one record");
+    assert_eq!(servers.moved_count(), unerased_count, "Postgres has a row for an erased record, or two for one record");
 
     // These nodes claim a delivery while accepting it whenever they have no backlog.
     let mut next_index = last_round.end;

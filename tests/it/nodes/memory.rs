@@ -15,7 +15,7 @@ use belfry_test_support::redis::RedisServer;
 use belfry_test_support::redis::server::RedisOptions;
 
 const HOUR_MS: i64 = 3_600_000;
-/// Record retention, in hours. The next constant is the deduplication window.
+/// How long a record is retained before only its tombstone remains.
 const RECORD_RETENTION_HOURS: i64 = 1;
 const DEDUP_WINDOW_HOURS: i64 = 3;
 /// Indexes are partitioned into epochs of 4,096 records, which is four hours at this rate.

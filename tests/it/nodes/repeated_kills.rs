@@ -14,7 +14,8 @@ use crate::kill::sink::{Phase, SmtpSink};
 const NODE_COUNT: usize = 3;
 const KILL_COUNT: usize = 100;
 const INTENTS_PER_KILL: usize = 45;
-/// More intents than all nodes together may claim. Most claimed ones wait in their node for a call slot.
+/// More intents than all nodes together may claim. Most claimed deliveries wait for one of their node's concurrency
+/// slots.
 const BACKLOG_SIZE: usize = 400;
 /// A quarter of each node's 8 connections is reserved for urgent lanes, which are empty here.
 const MAX_IN_FLIGHT_CALLS: usize = NODE_COUNT * 6;

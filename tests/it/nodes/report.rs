@@ -65,13 +65,13 @@ pub fn compare_with_docs(title: &str, result: Option<ReportRow>) {
     let Some(row) = result else { return println!("{title}: not compared with the document") };
     let line = row.to_markdown(title);
     println!("{line}");
-    let documented = guarantees::second_half(|second_half| {
+    let documented_page = guarantees::second_half(|second_half| {
         let mut rows = parse_rows(second_half);
         rows.insert(title, &line);
         render_page(&rows)
     });
-    let documented = parse_rows(&documented).get(title).copied().unwrap_or("no row").to_owned();
-    assert_eq!(documented, line, "docs/guarantees.md does not match this run (set UPDATE_DOCS=1 to update it)");
+    let documented_line = parse_rows(&documented_page).get(title).copied().unwrap_or("no row").to_owned();
+    assert_eq!(documented_line, line, "docs/guarantees.md does not match this run (set UPDATE_DOCS=1 to update it)");
 }
 
 #[test]

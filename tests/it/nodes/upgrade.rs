@@ -1,5 +1,5 @@
 //! Upgrade and rollback between two versions that share a store. `BELFRY_TEST_OLDER` is the path of the older binary
-//! (see `scripts/check-upgrade`). Without it this build plays both versions, and only the procedure is tested.
+//! (see `scripts/check-upgrade`). Without it this build is used as both versions, and only the procedure is tested.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

@@ -191,7 +191,7 @@ fn every_alert_has_its_runbook_and_every_runbook_its_alert() {
     let linked_anchors: Vec<_> =
         rules.lines().filter_map(|line| line.trim().strip_prefix("runbook: docs/runbooks.md#")).collect();
     assert_eq!(linked_anchors.len(), rules.matches("- alert:").count());
-    // The first section lists symptoms.
+    // Skip the first section, which lists symptoms and is not a runbook.
     let sections: BTreeSet<_> = runbooks.lines().filter_map(|line| line.strip_prefix("## ")).skip(1).collect();
     assert_eq!(sections, linked_anchors.into_iter().collect());
     assert_eq!(IncidentKind::ALL.iter().find(|kind| !sections.contains(kind.name())), None);

@@ -61,7 +61,7 @@ fn wait_for_state(server: &LiveServer, id: &str, state: &str) -> Value {
     server.wait_for_deliveries(id, state, |delivery| delivery["state"] == state)["deliveries"][0].take()
 }
 
-/// Answers a send and then its poll, and returns what identifies the two requests.
+/// Answers a send and then its receipt poll, and returns the request line, main headers and body of each.
 fn record_exchange(stub: &HttpStub) -> Vec<Value> {
     let responses = [ticket("t1"), json!({"data": {"t1": {"status": "ok"}}})];
     let record = |response: Value| {
@@ -88,11 +88,11 @@ fn the_requests_match_those_of_the_expo_sdk() {
     let delivery = server.wait_for_deliveries(&id, "the receipt is stored", is_confirmed)["deliveries"][0].take();
     assert_eq!((&delivery["state"], &delivery["provider_ref"]), (&json!("accepted"), &json!("t1")));
 
-    let sent = &belfry_requests[0]["body"][0];
-    let metadata = json!({"id": delivery["id"], "seen": sent["data"]["belfry"]["seen"].as_str().unwrap()});
+    let sent_message = &belfry_requests[0]["body"][0];
+    let metadata = json!({"id": delivery["id"], "seen": sent_message["data"]["belfry"]["seen"].as_str().unwrap()});
     let message = json!({"to": TOKEN, "title": "已发货 🎉", "body": "Order 42", "badge": 3, "sound": "default",
         "categoryId": "ORDER", "data": {"order": "42", "category": "ORDER", "belfry": metadata},
-        "channelId": "orders", "ttl": 60, "priority": "high", "tag": sent["tag"].as_str().unwrap()});
+        "channelId": "orders", "ttl": 60, "priority": "high", "tag": sent_message["tag"].as_str().unwrap()});
     let mut sdk = node(SDK_SCRIPT);
     sdk.arg(message.to_string()).env("EXPO_BASE_URL", &stub.url);
     let sdk = std::thread::spawn(move || stdout_of(&mut sdk));

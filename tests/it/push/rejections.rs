@@ -283,7 +283,7 @@ fn an_unknown_project_stops_the_lane_and_keeps_the_tokens() {
 }
 
 #[test]
-fn one_token_of_another_project_alerts_nobody_and_all_of_them_open_the_circuit() {
+fn a_sender_mismatch_alerts_nobody_for_one_token_and_opens_the_circuit_for_all() {
     let fixture = PushFixture::new();
     let push_to_mismatched = |token: &str| {
         let sender_mismatch_error =

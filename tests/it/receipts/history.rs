@@ -32,14 +32,14 @@ fn a_moved_record_gets_its_receipts_and_the_end_of_its_receipt_window() {
     wait_for_moves(1);
 
     postgres.stop();
-    let delivered = || ReceiptRequest::event(&email, "delivered");
-    assert_eq!(fixture.post(&delivered()), 503, "the provider must retry");
+    let delivered_receipt = || ReceiptRequest::event(&email, "delivered");
+    assert_eq!(fixture.post(&delivered_receipt()), 503, "the provider must retry");
     postgres.restart();
-    wait_until("the outage has ended", TIMEOUT, || (fixture.post(&delivered()) == 200).then_some(()));
+    wait_until("the outage has ended", TIMEOUT, || (fixture.post(&delivered_receipt()) == 200).then_some(()));
     wait_for_moves(2);
     fixture.expect_final_state(&id, "delivered");
-    let bounced = ReceiptRequest::event(&email, "bounced");
-    wait_until("the bounce is accepted", TIMEOUT, || (fixture.post(&bounced) == 200).then_some(()));
+    let bounce_receipt = ReceiptRequest::event(&email, "bounced");
+    wait_until("the bounce is accepted", TIMEOUT, || (fixture.post(&bounce_receipt) == 200).then_some(()));
     fixture.expect_final_state(&id, "bounced");
     assert_eq!(list_suppressions(&fixture.server), ["a…@example.com hard_bounce"]);
 

@@ -184,7 +184,8 @@ fn a_cap_is_used_to_its_limit() {
         assert!(run.run_to_completion());
         let times = counted_message_times(&run, &caps[0], ChannelKind::Email);
         assert_eq!((times.len(), find_violation(&times, &caps[0])), (12, None), "{node_count} nodes, {class}");
-        // Four windows. A delivery that is blocked by in-flight calls checks again within one window.
+        // The twelve messages need four windows. A delivery that is blocked by in-flight calls checks again within one
+        // window.
         assert!(times[11].since(times[0]) < Duration::from_secs(40), "{node_count} nodes, {class}: {times:?}");
     }
 }
@@ -208,8 +209,8 @@ fn deliveries_over_the_cap_are_suppressed_and_name_the_cap() {
             let TimelineEvent::CapFull { cap, available_at: reopens_at } = &entry.event else {
                 panic!("{:?}", delivery.timeline)
             };
-            // The cap reopens no earlier than when the first of the three leaves the window, and by the time all have
-            // left it.
+            // The cap reopens no earlier than when the first of the three sent messages leaves the window, and by the
+            // time all have left it.
             assert_eq!(cap, "three");
             assert!(*reopens_at >= times[0].plus(Duration::from_secs(60)), "{reopens_at:?} {times:?}");
             assert!(*reopens_at < times[2].plus(Duration::from_secs(120)), "{reopens_at:?} {times:?}");

@@ -100,8 +100,8 @@ fn nothing_is_claimed_at_accept_until_an_open_circuit_has_fully_closed() {
     assert!(run.run_to_completion());
     assert_eq!(claimed_at_accept_count(&run), 2, "only the first and the last");
     // Revision 2 means one claim and one settle, so the delivery was not claimed just to be deferred.
-    let waited = stored_delivery(&run, "open");
-    assert_eq!((waited.state, waited.rev), (State::Accepted, 2));
+    let delayed_delivery = stored_delivery(&run, "open");
+    assert_eq!((delayed_delivery.state, delayed_delivery.rev), (State::Accepted, 2));
 }
 
 #[test]
@@ -197,9 +197,9 @@ fn parking_takes_as_many_crashes_as_for_a_queued_delivery() {
         run.world.observations().always_queues = always_queues;
         assert!(run.run_to_completion());
         assert_eq!(claimed_at_accept_count(&run) == 0, always_queues);
-        let poison = stored_delivery(&run, POISON_MARKER);
-        assert_eq!(poison.state, State::Parked { reason: ParkReason::Poison });
-        assert_eq!((poison.expired_leases, poison.expired_leases_alone), (5, 3));
+        let poison_delivery = stored_delivery(&run, POISON_MARKER);
+        assert_eq!(poison_delivery.state, State::Parked { reason: ParkReason::Poison });
+        assert_eq!((poison_delivery.expired_leases, poison_delivery.expired_leases_alone), (5, 3));
         assert_eq!(stored_delivery(&run, "innocent").state, State::Accepted);
     }
 }

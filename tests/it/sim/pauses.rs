@@ -224,7 +224,8 @@ fn a_paused_provider_costs_no_claims() {
     }
 }
 
-/// A tenant's pause defers each delivery, and after a minute its next check is nearly a minute away.
+/// A tenant's pause defers each delivery, and after a minute the next check of a deferred delivery is nearly a minute
+/// away. Resuming must not wait for that check.
 #[test]
 fn deferred_deliveries_are_sent_within_seconds_of_a_resume() {
     const COUNT_PER_CLASS: usize = 70;

@@ -179,18 +179,21 @@ fn a_warm_up_slows_all_nodes_until_its_last_day_is_over() {
         assert!(run.run_to_completion());
         let observed = run.world.observations();
         let split_index = observed.call_times.partition_point(|at| *at < warm_up_end);
-        let (warming, calls_after_warm_up) = observed.call_times.split_at(split_index);
+        let (calls_during_warm_up, calls_after_warm_up) = observed.call_times.split_at(split_index);
         assert_eq!(
-            (find_rate_violation(warming, warm_up_rate), find_rate_violation(calls_after_warm_up, full_rate)),
+            (
+                find_rate_violation(calls_during_warm_up, warm_up_rate),
+                find_rate_violation(calls_after_warm_up, full_rate)
+            ),
             (None, None),
             "{nodes} nodes"
         );
         // 10 per second for 8 s, less the ramp-up of joining nodes. Then 40 per second, ramping up from zero again.
-        assert!((50..=86).contains(&warming.len()), "{nodes} nodes: {}", warming.len());
+        assert!((50..=86).contains(&calls_during_warm_up.len()), "{nodes} nodes: {}", calls_during_warm_up.len());
         let elapsed = *calls_after_warm_up.last().unwrap() - calls_after_warm_up[0];
         assert!(elapsed < Duration::from_secs(8), "{nodes} nodes: {elapsed:?}");
         let rate_changes = observed.events.iter().filter_map(|event| match event {
-            TelemetryEvent::RateLimitSet { pace, warm_up_day: warming, .. } => Some((pace.rate(), *warming)),
+            TelemetryEvent::RateLimitSet { pace, warm_up_day, .. } => Some((pace.rate(), *warm_up_day)),
             _ => None,
         });
         let expected_rates = [(864_000, Some(WarmUpDay { day: 1, total_days: 1 })), (40, None)];
@@ -234,7 +237,7 @@ fn tenants_take_turns_within_a_rate_limit() {
             .iter()
             .filter(|message| message.at > quiet_requested_at && message.at <= last_quiet_sent_at)
             .count();
-        // One send of the busy tenant for each of the five, plus the calls already in flight.
+        // One send of the busy tenant for each of the quiet tenant's five, plus the calls already in flight.
         assert!(interleaved_count <= 10 + 2 * nodes, "{nodes} nodes: {interleaved_count}");
     }
 }

@@ -68,11 +68,11 @@ fn a_message_scheduled_far_ahead_is_sent_once_and_never_early() {
 #[test]
 fn simultaneously_due_deliveries_survive_worker_crashes() {
     for seed in 0..6 {
-        let due = Duration::from_secs(4);
+        let send_delay = Duration::from_secs(4);
         let intents: Vec<Intent> = (0..200)
             .map(|index| Intent {
                 tenant: "acme",
-                send_after: due,
+                send_after: send_delay,
                 request_at: Duration::ZERO,
                 ..intent(format!("item-{index}"), if index % 2 == 0 { "receipt" } else { "marketing" })
             })
@@ -88,9 +88,9 @@ fn simultaneously_due_deliveries_survive_worker_crashes() {
             let id = run.world.observations().acknowledged_ids["item-0"];
             run.read_record(id).unwrap().notification.send_at.unwrap()
         };
-        let due = due_at(&run);
+        let due_time = due_at(&run);
         assert!(
-            run.world.observations().received_messages.iter().all(|message| !is_early(message.at, due)),
+            run.world.observations().received_messages.iter().all(|message| !is_early(message.at, due_time)),
             "seed {seed}: early"
         );
     }

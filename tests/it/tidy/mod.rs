@@ -1,4 +1,5 @@
-//! Repository rules that clippy and Cargo cannot check. The others are in `clippy.toml` and `Cargo.toml`.
+//! Repository rules that clippy and Cargo cannot check. The rules that they can check are in `clippy.toml` and
+//! `Cargo.toml`.
 
 mod constructs;
 mod dependencies;

@@ -13,9 +13,10 @@ fn schema_name(file: &SourceFile, index: usize) -> Option<&Token> {
     }
     let is_derived =
         tokens[..index].iter().rev().find(|token| ["derive", "use"].contains(&&*token.text))?.text != "use";
-    let keyword = (index..tokens.len()).find(|at| ["struct", "enum"].contains(&&*tokens[*at].text))?;
-    let alias = (index..keyword).find(|at| file.matches_at(*at, &["as", "="]));
-    tokens.get(alias.map_or(keyword + 1, |at| at + 2)).filter(|_| is_derived)
+    let keyword_index =
+        (index..tokens.len()).find(|position| ["struct", "enum"].contains(&&*tokens[*position].text))?;
+    let alias_index = (index..keyword_index).find(|position| file.matches_at(*position, &["as", "="]));
+    tokens.get(alias_index.map_or(keyword_index + 1, |position| position + 2)).filter(|_| is_derived)
 }
 
 /// Returns the name that a `closed_set!` at `index` defines. It follows the `#[doc = …]` of the comment.

@@ -51,7 +51,8 @@ fn a_410_disables_the_endpoint_notifies_the_owner_and_parks_until_a_replay() {
 
 #[test]
 fn a_404_is_retried_on_schedule_and_eventually_disables_the_endpoint() {
-    // A 5xx response is an unknown outcome. The class alone would allow only three of those.
+    // A 5xx response is an unknown outcome. Without the retry schedule, the class would allow only three unknown
+    // outcomes.
     for (extra_config, status, call_count, expected_disabled_reason) in
         [("", 500, 5, json!(null)), ("disable_after = '20ms'", 404, 2, json!("failing"))]
     {

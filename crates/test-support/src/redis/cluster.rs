@@ -11,7 +11,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Takes about two seconds: Redis keeps a new primary read-only for that long, and has no setting for it.
+    /// Starts the cluster, which takes about two seconds: Redis keeps a new primary read-only for that long, and has no
+    /// setting for it.
     pub fn start() -> Self {
         let bus_ports: [u16; 3] = free_ports();
         let servers: Vec<RedisServer> = bus_ports

@@ -11,7 +11,8 @@ pub const MASTER_NAME: &str = "shop";
 /// How long a server must be silent before the sentinels consider it down. It has to exceed any pause on an overloaded
 /// machine, or they replace a healthy primary, which loses writes that the test did not plan to lose.
 const DOWN_AFTER_MS: u32 = 5_000;
-/// A failover takes about 6 s. Each split vote adds 6 s, and a sentinel that was paused for 2 s does nothing for 30 s.
+/// Maximum wait for a failover, which normally takes about 6 s. Each split vote adds 6 s, and a sentinel that was
+/// paused for 2 s does nothing for 30 s.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct SentinelGroup {

@@ -49,41 +49,41 @@ fn sending_and_escalation_continue_while_postgres_hangs() {
          [history]\nurl = 'postgres://postgres@127.0.0.1:{port}/postgres'\nmove_after = '0s'\n"
     ));
     let (server, request) = (&app.server, email_to("ann", ""));
-    let moved = app.send("moved", &request);
+    let moved_record = app.send("moved", &request);
     app.wait_until_all_moved();
 
     is_hung.send_replace(true);
     // On a busy machine, the wait for Postgres can use up the request's own deadline.
-    let short_answer = wait_until("the duplicate is answered", TIMEOUT, || {
-        let (status, answer) = server.call("POST", "/v1/notifications", Some("moved"), Some(&request));
-        (status != 503).then_some(answer)
+    let partial_response = wait_until("the duplicate is answered", TIMEOUT, || {
+        let (status, response) = server.call("POST", "/v1/notifications", Some("moved"), Some(&request));
+        (status != 503).then_some(response)
     });
-    assert_eq!((&short_answer["id"], short_answer.get("deliveries")), (&moved["id"], None));
+    assert_eq!((&partial_response["id"], partial_response.get("deliveries")), (&moved_record["id"], None));
     let to = json!({"devices": [{"kind": "fcm", "token": "sim-permanent"}], "phone": "+46701234567"});
     let alert = json!({"class": "security", "to": to, "content": {"push": {"title": "T"}, "sms": "T"}});
-    let alert_answer = server.post("/v1/notifications", "alert", &alert);
-    assert_eq!(final_states(server, id_of(&alert_answer)), ["fcm failed", "sms accepted"]);
-    assert_eq!((app.status("GET", &path_of(&moved), None), app.status("GET", "/readyz", None)), (503, 200));
+    let alert_response = server.post("/v1/notifications", "alert", &alert);
+    assert_eq!(final_states(server, id_of(&alert_response)), ["fcm failed", "sms accepted"]);
+    assert_eq!((app.status("GET", &path_of(&moved_record), None), app.status("GET", "/readyz", None)), (503, 200));
     wait_until("the outage is reported", TIMEOUT, || server.metrics().contains("belfry_history_down 1").then_some(()));
 
     is_hung.send_replace(false);
-    wait_until("the outage has ended", TIMEOUT, || record_exists(server, id_of(&moved)).then_some(()));
+    wait_until("the outage has ended", TIMEOUT, || record_exists(server, id_of(&moved_record)).then_some(()));
     app.wait_until_all_moved();
-    assert_eq!(final_states(server, id_of(&alert_answer)), ["fcm failed", "sms accepted"]);
-    assert_eq!(app.full_answer("alert", &alert), alert_answer);
+    assert_eq!(final_states(server, id_of(&alert_response)), ["fcm failed", "sms accepted"]);
+    assert_eq!(app.full_response("alert", &alert), alert_response);
 }
 
 #[test]
 fn a_wrong_database_is_refused_until_it_is_adopted() {
     let mut app = Installation::start();
-    app.turn_history_on("");
-    let moved = app.send("moved", &email_to("ann", ""));
+    app.enable_history("");
+    let moved_record = app.send("moved", &email_to("ann", ""));
     app.wait_until_all_moved();
 
     let empty_database = app.postgres.create_database();
     let config = format!("[history]\nurl = '{}'\nmove_after = '0s'\n", app.postgres.url_of(&empty_database));
     app.server.restart(&config);
-    let later = app.send("later", &email_to("bob", ""));
+    let later_record = app.send("later", &email_to("bob", ""));
     let detail = wait_until("`status` reports the wrong database", TIMEOUT, || {
         let (_, readiness) = run_cli_json(&app.server, &["status"]);
         let check = readiness["checks"].as_array()?.iter().find(|check| check["name"] == "history")?;
@@ -93,20 +93,20 @@ fn a_wrong_database_is_refused_until_it_is_adopted() {
     wait_until("the metric is set", TIMEOUT, || {
         app.server.metrics().contains("belfry_history_wrong_database 1").then_some(())
     });
-    let (status, problem) = app.server.call_with_retries("GET", &path_of(&moved), None, None);
+    let (status, problem) = app.server.call_with_retries("GET", &path_of(&moved_record), None, None);
     assert!(status == 503 && problem["detail"].as_str().unwrap().contains("history.url"), "{problem}");
     assert_eq!((app.status("POST", "/v1/exports", Some(&json!({"recipient": "ann"}))), app.erase("ann").0), (503, 503));
     assert_eq!(app.redis_record_count(), 1, "nothing moves");
 
-    let code = detail.split('"').nth(1).unwrap();
-    app.server.restart(&format!("{config}adopt = '{code}'\n"));
+    let adoption_code = detail.split('"').nth(1).unwrap();
+    app.server.restart(&format!("{config}adopt = '{adoption_code}'\n"));
     app.wait_until_all_moved();
-    assert_eq!(app.server.get(&path_of(&later)), later);
-    assert_eq!(app.server.post("/v1/notifications", "moved", &email_to("ann", ""))["id"], moved["id"]);
+    assert_eq!(app.server.get(&path_of(&later_record)), later_record);
+    assert_eq!(app.server.post("/v1/notifications", "moved", &email_to("ann", ""))["id"], moved_record["id"]);
     assert_eq!(app.postgres.sql_in(&empty_database, "SELECT count(*) FROM belfry_records"), "1");
 }
 
-/// Returns a function that puts the server's data back as it is now.
+/// Backs up the server's data, and returns a function that restores it.
 fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
     let keys: Vec<Vec<u8>> = redis.query(&["KEYS", "*"]);
     let values: Vec<Option<Vec<u8>>> = keys.iter().map(|key| redis.query_bytes(&[b"DUMP", key])).collect();
@@ -118,7 +118,7 @@ fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
     }
 }
 
-/// Also covers the settings for TLS and the password: the server accepts Belfry only with both.
+/// Also tests the TLS and password settings: Postgres accepts Belfry's connection only with both.
 #[test]
 fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_erased() {
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
@@ -134,21 +134,21 @@ fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_e
          ca_file = '{{dir}}/ca.pem'\npassword_file = '{{dir}}/password'\n",
         app.postgres.port()
     );
-    let erased = app.send("erased", &email_to("ann", ""));
+    let erased_record = app.send("erased", &email_to("ann", ""));
     app.server.stop();
     let restore = back_up(&app.redis);
 
     app.server.restart(&config);
-    let later = app.send("later", &email_to("bob", ""));
+    let later_record = app.send("later", &email_to("bob", ""));
     app.wait_until_all_moved();
     assert_eq!(app.erase("ann").1["notifications"], 1);
     app.server.stop();
     restore(&app.redis);
 
     app.server.restart_after_restore(&format!("{config}move_records = false\n"));
-    assert_eq!(app.status("GET", &path_of(&erased), None), 404);
+    assert_eq!(app.status("GET", &path_of(&erased_record), None), 404);
     assert_eq!(app.server.post("/v1/notifications", "erased", &email_to("ann", "")).get("deliveries"), None);
-    assert_eq!(app.server.get(&path_of(&later)), later);
-    assert_eq!(app.full_answer("later", &email_to("bob", ""))["id"], later["id"]);
+    assert_eq!(app.server.get(&path_of(&later_record)), later_record);
+    assert_eq!(app.full_response("later", &email_to("bob", ""))["id"], later_record["id"]);
     assert_eq!(app.redis_record_count(), 0, "neither request may be accepted again");
 }

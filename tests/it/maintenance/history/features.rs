@@ -21,15 +21,15 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
         )
     };
     app.server.restart(&sink_config(&failing_stub.url));
-    let failed = app.send("failed", &email_to("ann", "+sim-permanent"));
+    let failed_record = app.send("failed", &email_to("ann", "+sim-permanent"));
     let event = failing_stub.next_request().json();
-    assert_eq!(event["subject"], failed["id"]);
+    assert_eq!(event["subject"], failed_record["id"]);
     // Drop the stub, so that later attempts fail at once and do not delay a restart.
     drop(failing_stub);
-    app.turn_history_on(&sink_config(&format!("http://{}", closed_address())));
+    app.enable_history(&sink_config(&format!("http://{}", closed_address())));
     app.wait_until_all_moved();
 
-    app.turn_history_on(&sink_config(&working_stub.url));
+    app.enable_history(&sink_config(&working_stub.url));
     let request = working_stub.next_request();
     assert_eq!(request.json(), event);
     request.respond(200, &json!({}));
@@ -38,24 +38,24 @@ fn a_sink_gets_the_events_of_a_record_that_moved_before_they_were_published() {
 #[test]
 fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     let mut app = Installation::start();
-    app.turn_history_on("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
+    app.enable_history("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
     let server = &app.server;
     app.publish_template("activity", "{% for item in items %}{{ item.data.who }};{% endfor %}");
     let item = |who: &str| -> Value {
         json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity", "data": {"who": who}})
     };
-    let cancelled = server.post("/v1/notifications", "a", &item("a"));
-    server.post(&format!("{}/cancel", path_of(&cancelled)), "cancel", &json!({"why": "a mistake"}));
+    let cancelled_item = server.post("/v1/notifications", "a", &item("a"));
+    server.post(&format!("{}/cancel", path_of(&cancelled_item)), "cancel", &json!({"why": "a mistake"}));
     app.wait_until_all_moved();
     // A duplicate does not count as a digest item, so two more items fill the digest.
-    assert_eq!(app.full_answer("a", &item("a")), cancelled);
-    let answers = ["b", "c"].map(|who| server.post("/v1/notifications", who, &item(who)));
+    assert_eq!(app.full_response("a", &item("a")), cancelled_item);
+    let responses = ["b", "c"].map(|who| server.post("/v1/notifications", who, &item(who)));
 
     let message = wait_until("the digest is sent", TIMEOUT, || app.outbox().pop());
     assert_eq!(message["message"]["text"], "b;c;\n");
     app.wait_until_all_moved();
     let digest = server.get(&format!("/v1/notifications/{}", message["notification"].as_str().unwrap()));
-    assert_eq!(digest["gathered"], json!(answers.each_ref().map(id_of)));
-    assert_eq!(server.get(&path_of(&answers[0]))["in_digests"], json!([digest["id"]]));
-    assert_eq!(app.full_answer("b", &item("b")), answers[0]);
+    assert_eq!(digest["gathered"], json!(responses.each_ref().map(id_of)));
+    assert_eq!(server.get(&path_of(&responses[0]))["in_digests"], json!([digest["id"]]));
+    assert_eq!(app.full_response("b", &item("b")), responses[0]);
 }

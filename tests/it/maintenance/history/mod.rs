@@ -34,7 +34,7 @@ impl Installation {
     }
 
     /// Restarts the server with history. `sections` continues the `[engine]` section.
-    fn turn_history_on(&mut self, sections: &str) {
+    fn enable_history(&mut self, sections: &str) {
         self.server.restart(&format!("{sections}\n[history]\nurl = '{}'\nmove_after = '0s'\n", self.postgres.url()));
     }
 
@@ -74,10 +74,10 @@ impl Installation {
     }
 
     /// Repeats a duplicate request until the response includes the deliveries. They are omitted if Postgres is slow.
-    fn full_answer(&self, key: &str, request: &Value) -> Value {
+    fn full_response(&self, key: &str, request: &Value) -> Value {
         wait_until("the duplicate gets the full answer", TIMEOUT, || {
             Some(self.server.post("/v1/notifications", key, request))
-                .filter(|answer| answer.get("deliveries").is_some())
+                .filter(|response| response.get("deliveries").is_some())
         })
     }
 
@@ -110,13 +110,13 @@ fn delivery_path(notification: &Value, action: &str) -> String {
 fn existing_records_move_and_are_read_and_changed_as_before() {
     let mut app = Installation::start();
     let request = with_field(email_to("ann", ""), "reference", json!("order-1"));
-    let first_answer = app.server.post("/v1/notifications", "sent", &request);
-    let sent = app.server.wait_until_terminal(id_of(&first_answer));
-    let failed = app.send("failed", &email_to("ann", "+sim-permanent"));
-    let unknown = app.send("unknown", &with_field(email_to("bob", "+sim-unknown"), "class", json!("marketing")));
+    let first_response = app.server.post("/v1/notifications", "sent", &request);
+    let sent_record = app.server.wait_until_terminal(id_of(&first_response));
+    let failed_record = app.send("failed", &email_to("ann", "+sim-permanent"));
+    let unknown_record = app.send("unknown", &with_field(email_to("bob", "+sim-unknown"), "class", json!("marketing")));
     let paths = [
-        path_of(&sent),
-        delivery_path(&failed, ""),
+        path_of(&sent_record),
+        delivery_path(&failed_record, ""),
         "/v1/notifications".into(),
         "/v1/notifications?reference=order-1".into(),
         "/v1/notifications?state=unknown".into(),
@@ -127,33 +127,37 @@ fn existing_records_move_and_are_read_and_changed_as_before() {
         let (_, report) = run_cli_json(server, &["reconcile", "--from", "1h", "--until", "now", "--no-save"]);
         (paths.each_ref().map(|path| server.get(path)), export["notifications"].clone(), report["states"].clone())
     };
-    let before = read_all(&app.server);
-    assert!(before.1.to_string().contains("the secret"), "{}", before.1);
+    let results_before_move = read_all(&app.server);
+    assert!(results_before_move.1.to_string().contains("the secret"), "{}", results_before_move.1);
 
-    app.turn_history_on("");
+    app.enable_history("");
     app.wait_until_all_moved();
-    assert_eq!(read_all(&app.server), before);
-    assert_eq!(app.full_answer("sent", &request), first_answer);
+    assert_eq!(read_all(&app.server), results_before_move);
+    assert_eq!(app.full_response("sent", &request), first_response);
     assert_eq!(
         app.server.call_with_retries("POST", "/v1/notifications", Some("sent"), Some(&email_to("cat", ""))).1["code"],
         "key_reused"
     );
 
-    let message = app.outbox().into_iter().find(|message| message["notification"] == sent["id"]).unwrap();
-    assert_eq!(app.status("POST", &delivery_path(&sent, "/seen"), Some(&json!({"token": message["seen_token"]}))), 204);
-    app.server.post(&delivery_path(&unknown, "/resolve"), "resolve", &json!({"to": "delivered"}));
-    app.server.post(&delivery_path(&failed, "/redrive"), "redrive", &json!({"after_send": 1}));
+    let message = app.outbox().into_iter().find(|message| message["notification"] == sent_record["id"]).unwrap();
+    assert_eq!(
+        app.status("POST", &delivery_path(&sent_record, "/seen"), Some(&json!({"token": message["seen_token"]}))),
+        204
+    );
+    app.server.post(&delivery_path(&unknown_record, "/resolve"), "resolve", &json!({"to": "delivered"}));
+    app.server.post(&delivery_path(&failed_record, "/redrive"), "redrive", &json!({"after_send": 1}));
     app.wait_until_all_moved();
     for _ in 0..2 {
-        app.server.post(&delivery_path(&sent, "/send-again"), "again", &json!({"after_send": 1}));
+        app.server.post(&delivery_path(&sent_record, "/send-again"), "again", &json!({"after_send": 1}));
         app.wait_until_all_moved();
     }
     let delivery_of = |notification: &Value| app.server.get(&path_of(notification))["deliveries"][0].clone();
-    assert_eq!(delivery_of(&unknown)["state"], "delivered");
-    assert_ne!(delivery_of(&failed)["timeline"], failed["deliveries"][0]["timeline"]);
-    assert_eq!(delivery_of(&sent)["send"], 2);
-    assert!(expect_array(&delivery_of(&sent)["timeline"]).iter().any(|event| event["receipt"] == "seen"));
-    let copies: Vec<Value> = app.outbox().into_iter().filter(|message| message["notification"] == sent["id"]).collect();
+    assert_eq!(delivery_of(&unknown_record)["state"], "delivered");
+    assert_ne!(delivery_of(&failed_record)["timeline"], failed_record["deliveries"][0]["timeline"]);
+    assert_eq!(delivery_of(&sent_record)["send"], 2);
+    assert!(expect_array(&delivery_of(&sent_record)["timeline"]).iter().any(|event| event["receipt"] == "seen"));
+    let copies: Vec<Value> =
+        app.outbox().into_iter().filter(|message| message["notification"] == sent_record["id"]).collect();
     assert_eq!(Vec::from_iter(copies.iter().map(|copy| copy["message"]["text"].as_str().unwrap())), ["the secret"; 2]);
     assert_eq!(expect_array(&app.server.get("/v1/notifications")["data"]).len(), 3);
 }
@@ -161,9 +165,9 @@ fn existing_records_move_and_are_read_and_changed_as_before() {
 #[test]
 fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     let mut app = Installation::start();
-    app.turn_history_on("");
+    app.enable_history("");
     let request = email_to("ann", "");
-    let moved = app.send("moved", &request);
+    let moved_record = app.send("moved", &request);
     let code_request =
         json!({"recipient": "bob", "purpose": "login", "to": {"email": "bob@example.com"}, "channels": ["email"]});
     app.server.post("/v1/codes", "code", &code_request);
@@ -171,34 +175,34 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     assert_eq!(app.postgres.sql("SELECT count(*) FROM belfry_contents"), "1", "the login code's content stays out");
 
     app.postgres.stop();
-    for path in [path_of(&moved), delivery_path(&moved, ""), "/v1/notifications".into()] {
+    for path in [path_of(&moved_record), delivery_path(&moved_record, ""), "/v1/notifications".into()] {
         assert_eq!(app.status("GET", &path, None), 503, "{path}");
     }
-    assert_eq!(app.status("POST", &delivery_path(&moved, "/send-again"), Some(&json!({"after_send": 1}))), 503);
+    assert_eq!(app.status("POST", &delivery_path(&moved_record, "/send-again"), Some(&json!({"after_send": 1}))), 503);
     wait_until("the outage is reported", TIMEOUT, || {
         app.server.metrics().contains("belfry_history_down 1").then_some(())
     });
-    let short_answer = app.server.post("/v1/notifications", "moved", &request);
-    assert_eq!((&short_answer["id"], short_answer.get("deliveries")), (&moved["id"], None));
+    let partial_response = app.server.post("/v1/notifications", "moved", &request);
+    assert_eq!((&partial_response["id"], partial_response.get("deliveries")), (&moved_record["id"], None));
     app.server.post("/v1/codes", "code", &code_request);
     let subject_line = app.outbox()[0]["message"]["subject"].as_str().unwrap().to_owned();
-    let check = json!({"recipient": "bob", "purpose": "login", "code": subject_line.split(' ').next()});
-    assert_eq!(app.server.post("/v1/codes/check", "check", &check)["valid"], true);
-    let later = app.send("later", &request);
-    assert_eq!((later["state"].as_str(), app.status("GET", "/readyz", None)), (Some("accepted"), 200));
+    let check_request = json!({"recipient": "bob", "purpose": "login", "code": subject_line.split(' ').next()});
+    assert_eq!(app.server.post("/v1/codes/check", "check", &check_request)["valid"], true);
+    let later_record = app.send("later", &request);
+    assert_eq!((later_record["state"].as_str(), app.status("GET", "/readyz", None)), (Some("accepted"), 200));
     assert_eq!(app.erase("ann").0, 503);
 
     app.postgres.restart();
-    wait_until("the outage has ended", TIMEOUT, || record_exists(&app.server, id_of(&moved)).then_some(()));
+    wait_until("the outage has ended", TIMEOUT, || record_exists(&app.server, id_of(&moved_record)).then_some(()));
     app.wait_until_all_moved();
     app.server.restart("");
     assert_eq!(app.erase("ann").0, 503, "a node without history would miss the moved records");
-    assert_eq!(app.server.post("/v1/notifications", "moved", &request)["id"], moved["id"]);
+    assert_eq!(app.server.post("/v1/notifications", "moved", &request)["id"], moved_record["id"]);
 
-    app.turn_history_on("");
+    app.enable_history("");
     let (status, report) = app.erase("ann");
     assert_eq!((status, &report["notifications"]), (200, &json!(2)), "{report}");
-    assert_eq!(app.status("GET", &path_of(&later), None), 404);
+    assert_eq!(app.status("GET", &path_of(&later_record), None), 404);
     assert_eq!(app.postgres.sql("SELECT (SELECT count(*) FROM belfry_records), count(*) FROM belfry_contents"), "1|0");
     assert_eq!(app.server.post("/v1/notifications", "moved", &request).get("deliveries"), None);
 
@@ -209,7 +213,7 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
 #[test]
 fn a_workflow_condition_sees_a_receipt_for_a_moved_step() {
     let mut app = Installation::start();
-    app.turn_history_on("");
+    app.enable_history("");
     let server = &app.server;
     server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
     app.publish_template("note", "Hello");
@@ -239,18 +243,22 @@ fn a_moved_record_is_deleted_only_after_it_is_archived() {
     let mut app = Installation::start();
     let folder = app.server.dir.path().join("archive");
     fs::write(&folder, "a file blocks the archive's folder").unwrap();
-    app.turn_history_on("purge = '100ms'\n[retention]\nrecord = '1s'\n[archive]\npath = '{dir}/archive'\n");
+    app.enable_history("purge = '100ms'\n[retention]\nrecord = '1s'\n[archive]\npath = '{dir}/archive'\n");
     let request = email_to("ann", "");
-    let sent = app.send("key", &request);
+    let sent_record = app.send("key", &request);
     app.wait_until_all_moved();
     wait_until("the content has expired", TIMEOUT, || {
         (app.postgres.sql("SELECT count(*) FROM belfry_contents") == "0").then_some(())
     });
-    assert!(record_exists(&app.server, id_of(&sent)));
+    assert!(record_exists(&app.server, id_of(&sent_record)));
 
     fs::remove_file(&folder).unwrap();
-    wait_until("the record is deleted", TIMEOUT, || (!record_exists(&app.server, id_of(&sent))).then_some(()));
-    assert_eq!(app.server.post("/v1/notifications", "key", &request)["id"], sent["id"]);
+    wait_until("the record is deleted", TIMEOUT, || (!record_exists(&app.server, id_of(&sent_record))).then_some(()));
+    assert_eq!(app.server.post("/v1/notifications", "key", &request)["id"], sent_record["id"]);
     app.server.stop();
-    assert!(super::archive::archived_records(&folder).iter().any(|record| record["deliveries"] == sent["deliveries"]));
+    assert!(
+        super::archive::archived_records(&folder)
+            .iter()
+            .any(|record| record["deliveries"] == sent_record["deliveries"])
+    );
 }

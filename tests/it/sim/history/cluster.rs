@@ -20,7 +20,7 @@ use crate::sim::faulty_store::FaultyStore;
 use crate::sim::scenario::{RunPlan, SimRun};
 use crate::sim::world::{NodeRuntime, World};
 
-/// Longer than any delivery takes to expire, whatever the clock does.
+/// Longer than any delivery takes to expire, even with clock jumps.
 const MAX_OUTAGE_DURATION: Duration = Duration::from_secs(900);
 
 pub struct HistoryPlan {

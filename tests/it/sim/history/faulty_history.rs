@@ -65,14 +65,14 @@ impl FaultyHistory {
         if sim.chance(2) { Err(StoreError::Unavailable(failure.into())) } else { Ok(()) }
     }
 
-    /// Stores the entries, as the injected bug would.
+    /// Stores the entries, applying the injected bug if there is one.
     async fn store_entries(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {
         let mut entries = entries.to_vec();
         if self.bug == Some(Bug::LastCopyWins) {
             let ids: Vec<NotificationId> = entries.iter().map(|entry| entry.row.version().id).collect();
-            let stored: Vec<RowVersion> =
+            let stored_versions: Vec<RowVersion> =
                 self.inner.get(&ids).await?.iter().flatten().map(HistoryRow::version).collect();
-            self.inner.delete(&stored).await?;
+            self.inner.delete(&stored_versions).await?;
         }
         if self.bug == Some(Bug::PositionNotKept) {
             entries.iter_mut().for_each(|entry| entry.row.position /= 2);
@@ -98,8 +98,8 @@ impl HistoryStore for FaultyHistory {
     }
 
     /// Injects no faults: `bind` always follows a probe, and calls the server only at first use.
-    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
-        self.inner.bind(found, installation).await
+    async fn bind(&self, identity: &HistoryIdentity, installation: &str) -> Result<bool> {
+        self.inner.bind(identity, installation).await
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {
@@ -169,8 +169,9 @@ impl HistoryStore for FaultyHistory {
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<()> {
         if self.bug == Some(Bug::NoErasureMarker) {
             let ids: Vec<NotificationId> = markers.iter().map(|marker| marker.tombstone.id).collect();
-            let stored: Vec<RowVersion> = self.get(&ids).await?.iter().flatten().map(HistoryRow::version).collect();
-            return self.delete(&stored).await;
+            let stored_versions: Vec<RowVersion> =
+                self.get(&ids).await?.iter().flatten().map(HistoryRow::version).collect();
+            return self.delete(&stored_versions).await;
         }
         self.with_faults(self.inner.erase(markers)).await
     }

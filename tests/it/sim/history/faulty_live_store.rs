@@ -31,9 +31,10 @@ impl LiveRecordStore for FaultyStore {
 
     async fn replace_with_moved(&self, mut batch: Vec<MovedTombstone>) -> Result<Vec<bool>> {
         if self.bug == Some(Bug::ReplacedAlthoughChanged) {
-            for moved in &mut batch {
-                if let Some(LiveState::Record(record)) = self.inner.look_up(vec![moved.tombstone.id]).await?.pop() {
-                    moved.revision = revision_of(&record);
+            for replacement in &mut batch {
+                if let Some(LiveState::Record(record)) = self.inner.look_up(vec![replacement.tombstone.id]).await?.pop()
+                {
+                    replacement.revision = revision_of(&record);
                 }
             }
         }

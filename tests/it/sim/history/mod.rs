@@ -66,7 +66,7 @@ fn every_injected_bug_is_found() {
     }
 }
 
-/// Guards against a change that makes the runs miss what they are meant to test.
+/// Checks that the random runs still reach every case that they are meant to test.
 #[test]
 fn the_seeds_reach_every_case() {
     let mut missing_cases = BTreeSet::from([
@@ -110,7 +110,7 @@ fn the_same_seed_reproduces_the_same_run() {
     }
 }
 
-/// The bound is below the shortest timeout of a call to the history store.
+/// `MAX_DELAY` is below the shortest timeout of a call to the history store.
 #[test]
 fn a_hanging_history_store_delays_no_message() {
     const MAX_DELAY: Duration = Duration::from_millis(200);

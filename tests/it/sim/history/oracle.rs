@@ -1,4 +1,4 @@
-//! Checks what the stores show against what users have been told.
+//! Checks the contents of the stores against the responses that users have received.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +14,10 @@ use super::users::is_to_erased_person;
 use crate::sim::invariants;
 use crate::sim::scenario::{SimRun, classes, owner};
 
+/// What users have observed so far, and the progress of the run.
 #[derive(Default)]
 pub struct Ledger {
-    /// The highest revision of each notification's delivery that a user has seen or been promised.
+    /// The highest revision of each notification's delivery that a user has read or had acknowledged.
     revisions: BTreeMap<NotificationId, u64>,
     /// The notifications whose erasure has begun, each with its delivery at that time.
     pub erasures_started: BTreeMap<NotificationId, Delivery>,
@@ -84,7 +85,8 @@ impl Expectations {
         }
     }
 
-    /// Looks in the stores themselves, because a copy must not exist even if no request would show it.
+    /// Checks that erased records are gone. Reads the stores directly, because a copy must not exist even if no request
+    /// would show it.
     pub fn check_erased(&self, run: &SimRun) {
         let rows = HistoryCluster::of(run).rows.entries();
         for id in &self.erased_ids {
@@ -107,7 +109,7 @@ pub fn violations(run: &SimRun, finished: bool) -> Vec<String> {
     let search = cluster.observer.search(SearchQuery::for_owner(owner()));
     let page = search.now_or_never().expect("the observer never waits").unwrap();
     expectations.check_shown(run, &expectations.ids(), &page.records);
-    // The usual checks need a record, so the messages of erased ones are checked here and then set aside.
+    // The usual checks need a record, so the messages of erased records are checked here and then removed.
     let erased_deliveries: Vec<Delivery> = cluster.ledger().erasures_started.values().cloned().collect();
     for delivery in erased_deliveries {
         let mut observed = run.world.observations();
@@ -116,6 +118,7 @@ pub fn violations(run: &SimRun, finished: bool) -> Vec<String> {
             observed.violations.push(format!("P3: at-most-once, but received more than once: {}", delivery.id));
         }
     }
-    let kept_intents: Vec<_> = run.plan.intents.iter().filter(|intent| !is_to_erased_person(intent)).cloned().collect();
-    invariants::violations(run, &kept_intents, finished)
+    let unerased_intents: Vec<_> =
+        run.plan.intents.iter().filter(|intent| !is_to_erased_person(intent)).cloned().collect();
+    invariants::violations(run, &unerased_intents, finished)
 }

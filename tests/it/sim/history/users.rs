@@ -27,7 +27,7 @@ const ERASED_KEY_PREFIX: &str = "to-erased";
 /// Small, so that records move between the pages of one search.
 const PAGE_SIZE: u16 = 3;
 
-/// Addresses the intent to a person of its own, who will be erased.
+/// Gives the intent a unique recipient, who will be erased.
 pub fn to_erased_person(index: usize, intent: &Intent) -> Intent {
     Intent { key: format!("{ERASED_KEY_PREFIX}{index}"), channel: ChannelKind::Email, ..intent.clone() }
 }
@@ -41,7 +41,7 @@ fn operator() -> Caller {
     Caller { tenant, environment, namespace: "main".into(), key_id: "key_000000000000".into() }
 }
 
-async fn pause(run: &SimRun, max_ms: u64) {
+async fn sleep_randomly(run: &SimRun, max_ms: u64) {
     run.world.sim.sleep(Duration::from_millis(1 + run.world.sim.random_below(max_ms))).await;
 }
 
@@ -59,7 +59,7 @@ where
         match reply_rx.await {
             Ok(Ok(response)) => return response,
             // The node has crashed, or a store is unavailable.
-            Err(_) | Ok(Err(StoreError::Unavailable(_))) => pause(run, 2_000).await,
+            Err(_) | Ok(Err(StoreError::Unavailable(_))) => sleep_randomly(run, 2_000).await,
             Ok(Err(error)) => {
                 run.world.observations().violations.push(format!("H1: a request failed for good: {error}"));
                 return std::future::pending().await;
@@ -68,10 +68,10 @@ where
     }
 }
 
-/// Lists all notifications and opens one of them, again and again.
+/// Lists all notifications and opens one of them, repeatedly.
 pub async fn browse(run: Arc<SimRun>) {
     while run.world.faults_enabled() {
-        pause(&run, 6_000).await;
+        sleep_randomly(&run, 6_000).await;
         let expectations = Expectations::now(&run);
         let moved_count_before = HistoryCluster::of(&run).rows.entries().len();
         let (mut records, mut after) = (Vec::new(), None);
@@ -96,23 +96,23 @@ pub async fn browse(run: Arc<SimRun>) {
     }
 }
 
-/// Waits until the intent is acknowledged, and then changes its notification and, if planned, erases it meanwhile.
+/// Waits until the intent is acknowledged, then changes its notification and, if planned, erases it concurrently.
 pub async fn follow_up(run: Arc<SimRun>, intent: Intent) {
     run.world.sim.sleep(intent.request_at).await;
     let id = loop {
         let acknowledged_id = run.world.observations().acknowledged_ids.get(&intent.key).copied();
         match acknowledged_id {
             Some(id) => break id,
-            None => pause(&run, 500).await,
+            None => sleep_randomly(&run, 500).await,
         }
     };
     let erase_if_planned = async {
         if is_to_erased_person(&intent) {
-            pause(&run, 10_000).await;
+            sleep_randomly(&run, 10_000).await;
             erase(&run, id, &intent).await;
         }
     };
-    futures::join!(change(&run, id), erase_if_planned);
+    futures::join!(change_delivery(&run, id), erase_if_planned);
 }
 
 /// Waits until the delivery has no more calls to make. Returns `None` if its record is gone.
@@ -122,31 +122,31 @@ async fn wait_until_settled(run: &SimRun, id: NotificationId) -> Option<Delivery
         if !delivery.state.is_waiting() && !matches!(delivery.state, State::Sending { .. }) {
             return Some(delivery);
         }
-        pause(run, 1_500).await;
+        sleep_randomly(run, 1_500).await;
     }
 }
 
 /// Redrives the delivery if it has failed, and reports it seen if it has arrived.
-async fn change(run: &SimRun, id: NotificationId) {
+async fn change_delivery(run: &SimRun, id: NotificationId) {
     let Some(delivery) = wait_until_settled(run, id).await else { return };
     if delivery.state == State::Failed && !delivery.maybe_sent {
-        pause(run, 6_000).await;
+        sleep_randomly(run, 6_000).await;
         redrive(run, id, delivery.id).await;
     }
     if wait_until_settled(run, id).await.is_some_and(|delivery| delivery.state == State::Accepted) {
-        pause(run, 6_000).await;
+        sleep_randomly(run, 6_000).await;
         report_seen(run, id, delivery.id).await;
     }
 }
 
-async fn note_if_moved(run: &SimRun, id: NotificationId, case: &'static str) {
+async fn record_case_if_moved(run: &SimRun, id: NotificationId, case: &'static str) {
     if matches!(run.store.look_up(vec![id]).await.unwrap()[0], LiveState::Moved(_)) {
         HistoryCluster::of(run).ledger().reached_cases.insert(case);
     }
 }
 
 async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
-    note_if_moved(run, id, "redrive of a moved record").await;
+    record_case_if_moved(run, id, "redrive of a moved record").await;
     let outcome = request(run, move |intake, _| async move {
         let action = ActionRequest::Redrive { after_send: 1 };
         DeliveryService::new(&intake).perform_action(&operator(), delivery, "redrive", action).await
@@ -160,7 +160,7 @@ async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
 }
 
 async fn report_seen(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
-    note_if_moved(run, id, "late receipt for a moved record").await;
+    record_case_if_moved(run, id, "late receipt for a moved record").await;
     let Some(revision_before) = run.read_record(id).map(|record| record.deliveries[0].rev) else { return };
     let result = request(run, move |intake, _| async move {
         let service = DeliveryService::new(&intake);
@@ -173,7 +173,7 @@ async fn report_seen(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
 }
 
 async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
-    note_if_moved(run, id, "erasure of a moved record").await;
+    record_case_if_moved(run, id, "erasure of a moved record").await;
     let Some(mut record) = run.read_record(id) else {
         return Expectations::report_missing(run, id, "it cannot be read");
     };
@@ -189,7 +189,7 @@ async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
         if report.is_done {
             break;
         }
-        pause(run, if report.in_flight_count > 0 { 2_000 } else { 50 }).await;
+        sleep_randomly(run, if report.in_flight_count > 0 { 2_000 } else { 50 }).await;
     }
     HistoryCluster::of(run).ledger().erased_ids.insert(id);
     Expectations::now(run).check_erased(run);

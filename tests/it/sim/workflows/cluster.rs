@@ -27,7 +27,10 @@ use futures::FutureExt as _;
 use tokio::sync::{oneshot, watch};
 
 use super::faults::WorkflowFaults;
-use super::plan::{FINISHER, Kind, MUTED, PlannedTrigger, WITHOUT_ADDRESS, WorkflowPlan, subscribers};
+use super::plan::{
+    DONE_RECIPIENT, MUTED_SUBSCRIBER, PlannedTrigger, RECIPIENT_WITHOUT_ADDRESS, WorkflowKind, WorkflowPlan,
+    subscribers,
+};
 use crate::sim::accept_path::AcceptPath;
 use crate::sim::bugs::Bug;
 use crate::sim::executor::{NodeId, WORLD};
@@ -48,25 +51,25 @@ pub fn expect_ready<T>(future: impl Future<Output = Result<T, StoreError>>) -> T
 
 /// When a request was first sent and first acknowledged, as positions in the order of all such events.
 #[derive(Clone, Copy, Debug)]
-pub struct Exchange {
-    pub sent: u64,
-    pub acknowledged: u64,
+pub struct RequestTiming {
+    pub sent_position: u64,
+    pub acknowledged_position: u64,
     pub acknowledged_at: UnixMs,
 }
 
-/// What the callers saw.
+/// The requests that the callers have sent and the acknowledgements that they have received.
 #[derive(Default)]
-pub struct History {
+pub struct CallerLog {
     event_count: u64,
     active_caller_count: usize,
-    first_requests: BTreeMap<String, u64>,
+    first_request_positions: BTreeMap<String, u64>,
     /// By idempotency key: every acknowledgement, the earliest first.
-    pub triggers: BTreeMap<String, Vec<(TriggerReceipt, Exchange)>>,
-    /// By index in the plan.
-    pub cancels: BTreeMap<usize, Exchange>,
+    pub triggers: BTreeMap<String, Vec<(TriggerReceipt, RequestTiming)>>,
+    /// The acknowledged cancellations, by index in the plan.
+    pub cancels: BTreeMap<usize, RequestTiming>,
 }
 
-impl History {
+impl CallerLog {
     fn next_position(&mut self) -> u64 {
         self.event_count += 1;
         self.event_count
@@ -78,7 +81,7 @@ struct NodeServices {
     main: Arc<WorkflowService>,
     /// The service used for cancellations. It differs from the main one only if a bug is injected into cancellations
     /// alone.
-    cancelling: Arc<WorkflowService>,
+    for_cancellations: Arc<WorkflowService>,
 }
 
 pub struct WorkflowCluster {
@@ -91,7 +94,7 @@ pub struct WorkflowCluster {
     deadline: Duration,
     next_finish_check: Mutex<Duration>,
     nodes: Mutex<BTreeMap<NodeId, NodeServices>>,
-    history: Mutex<History>,
+    caller_log: Mutex<CallerLog>,
 }
 
 fn profile(person: &str) -> Profile {
@@ -131,29 +134,29 @@ impl WorkflowCluster {
             deadline: run.world.sim.now() + TIME_LIMIT + MAX_CLOCK_DELAY * u32::from(plan.run.inject_clock_jumps),
             next_finish_check: Mutex::default(),
             nodes: Mutex::default(),
-            history: Mutex::default(),
+            caller_log: Mutex::default(),
             plan,
         });
-        cluster.define(1);
+        cluster.save_definitions(1);
         cluster.store_people();
         cluster.start_callers();
         run.workflows = Some(cluster.clone());
         (run, cluster)
     }
 
-    pub fn history(&self) -> MutexGuard<'_, History> {
-        self.history.lock().unwrap()
+    pub fn caller_log(&self) -> MutexGuard<'_, CallerLog> {
+        self.caller_log.lock().unwrap()
     }
 
-    fn define(&self, version: u8) {
-        for kind in Kind::ALL {
+    fn save_definitions(&self, version: u8) {
+        for kind in WorkflowKind::ALL {
             expect_ready(self.reader.definitions().save(&owner(), self.plan.workflow(kind, version), "key_1"));
         }
     }
 
     fn store_people(&self) {
         let people: BTreeSet<String> = self.plan.triggers.iter().flat_map(PlannedTrigger::audience).collect();
-        for person in people.iter().filter(|person| *person != WITHOUT_ADDRESS) {
+        for person in people.iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS) {
             expect_ready(self.store.put_profile(&owner(), person, &profile(person)));
         }
         let topics: BTreeSet<&str> = self.plan.triggers.iter().flat_map(|trigger| trigger.topics.clone()).collect();
@@ -161,7 +164,7 @@ impl WorkflowCluster {
             let changes = SubscriberChanges { add: subscribers(topic), remove: Vec::new() };
             expect_ready(self.store.update_subscribers(&owner(), topic, &changes));
         }
-        expect_ready(self.store.set_topic_muted(&owner(), MUTED, "watchers", true));
+        expect_ready(self.store.set_topic_muted(&owner(), MUTED_SUBSCRIBER, "watchers", true));
     }
 
     /// Starts a node's service and worker, as the server does.
@@ -173,9 +176,9 @@ impl WorkflowCluster {
         };
         let bug = self.plan.run.bug;
         let main = service_with(bug.filter(|bug| *bug != Bug::CancellationNotStored));
-        let cancelling = if bug == Some(Bug::CancellationNotStored) { service_with(bug) } else { main.clone() };
+        let for_cancellations = if bug == Some(Bug::CancellationNotStored) { service_with(bug) } else { main.clone() };
         self.world.sim.spawn(node, Box::pin(worker::run(main.clone(), watch::channel(false).1)));
-        self.nodes.lock().unwrap().insert(node, NodeServices { main, cancelling });
+        self.nodes.lock().unwrap().insert(node, NodeServices { main, for_cancellations });
     }
 
     fn start_callers(self: &Arc<Self>) {
@@ -189,20 +192,21 @@ impl WorkflowCluster {
         }
         if let Some(at) = self.plan.redefine_at {
             let cluster = self.clone();
-            self.start_caller(Some(at), async move { cluster.define(2) });
+            self.start_caller(Some(at), async move { cluster.save_definitions(2) });
         }
         if let Some(at) = self.plan.done_at {
             let store = self.store.clone();
-            let done = Profile { attributes: [("done".to_owned(), "yes".to_owned())].into(), ..profile(FINISHER) };
+            let done_profile =
+                Profile { attributes: [("done".to_owned(), "yes".to_owned())].into(), ..profile(DONE_RECIPIENT) };
             self.start_caller(Some(at), async move {
-                expect_ready(store.put_profile(&owner(), FINISHER, &done));
+                expect_ready(store.put_profile(&owner(), DONE_RECIPIENT, &done_profile));
             });
         }
     }
 
     /// Runs `caller` after `delay` or, without one, when the plan's interruption occurs.
     fn start_caller(self: &Arc<Self>, delay: Option<Duration>, caller: impl Future<Output = ()> + Send + 'static) {
-        self.history().active_caller_count += 1;
+        self.caller_log().active_caller_count += 1;
         let cluster = self.clone();
         let task = async move {
             match delay {
@@ -210,7 +214,7 @@ impl WorkflowCluster {
                 None => cluster.faults.interrupted().await,
             }
             caller.await;
-            cluster.history().active_caller_count -= 1;
+            cluster.caller_log().active_caller_count -= 1;
         };
         self.world.sim.spawn(WORLD, Box::pin(task));
     }
@@ -235,32 +239,36 @@ impl WorkflowCluster {
 
     async fn send_trigger(self: Arc<Self>, index: usize) {
         let (trigger, bug) = (&self.plan.triggers[index], self.plan.run.bug);
-        let position = self.history().next_position();
-        let sent = *self.history().first_requests.entry(trigger.key.clone()).or_insert(position);
+        let position = self.caller_log().next_position();
+        let sent_position = *self.caller_log().first_request_positions.entry(trigger.key.clone()).or_insert(position);
         let request = |node, services: NodeServices| {
             let namespace = if bug == Some(Bug::KeyPerNode) { format!("node-{node}") } else { "main".into() };
             submit_trigger(services.main, namespace, trigger.clone())
         };
         let receipt = self.retry(request).await;
-        let exchange = self.acknowledge(sent);
-        self.history().triggers.entry(trigger.key.clone()).or_default().push((receipt, exchange));
+        let timing = self.acknowledge(sent_position);
+        self.caller_log().triggers.entry(trigger.key.clone()).or_default().push((receipt, timing));
     }
 
     async fn send_cancel(self: Arc<Self>, index: usize) {
-        let (cancel, sent) = (&self.plan.cancels[index], self.history().next_position());
+        let (cancel, sent_position) = (&self.plan.cancels[index], self.caller_log().next_position());
         let request = |_, services: NodeServices| {
             let (workflow, body) = (cancel.kind.name(), cancel.body().to_string());
             let request = CancelRequest::parse(&parse(body.as_bytes()).unwrap()).unwrap();
-            async move { services.cancelling.cancel(&owner(), workflow, &request).await.ok() }
+            async move { services.for_cancellations.cancel(&owner(), workflow, &request).await.ok() }
         };
         let outcome = self.retry(request).await;
         assert!(matches!(outcome, CancelOutcome::Cancelled(_)), "{outcome:?}");
-        let exchange = self.acknowledge(sent);
-        self.history().cancels.insert(index, exchange);
+        let timing = self.acknowledge(sent_position);
+        self.caller_log().cancels.insert(index, timing);
     }
 
-    fn acknowledge(&self, sent: u64) -> Exchange {
-        Exchange { sent, acknowledged: self.history().next_position(), acknowledged_at: self.world.now() }
+    fn acknowledge(&self, sent_position: u64) -> RequestTiming {
+        RequestTiming {
+            sent_position,
+            acknowledged_position: self.caller_log().next_position(),
+            acknowledged_at: self.world.now(),
+        }
     }
 
     /// Returns a trigger's runs, including those that continue a batch whose last item came from this trigger.
@@ -275,7 +283,7 @@ impl WorkflowCluster {
         if now > self.deadline {
             return true;
         }
-        if self.history().active_caller_count > 0 || self.faults.is_stalled() {
+        if self.caller_log().active_caller_count > 0 || self.faults.is_stalled() {
             return false;
         }
         let mut next_check = self.next_finish_check.lock().unwrap();
@@ -288,9 +296,10 @@ impl WorkflowCluster {
             status.is_none_or(|status| status.state_name != "fanning_out")
                 && self.runs_of(id).iter().all(|run| run.ended_at.is_some())
         };
-        let is_sent = |id| run.read_record(id).is_none_or(|record| record.deliveries.iter().all(|d| d.has_ended()));
-        self.history().triggers.values().all(|acknowledgements| is_trigger_finished(acknowledgements[0].0.id))
-            && self.faults.offered_notifications.lock().unwrap().iter().copied().all(is_sent)
+        let has_ended =
+            |id| run.read_record(id).is_none_or(|record| record.deliveries.iter().all(|delivery| delivery.has_ended()));
+        self.caller_log().triggers.values().all(|acknowledgements| is_trigger_finished(acknowledgements[0].0.id))
+            && self.faults.offered_notifications.lock().unwrap().iter().copied().all(has_ended)
     }
 }
 

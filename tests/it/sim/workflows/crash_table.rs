@@ -31,17 +31,18 @@ const STAGES: [&str; 9] = [
     "batch's notification accepted",
 ];
 
+/// Returns the index in [`STAGES`] of the stage that the store is in.
 fn current_stage(run: &SimRun, cluster: &WorkflowCluster) -> usize {
     let id = TriggerId::from_idempotency_key("acme", "live", "main", KEY);
     let Some(status) = expect_ready(cluster.reader.trigger_status(&owner(), id)) else { return 0 };
-    let stored = Oracle::read(run, cluster, [id]);
-    let Some(own_run) = stored.runs.get(&RunId::new(id, "ann")) else { return 1 };
+    let oracle = Oracle::read(run, cluster, [id]);
+    let Some(own_run) = oracle.runs.get(&RunId::new(id, "ann")) else { return 1 };
     match own_run.state.status {
         _ if status.state_name == "fanning_out" => 2,
-        RunStatus::Ready | RunStatus::Decided => 3 + stored.messages_of("ann", KEY, "first").len(),
+        RunStatus::Ready | RunStatus::Decided => 3 + oracle.messages_of("ann", KEY, "first").len(),
         RunStatus::Sleeping { .. } => 5,
         RunStatus::Batched { .. } => 6,
-        RunStatus::Ended { .. } => 7 + stored.messages_of("ann", KEY, "digest").len(),
+        RunStatus::Ended { .. } => 7 + oracle.messages_of("ann", KEY, "digest").len(),
     }
 }
 

@@ -23,7 +23,7 @@ pub enum Interruption {
     Stall,
 }
 
-/// A place where a node can be interrupted.
+/// A point, relative to a store call, at which a node can be interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Point {
     BeforeCall,

@@ -19,7 +19,7 @@ use super::bugs::Bug;
 use cluster::WorkflowCluster;
 use faults::{Interruption, Point};
 use oracle::{Oracle, Rule};
-use plan::{FINISHER, Kind, MAX_BATCH_ITEMS, PlannedCancel, PlannedTrigger, WorkflowPlan};
+use plan::{DONE_RECIPIENT, MAX_BATCH_ITEMS, PlannedCancel, PlannedTrigger, WorkflowKind, WorkflowPlan};
 
 const DEFAULT_SEED_COUNT: u64 = 60;
 const START: Duration = Duration::from_millis(100);
@@ -101,7 +101,7 @@ fn assert_no_violations(oracle: &Oracle<'_>, context: &str) {
     assert!(oracle.violations.is_empty(), "{context}: {:#?}", oracle.violations);
 }
 
-/// Returns the points that the plan passes if nothing interrupts it.
+/// Returns the interruption points that an uninterrupted run of the plan reaches.
 fn list_points(plan: WorkflowPlan) -> Vec<Point> {
     let (run, cluster) = WorkflowCluster::prepare(WorkflowPlan { cancels: Vec::new(), ..plan });
     run.run_to_completion();
@@ -169,7 +169,7 @@ fn the_same_seed_reproduces_the_same_workflow_run() {
 
 #[test]
 fn a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
-    let reminder = PlannedTrigger { kind: Kind::Reminder, ..PlannedTrigger::large("reminder", START) };
+    let reminder = PlannedTrigger { kind: WorkflowKind::Reminder, ..PlannedTrigger::large("reminder", START) };
     interrupt_everywhere(&WorkflowPlan::new(1, 1, vec![reminder]), Interruption::Crash, |oracle| {
         assert!(oracle.runs.values().all(|run| run.state.end() == Some(RunEnd::Completed)));
     });
@@ -189,8 +189,11 @@ fn a_worker_that_stalls_at_any_store_call_repeats_nothing_that_another_node_did(
 
 #[test]
 fn a_stalled_worker_does_not_send_what_another_node_has_stopped() {
-    let reminder =
-        PlannedTrigger { kind: Kind::Reminder, recipients: vec![FINISHER], ..PlannedTrigger::new("reminder", START) };
+    let reminder = PlannedTrigger {
+        kind: WorkflowKind::Reminder,
+        recipients: vec![DONE_RECIPIENT],
+        ..PlannedTrigger::new("reminder", START)
+    };
     let plan = WorkflowPlan { done_at: Some(Duration::from_secs(5)), ..WorkflowPlan::new(4, 2, vec![reminder]) };
     let mut end_states = BTreeSet::new();
     interrupt_everywhere(&plan, Interruption::Stall, |oracle| {
@@ -203,7 +206,7 @@ fn a_stalled_worker_does_not_send_what_another_node_has_stopped() {
 fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_yet() {
     let trigger = PlannedTrigger::large("comment", START);
     let (audience_size, mut run_counts) = (trigger.audience().len(), BTreeSet::new());
-    let cancel = PlannedCancel { kind: Kind::Comment, document: 0, recipient: None, at: None };
+    let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
     let plan = WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(5, 2, vec![trigger]) };
     interrupt_everywhere(&plan, Interruption::Stall, |oracle| {
         run_counts.insert(oracle.runs.values().filter(|run| run.items.is_empty()).count());
@@ -212,8 +215,8 @@ fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_ye
 }
 
 #[test]
-fn a_run_that_is_cancelled_in_mid_step_shows_what_it_has_sent() {
-    let cancel = PlannedCancel { kind: Kind::Comment, document: 0, recipient: None, at: None };
+fn a_run_cancelled_during_a_step_records_what_it_has_sent() {
+    let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
     let plan = WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(7, 2, vec![PlannedTrigger::new("a", START)]) };
     for interruption in [Interruption::Crash, Interruption::Stall] {
         interrupt_everywhere(&plan, interruption, |_| {});

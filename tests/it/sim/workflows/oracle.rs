@@ -9,8 +9,10 @@ use belfry_domain::{ChannelKind, NotificationId, State, UnixMs};
 use belfry_workflows::runs::RunView;
 use serde_json::Value;
 
-use super::cluster::{Exchange, WorkflowCluster, expect_ready};
-use super::plan::{FINISHER, Kind, MAX_BATCH_ITEMS, PlannedTrigger, THROTTLE_LIMIT, WITHOUT_ADDRESS};
+use super::cluster::{RequestTiming, WorkflowCluster, expect_ready};
+use super::plan::{
+    DONE_RECIPIENT, MAX_BATCH_ITEMS, PlannedTrigger, RECIPIENT_WITHOUT_ADDRESS, THROTTLE_LIMIT, WorkflowKind,
+};
 use crate::sim::accept_path::Intent;
 use crate::sim::invariants;
 use crate::sim::scenario::{SimRun, owner};
@@ -34,9 +36,11 @@ pub enum Rule {
     FrozenVersion,
     /// A step that becomes due after a cancellation was acknowledged sends nothing.
     CancellationHolds,
+    /// No more of a recipient's runs pass the throttle than its limit allows.
     ThrottleHolds,
+    /// A trigger's run counts by state match its stored runs.
     CountersMatch,
-    /// The guarantees of single notifications.
+    /// The delivery guarantees of each notification, which `invariants` checks.
     Delivery,
 }
 
@@ -55,9 +59,9 @@ pub struct Message {
 }
 
 /// One person's run of one trigger.
-struct Subject<'a> {
+struct RecipientRun<'a> {
     trigger: &'a PlannedTrigger,
-    exchange: Exchange,
+    timing: RequestTiming,
     version: u8,
     run: RunView,
 }
@@ -92,51 +96,55 @@ fn read_message(run: &SimRun, id: NotificationId) -> Option<Message> {
 /// Returns what a run has recorded for a step, if it has reached it.
 pub fn outcome(run: &RunView, step: &str) -> Option<StepOutcome> {
     let mut records = run.state.steps();
-    records.find(|(index, _)| run.workflow.step(*index).is_some_and(|found| found.name == step)).map(|(_, r)| r.outcome)
+    records
+        .find(|(index, _)| run.workflow.step(*index).is_some_and(|definition| definition.name == step))
+        .map(|(_, record)| record.outcome)
 }
 
 impl<'a> Oracle<'a> {
     /// Reads the store without checking anything.
     pub fn read(run: &SimRun, cluster: &'a WorkflowCluster, triggers: impl IntoIterator<Item = TriggerId>) -> Self {
-        let offered = cluster.faults.offered_notifications.lock().unwrap().clone();
+        let offered_ids = cluster.faults.offered_notifications.lock().unwrap().clone();
         Self {
             cluster,
-            messages: offered.into_iter().filter_map(|id| read_message(run, id)).collect(),
+            messages: offered_ids.into_iter().filter_map(|id| read_message(run, id)).collect(),
             runs: triggers.into_iter().flat_map(|id| cluster.runs_of(id)).map(|run| (run.id, run)).collect(),
             violations: Vec::new(),
         }
     }
 
     pub fn check(run: &SimRun, cluster: &'a WorkflowCluster) -> Self {
-        let ids: Vec<TriggerId> = cluster.history().triggers.values().map(|acks| acks[0].0.id).collect();
+        let ids: Vec<TriggerId> =
+            cluster.caller_log().triggers.values().map(|acknowledgements| acknowledgements[0].0.id).collect();
         let mut oracle = Self::read(run, cluster, ids);
-        let subjects: Vec<_> = cluster.plan.triggers.iter().flat_map(|trigger| oracle.check_trigger(trigger)).collect();
-        for subject in &subjects {
-            let last_step = if subject.trigger.kind == Kind::Comment { "digest" } else { "second" };
+        let recipient_runs: Vec<_> =
+            cluster.plan.triggers.iter().flat_map(|trigger| oracle.check_trigger(trigger)).collect();
+        for recipient_run in &recipient_runs {
+            let last_step = if recipient_run.trigger.kind == WorkflowKind::Comment { "digest" } else { "second" };
             for step in ["first", last_step] {
-                oracle.check_step(subject, step);
+                oracle.check_step(recipient_run, step);
             }
-            oracle.check_batch(subject, &subjects);
-            oracle.check_throttle(subject, &subjects);
+            oracle.check_batch(recipient_run, &recipient_runs);
+            oracle.check_throttle(recipient_run, &recipient_runs);
         }
-        oracle.check_messages(run, &subjects);
+        oracle.check_messages(run, &recipient_runs);
         oracle
     }
 
-    fn require(&mut self, holds: bool, rule: Rule, describe: impl FnOnce() -> String) {
-        if !holds {
+    fn require(&mut self, condition: bool, rule: Rule, describe: impl FnOnce() -> String) {
+        if !condition {
             self.violations.push((rule, describe()));
         }
     }
 
     /// Checks who has a run, and returns those runs.
-    fn check_trigger(&mut self, trigger: &'a PlannedTrigger) -> Vec<Subject<'a>> {
+    fn check_trigger(&mut self, trigger: &'a PlannedTrigger) -> Vec<RecipientRun<'a>> {
         let (cluster, key) = (self.cluster, &trigger.key);
-        let acknowledgements = cluster.history().triggers.get(key).cloned().unwrap_or_default();
-        let stored = acknowledgements.first().and_then(|(receipt, exchange)| {
-            Some((expect_ready(cluster.reader.trigger_status(&owner(), receipt.id))?, *exchange))
+        let acknowledgements = cluster.caller_log().triggers.get(key).cloned().unwrap_or_default();
+        let stored_trigger = acknowledgements.first().and_then(|(receipt, timing)| {
+            Some((expect_ready(cluster.reader.trigger_status(&owner(), receipt.id))?, *timing))
         });
-        let Some((status, exchange)) = stored else {
+        let Some((status, timing)) = stored_trigger else {
             self.violations.push((Rule::OneTrigger, format!("{key} is not stored")));
             return Vec::new();
         };
@@ -145,54 +153,62 @@ impl<'a> Oracle<'a> {
         let is_own = |run: &&RunView| run.trigger == status.receipt.id && run.items.is_empty();
         let runs: Vec<RunView> = self.runs.values().filter(is_own).cloned().collect();
 
-        let (mut expected, mut counts) = (trigger.audience(), BTreeMap::new());
+        let (mut missing_recipients, mut counts) = (trigger.audience(), BTreeMap::new());
         for run in &runs {
-            self.require(expected.remove(&run.recipient), Rule::OneRunEach, || format!("{key}: {}", run.recipient));
+            self.require(missing_recipients.remove(&run.recipient), Rule::OneRunEach, || {
+                format!("{key}: {}", run.recipient)
+            });
             *counts.entry(run.state_name.to_owned()).or_default() += 1;
         }
         let is_cancelled = status.cancelled_at.is_some();
-        let is_excused = |person: &String| is_cancelled && self.may_be_cancelled(trigger, exchange, person);
-        let is_complete = expected.iter().all(is_excused);
-        self.require(is_complete, Rule::OneRunEach, || format!("{key}: no run for {expected:?}"));
+        let is_excused = |person: &String| is_cancelled && self.may_be_cancelled(trigger, timing, person);
+        let is_complete = missing_recipients.iter().all(is_excused);
+        self.require(is_complete, Rule::OneRunEach, || format!("{key}: no run for {missing_recipients:?}"));
         self.require(counts == status.runs, Rule::CountersMatch, || format!("{key}: {counts:?}, {:?}", status.runs));
         let version = if status.receipt.version == cluster.plan.workflow(trigger.kind, 1).version { 1 } else { 2 };
-        runs.into_iter().map(|run| Subject { trigger, exchange, version, run }).collect()
+        runs.into_iter().map(|run| RecipientRun { trigger, timing, version, run }).collect()
     }
 
     /// Returns the acknowledged cancellations that name a person's run of a trigger.
-    fn cancels_of(&self, trigger: &PlannedTrigger, person: &str) -> Vec<Exchange> {
-        let history = self.cluster.history();
-        let cancels = history.cancels.iter();
+    fn cancels_of(&self, trigger: &PlannedTrigger, person: &str) -> Vec<RequestTiming> {
+        let caller_log = self.cluster.caller_log();
+        let cancels = caller_log.cancels.iter();
         cancels
             .filter(|(index, _)| self.cluster.plan.cancels[**index].selects(trigger, person))
-            .map(|(_, e)| *e)
+            .map(|(_, timing)| *timing)
             .collect()
     }
 
-    /// A cancellation that was over before the trigger's first request must not affect it.
-    fn may_be_cancelled(&self, trigger: &PlannedTrigger, exchange: Exchange, person: &str) -> bool {
-        self.cancels_of(trigger, person).iter().any(|cancel| cancel.acknowledged > exchange.sent)
+    /// Whether a cancellation may apply to the run. One that was acknowledged before the trigger's first request must
+    /// not affect it.
+    fn may_be_cancelled(&self, trigger: &PlannedTrigger, timing: RequestTiming, person: &str) -> bool {
+        self.cancels_of(trigger, person).iter().any(|cancel| cancel.acknowledged_position > timing.sent_position)
     }
 
-    /// Returns since when the run is certain to be cancelled. Wall-clock times cannot be compared if the clock jumps.
-    fn cancelled_since(&self, subject: &Subject<'_>) -> Option<UnixMs> {
-        let cancels = self.cancels_of(subject.trigger, &subject.run.recipient).into_iter();
-        let later_cancels = cancels.filter(|cancel| cancel.sent > subject.exchange.acknowledged);
+    /// Returns the time from which the run is certainly cancelled. Returns `None` if the clock jumps, because
+    /// wall-clock times cannot be compared then.
+    fn cancelled_since(&self, recipient_run: &RecipientRun<'_>) -> Option<UnixMs> {
+        let cancels = self.cancels_of(recipient_run.trigger, &recipient_run.run.recipient).into_iter();
+        let later_cancels = cancels.filter(|cancel| cancel.sent_position > recipient_run.timing.acknowledged_position);
         later_cancels.map(|cancel| cancel.acknowledged_at).min().filter(|_| !self.cluster.plan.run.inject_clock_jumps)
     }
 
     pub fn messages_of(&self, recipient: &str, trigger_key: &str, step: &str) -> Vec<&Message> {
-        let of_step = self.messages.iter().filter(|message| message.recipient == recipient && message.step == step);
-        of_step.flat_map(|message| message.titles.iter().filter(|t| *t == trigger_key).map(move |_| message)).collect()
+        let step_messages =
+            self.messages.iter().filter(|message| message.recipient == recipient && message.step == step);
+        step_messages
+            .flat_map(|message| message.titles.iter().filter(|title| *title == trigger_key).map(move |_| message))
+            .collect()
     }
 
-    fn check_step(&mut self, subject: &Subject<'_>, step: &str) {
-        let Subject { trigger, run: own_run, .. } = subject;
+    fn check_step(&mut self, recipient_run: &RecipientRun<'_>, step: &str) {
+        let RecipientRun { trigger, run: own_run, .. } = recipient_run;
         let continuation = own_run.merged_into.filter(|_| step == "digest").and_then(|id| self.runs.get(&id));
         let run = continuation.unwrap_or(own_run).clone();
         let describe = || format!("`{step}` of {} for {}: {:?}", trigger.key, run.recipient, run.state);
         let messages = self.messages_of(&run.recipient, &trigger.key, step);
-        let (count, is_frozen) = (messages.len(), messages.iter().all(|message| message.version == subject.version));
+        let (count, is_frozen) =
+            (messages.len(), messages.iter().all(|message| message.version == recipient_run.version));
         self.require(count <= 1, Rule::AtMostOnce, describe);
         self.require(is_frozen, Rule::FrozenVersion, describe);
 
@@ -201,15 +217,16 @@ impl<'a> Oracle<'a> {
             _ if step == "first" || run.id != own_run.id => Some(run.state.started_at),
             _ => None,
         };
-        let is_stopped = self.cancelled_since(subject).is_some_and(|since| due_at.is_none_or(|due_at| due_at > since));
+        let is_stopped =
+            self.cancelled_since(recipient_run).is_some_and(|since| due_at.is_none_or(|due_at| due_at > since));
         self.require(count == 0 || !is_stopped, Rule::CancellationHolds, describe);
 
         let is_reason_true = match (outcome(&run, step), run.state.end()) {
             (_, None) => return self.require(false, Rule::EveryRunEnds, describe),
             (Some(StepOutcome::Accepted(_)), _) => return self.require(count > 0, Rule::RecordIsTrue, describe),
-            (Some(StepOutcome::NoAddress), _) => run.recipient == WITHOUT_ADDRESS,
+            (Some(StepOutcome::NoAddress), _) => run.recipient == RECIPIENT_WITHOUT_ADDRESS,
             (Some(StepOutcome::Skipped(_)), _) => step == "second" && !trigger.is_urgent,
-            (None, Some(end)) => self.is_end_justified(subject, step, end),
+            (None, Some(end)) => self.is_end_justified(recipient_run, step, end),
             (Some(_), _) => false,
         };
         self.require(is_reason_true, Rule::ReasonIsTrue, describe);
@@ -223,58 +240,67 @@ impl<'a> Oracle<'a> {
     }
 
     /// Whether the run had this reason to end before `step`.
-    fn is_end_justified(&self, subject: &Subject<'_>, step: &str, end: RunEnd) -> bool {
-        let Subject { trigger, exchange, run, .. } = subject;
+    fn is_end_justified(&self, recipient_run: &RecipientRun<'_>, step: &str, end: RunEnd) -> bool {
+        let RecipientRun { trigger, timing, run, .. } = recipient_run;
         match end {
-            RunEnd::Cancelled => self.may_be_cancelled(trigger, *exchange, &run.recipient),
-            RunEnd::Stopped => step == "second" && run.recipient == FINISHER && self.cluster.plan.done_at.is_some(),
+            RunEnd::Cancelled => self.may_be_cancelled(trigger, *timing, &run.recipient),
+            RunEnd::Stopped => {
+                step == "second" && run.recipient == DONE_RECIPIENT && self.cluster.plan.done_at.is_some()
+            }
             RunEnd::Dropped(_) => {
                 let first_messages = self.messages_of(&run.recipient, &trigger.key, "first");
                 step == "digest" && !trigger.is_urgent && first_messages.iter().any(|message| message.is_sent)
             }
             // Whether the throttle was really full is checked together with the recipient's other runs.
-            RunEnd::Throttled => trigger.kind == Kind::Reminder,
+            RunEnd::Throttled => trigger.kind == WorkflowKind::Reminder,
             RunEnd::Completed | RunEnd::Merged | RunEnd::Failed(_) => false,
         }
     }
 
-    fn check_batch(&mut self, subject: &Subject<'_>, subjects: &[Subject<'_>]) {
-        let run = &subject.run;
+    fn check_batch(&mut self, recipient_run: &RecipientRun<'_>, recipient_runs: &[RecipientRun<'_>]) {
+        let run = &recipient_run.run;
         let batches: Vec<RunView> = self.runs.values().filter(|batch| batch.items.contains(&run.id)).cloned().collect();
-        let describe = || format!("{} for {}: {:?} is in {batches:?}", subject.trigger.key, run.recipient, run.state);
+        let describe =
+            || format!("{} for {}: {:?} is in {batches:?}", recipient_run.trigger.key, run.recipient, run.state);
         let is_in_own_batch_only = batches.iter().map(|batch| batch.id).eq(run.merged_into);
         self.require(is_in_own_batch_only, Rule::OneBatch, describe);
         let Some(batch) = batches.first() else { return };
-        let items: Vec<_> = batch.items.iter().filter_map(|id| subjects.iter().find(|s| s.run.id == *id)).collect();
-        let group = |item: &Subject<'_>| (item.run.recipient.clone(), item.trigger.document, item.version);
+        let items: Vec<_> =
+            batch.items.iter().filter_map(|id| recipient_runs.iter().find(|other| other.run.id == *id)).collect();
+        let group = |item: &RecipientRun<'_>| (item.run.recipient.clone(), item.trigger.document, item.version);
         let titles: Vec<&String> = items.iter().map(|item| &item.trigger.key).collect();
-        let digests = self.messages_of(&run.recipient, &subject.trigger.key, "digest");
+        let digests = self.messages_of(&run.recipient, &recipient_run.trigger.key, "digest");
         let is_well_formed = batch.items.len() <= MAX_BATCH_ITEMS
-            && items.iter().all(|item| group(item) == group(subject))
+            && items.iter().all(|item| group(item) == group(recipient_run))
             && digests.iter().all(|digest| digest.titles.iter().eq(titles.iter().copied()));
         self.require(is_well_formed, Rule::OneBatch, describe);
     }
 
-    fn check_throttle(&mut self, subject: &Subject<'_>, subjects: &[Subject<'_>]) {
-        let recipient = &subject.run.recipient;
-        let reminders =
-            || subjects.iter().filter(|s| s.trigger.kind == Kind::Reminder && s.run.recipient == *recipient);
-        let passed_count = reminders().filter(|s| outcome(&s.run, "limit") == Some(StepOutcome::Passed)).count();
+    fn check_throttle(&mut self, recipient_run: &RecipientRun<'_>, recipient_runs: &[RecipientRun<'_>]) {
+        let recipient = &recipient_run.run.recipient;
+        let reminders = || {
+            recipient_runs
+                .iter()
+                .filter(|other| other.trigger.kind == WorkflowKind::Reminder && other.run.recipient == *recipient)
+        };
+        let passed_count =
+            reminders().filter(|other| outcome(&other.run, "limit") == Some(StepOutcome::Passed)).count();
         // A run that was cancelled during a step may have used a throttle reservation without recording it.
-        let unthrottled_count = reminders().filter(|s| s.run.state.end() != Some(RunEnd::Throttled)).count();
+        let unthrottled_count = reminders().filter(|other| other.run.state.end() != Some(RunEnd::Throttled)).count();
         let describe = || format!("{passed_count} of {} passed for {recipient}", reminders().count());
         self.require(passed_count <= THROTTLE_LIMIT, Rule::ThrottleHolds, describe);
-        if subject.run.state.end() == Some(RunEnd::Throttled) {
+        if recipient_run.run.state.end() == Some(RunEnd::Throttled) {
             self.require(unthrottled_count >= THROTTLE_LIMIT, Rule::ReasonIsTrue, describe);
         }
     }
 
     /// Checks that every notification belongs to a run, and was delivered as its class promises.
-    fn check_messages(&mut self, run: &SimRun, subjects: &[Subject<'_>]) {
-        let known: BTreeSet<_> = subjects.iter().map(|s| (&s.run.recipient, &s.trigger.key)).collect();
+    fn check_messages(&mut self, run: &SimRun, recipient_runs: &[RecipientRun<'_>]) {
+        let known_runs: BTreeSet<_> =
+            recipient_runs.iter().map(|other| (&other.run.recipient, &other.trigger.key)).collect();
         let mut intents = Vec::new();
         for message in &self.messages {
-            if !message.titles.iter().all(|title| known.contains(&(&message.recipient, title))) {
+            if !message.titles.iter().all(|title| known_runs.contains(&(&message.recipient, title))) {
                 self.violations.push((Rule::OneRunEach, format!("{message:?} belongs to no run")));
             }
             run.world.observations().acknowledged_ids.insert(message.id.to_string(), message.id);

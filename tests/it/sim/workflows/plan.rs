@@ -18,10 +18,10 @@ pub const THROTTLE_LIMIT: usize = 2;
 /// The actor of every trigger, who subscribes to every topic.
 pub const ACTOR: &str = "dan";
 /// Subscribes to the topic `watchers`, but has muted it.
-pub const MUTED: &str = "eve";
-pub const WITHOUT_ADDRESS: &str = "cat";
+pub const MUTED_SUBSCRIBER: &str = "eve";
+pub const RECIPIENT_WITHOUT_ADDRESS: &str = "cat";
 /// Has the attribute `done` from [`WorkflowPlan::done_at`] on.
-pub const FINISHER: &str = "bob";
+pub const DONE_RECIPIENT: &str = "bob";
 
 /// The topic whose fan-out takes several pages.
 const LARGE_TOPIC: &str = "everyone";
@@ -30,14 +30,14 @@ const LARGE_TOPIC_SIZE: usize = 140;
 const LARGE_TOPIC_RECIPIENTS: [usize; 4] = [2, 60, 131, 139];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum WorkflowKind {
     /// A message, a delay, a batch that drops items whose message was sent, and one message for the batch.
     Comment,
     /// A throttle, a message, a delay, a `stop_if` on the recipient, and a message with a condition on the data.
     Reminder,
 }
 
-impl Kind {
+impl WorkflowKind {
     pub const ALL: [Self; 2] = [Self::Comment, Self::Reminder];
 
     pub const fn name(self) -> &'static str {
@@ -52,7 +52,7 @@ impl Kind {
 pub struct PlannedTrigger {
     /// The idempotency key, and the `title` in the data.
     pub key: String,
-    pub kind: Kind,
+    pub kind: WorkflowKind,
     pub recipients: Vec<&'static str>,
     pub topics: Vec<&'static str>,
     /// The batch key, and the cancel key.
@@ -64,7 +64,7 @@ pub struct PlannedTrigger {
 
 #[derive(Clone, Debug)]
 pub struct PlannedCancel {
-    pub kind: Kind,
+    pub kind: WorkflowKind,
     pub document: u64,
     /// `None` cancels for everybody.
     pub recipient: Option<&'static str>,
@@ -81,6 +81,7 @@ pub struct WorkflowPlan {
     pub cancels: Vec<PlannedCancel>,
     /// When the second version of each workflow is saved.
     pub redefine_at: Option<Duration>,
+    /// When [`DONE_RECIPIENT`] gets the attribute `done`, which stops their reminders.
     pub done_at: Option<Duration>,
     /// The interruption, and the point at which it occurs. The points before and after each store call are numbered
     /// from 1.
@@ -94,18 +95,18 @@ fn large_topic_member(index: usize) -> String {
 pub fn subscribers(topic: &str) -> Vec<String> {
     match topic {
         LARGE_TOPIC => (0..LARGE_TOPIC_SIZE).map(large_topic_member).chain([ACTOR.into(), "ann".into()]).collect(),
-        "watchers" => ["ann", FINISHER, ACTOR, MUTED].map(String::from).into(),
-        "team" => ["ann", WITHOUT_ADDRESS, ACTOR, "user002"].map(String::from).into(),
+        "watchers" => ["ann", DONE_RECIPIENT, ACTOR, MUTED_SUBSCRIBER].map(String::from).into(),
+        "team" => ["ann", RECIPIENT_WITHOUT_ADDRESS, ACTOR, "user002"].map(String::from).into(),
         _ => Vec::new(),
     }
 }
 
 impl PlannedTrigger {
-    /// Creates a comment for Ann.
+    /// Creates a trigger of the comment workflow for Ann.
     pub fn new(key: &str, at: Duration) -> Self {
         Self {
             key: key.into(),
-            kind: Kind::Comment,
+            kind: WorkflowKind::Comment,
             recipients: vec!["ann"],
             topics: Vec::new(),
             document: 0,
@@ -114,7 +115,7 @@ impl PlannedTrigger {
         }
     }
 
-    /// Creates a comment for an audience that takes several pages.
+    /// Creates a trigger of the comment workflow for an audience that takes several pages.
     pub fn large(key: &str, at: Duration) -> Self {
         Self { topics: vec![LARGE_TOPIC, "team"], ..Self::new(key, at) }
     }
@@ -126,7 +127,8 @@ impl PlannedTrigger {
 
     /// Returns the people who must get a run.
     pub fn audience(&self) -> BTreeSet<String> {
-        let members = self.topics.iter().flat_map(|topic| subscribers(topic)).filter(|member| member != MUTED);
+        let members =
+            self.topics.iter().flat_map(|topic| subscribers(topic)).filter(|member| member != MUTED_SUBSCRIBER);
         let people = members.chain(self.recipients.iter().map(ToString::to_string));
         let excluded: BTreeSet<String> = self.excluded().into_iter().chain([ACTOR.to_owned()]).collect();
         people.filter(|person| !excluded.contains(person)).collect()
@@ -155,7 +157,7 @@ impl PlannedCancel {
     /// Whether the cancellation matches this recipient's run of the trigger, regardless of when either was sent.
     pub fn selects(&self, trigger: &PlannedTrigger, recipient: &str) -> bool {
         (self.kind, self.document) == (trigger.kind, trigger.document)
-            && self.recipient.is_none_or(|only| only == recipient)
+            && self.recipient.is_none_or(|cancelled_recipient| cancelled_recipient == recipient)
     }
 }
 
@@ -223,11 +225,11 @@ impl WorkflowPlan {
 
     /// Returns version 1 or 2 of a workflow. Its templates are named `STEP_vVERSION`, and the second version has an
     /// extra step, which shifts the indexes of the others.
-    pub fn workflow(&self, kind: Kind, version: u8) -> Workflow {
+    pub fn workflow(&self, kind: WorkflowKind, version: u8) -> Workflow {
         let send = |name: &str| json!({"name": name, "send": {"channels": ["email"], "template": format!("{name}_v{version}")}});
         let wait = json!({"name": "wait", "delay": "1s"});
         let mut steps = match kind {
-            Kind::Comment => {
+            WorkflowKind::Comment => {
                 let batch = json!({
                     "window": format!("{}s", self.batch_window.as_secs()),
                     "key": "{{ data.document }}",
@@ -236,15 +238,15 @@ impl WorkflowPlan {
                 });
                 vec![send("first"), wait, json!({"name": "unread", "batch": batch}), send("digest")]
             }
-            Kind::Reminder => {
-                let mut second = send("second");
-                second["if"] = json!("data.urgent");
+            WorkflowKind::Reminder => {
+                let mut second_step = send("second");
+                second_step["if"] = json!("data.urgent");
                 vec![
                     json!({"name": "limit", "throttle": {"window": "1d", "limit": THROTTLE_LIMIT}}),
                     send("first"),
                     wait,
                     json!({"name": "finished", "stop_if": "recipient.attributes.done"}),
-                    second,
+                    second_step,
                 ]
             }
         };
@@ -269,11 +271,15 @@ fn random_trigger(rng: &mut SplitMix64, number: u64) -> PlannedTrigger {
     let mut trigger = match rng.below(10) {
         0 => PlannedTrigger::large(&key, at),
         1..3 => PlannedTrigger { topics: vec!["watchers", "team"], ..PlannedTrigger::new(&key, at) },
-        3 => PlannedTrigger { recipients: vec![MUTED], topics: vec!["watchers"], ..PlannedTrigger::new(&key, at) },
-        4..7 => PlannedTrigger { recipients: vec![FINISHER], ..PlannedTrigger::new(&key, at) },
+        3 => PlannedTrigger {
+            recipients: vec![MUTED_SUBSCRIBER],
+            topics: vec!["watchers"],
+            ..PlannedTrigger::new(&key, at)
+        },
+        4..7 => PlannedTrigger { recipients: vec![DONE_RECIPIENT], ..PlannedTrigger::new(&key, at) },
         _ => PlannedTrigger::new(&key, at),
     };
-    trigger.kind = if rng.chance(60) { Kind::Comment } else { Kind::Reminder };
+    trigger.kind = if rng.chance(60) { WorkflowKind::Comment } else { WorkflowKind::Reminder };
     (trigger.document, trigger.is_urgent) = (u64::from(rng.chance(25)), rng.chance(70));
     for _ in 0..rng.below(3) {
         trigger.request_times.push(if rng.chance(50) { at } else { at + random_time(rng, 20_000) });
