@@ -16,8 +16,10 @@ use crate::{Admin, Result};
 /// Maximum number of waiting deliveries counted for one backlog. `COUNT_TIMEOUT` limits the time spent.
 const MAX_COUNTED_DELIVERIES: u64 = 5_000;
 const COUNT_TIMEOUT: Duration = Duration::from_millis(700);
-/// Maximum digest slots read across all tenants, and maximum shown for one tenant.
-const SLOT_LIMITS: (u16, usize) = (128, 25);
+/// Maximum number of digest slots read, across all tenants.
+const MAX_SLOTS_READ: u16 = 128;
+/// Maximum number of digest slots shown for one tenant.
+const MAX_SLOTS_SHOWN: usize = 25;
 /// No digest slot ends further in the future than this.
 const SLOT_HORIZON: Duration = Duration::from_secs(400 * 86_400);
 
@@ -46,7 +48,7 @@ struct ClassBacklog {
 #[derive(Serialize)]
 pub struct OpenDigests {
     data: Vec<OpenDigest>,
-    /// Whether the owner may have more, which are due later than those that were read.
+    /// Whether the list may be incomplete: the owner may have other open digests that are due later.
     is_sample: bool,
 }
 
@@ -98,10 +100,10 @@ impl Admin {
     /// Returns the owner's open digests that will be sent next.
     pub async fn open_digests(&self, owner: &Owner) -> Result<OpenDigests> {
         let slots =
-            self.deps.digests.due_digest_slots(self.deps.clock.now().plus(SLOT_HORIZON), SLOT_LIMITS.0).await?.slots;
-        let is_sample = slots.len() == usize::from(SLOT_LIMITS.0)
-            || slots.iter().filter(|due_slot| due_slot.owner == *owner).count() > SLOT_LIMITS.1;
-        let owner_slots = slots.into_iter().filter(|due_slot| due_slot.owner == *owner).take(SLOT_LIMITS.1);
+            self.deps.digests.due_digest_slots(self.deps.clock.now().plus(SLOT_HORIZON), MAX_SLOTS_READ).await?.slots;
+        let is_sample = slots.len() == usize::from(MAX_SLOTS_READ)
+            || slots.iter().filter(|due_slot| due_slot.owner == *owner).count() > MAX_SLOTS_SHOWN;
+        let owner_slots = slots.into_iter().filter(|due_slot| due_slot.owner == *owner).take(MAX_SLOTS_SHOWN);
         let digests = futures::future::try_join_all(owner_slots.map(|due_slot| self.open_digest_in(due_slot))).await?;
         Ok(OpenDigests { data: digests.into_iter().flatten().collect(), is_sample })
     }

@@ -1,5 +1,5 @@
-//! Tells clients of the sign-in page apart by network address, so that one client's guesses do not count against
-//! another.
+//! Distinguishes clients of the sign-in page by network address, so that one client's password guesses do not count
+//! against another.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 
 /// Maximum number of clients that a node tracks. Further clients share one entry.
 const MAX_TRACKED_CLIENTS: usize = 4_096;
-/// How long after a wrong password a client's attempts wait behind those of other such clients.
+/// How long after a wrong password a client's attempts go to the hashing queue for clients with recent failures.
 const FAILURE_MEMORY: Duration = Duration::from_secs(15 * 60);
 
 /// An IPv4 address, or the /48 network of an IPv6 address, since one site can use every address in it.
@@ -20,7 +20,7 @@ const FAILURE_MEMORY: Duration = Duration::from_secs(15 * 60);
 pub struct ClientAddress(pub(super) IpAddr);
 
 impl ClientAddress {
-    /// Stands for all clients that cannot be told apart.
+    /// The address shared by all clients that cannot be distinguished.
     pub const UNKNOWN: Self = Self(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
 
     fn new(address: IpAddr) -> Self {
@@ -31,7 +31,7 @@ impl ClientAddress {
     }
 }
 
-/// The reverse proxies whose `X-Forwarded-For` header is believed.
+/// The reverse proxies whose `X-Forwarded-For` header is trusted.
 #[derive(Clone, Debug, Default)]
 pub struct TrustedProxies(Vec<IpNet>);
 
@@ -63,7 +63,7 @@ impl TrustedProxies {
 
 struct Client {
     /// A per-client lock, held while one of the client's sign-in attempts is checked.
-    turn: Arc<Semaphore>,
+    semaphore: Arc<Semaphore>,
     failed_at: Option<MonotonicTime>,
 }
 
@@ -80,10 +80,10 @@ pub(super) struct Clients(BTreeMap<ClientAddress, Client>);
 impl Clients {
     fn entry(&mut self, address: ClientAddress, now: MonotonicTime) -> &mut Client {
         if !self.0.contains_key(&address) {
-            self.0.retain(|_, client| Arc::strong_count(&client.turn) > 1 || client.has_failed_recently(now));
+            self.0.retain(|_, client| Arc::strong_count(&client.semaphore) > 1 || client.has_failed_recently(now));
         }
         if self.0.len() >= MAX_TRACKED_CLIENTS && !self.0.contains_key(&address) {
-            let is_idle = |client: &Client| Arc::strong_count(&client.turn) == 1;
+            let is_idle = |client: &Client| Arc::strong_count(&client.semaphore) == 1;
             let idle_clients = self.0.iter().filter(|(_, client)| is_idle(client));
             match idle_clients.min_by_key(|(_, client)| client.failed_at).map(|(oldest, _)| *oldest) {
                 Some(oldest) => drop(self.0.remove(&oldest)),
@@ -95,8 +95,8 @@ impl Clients {
 
     /// Returns the client's semaphore, which admits only one of its attempts to the password-hashing queue at a time,
     /// however many it sends at once.
-    pub(super) fn turn(&mut self, address: ClientAddress, now: MonotonicTime) -> Arc<Semaphore> {
-        Arc::clone(&self.entry(address, now).turn)
+    pub(super) fn semaphore(&mut self, address: ClientAddress, now: MonotonicTime) -> Arc<Semaphore> {
+        Arc::clone(&self.entry(address, now).semaphore)
     }
 
     pub(super) fn record_failure(&mut self, address: ClientAddress, now: MonotonicTime) {
@@ -110,7 +110,7 @@ impl Clients {
 
 impl Default for Client {
     fn default() -> Self {
-        Self { turn: Arc::new(Semaphore::new(1)), failed_at: None }
+        Self { semaphore: Arc::new(Semaphore::new(1)), failed_at: None }
     }
 }
 
@@ -142,9 +142,9 @@ mod tests {
     fn a_client_waits_only_for_its_own_attempts_and_its_failures_are_forgotten() {
         let (mut clients, now) = (Clients::default(), MonotonicTime::ZERO);
         let (guesser, colleague) = (client("192.0.2.1"), client("192.0.2.2"));
-        let _attempt = clients.turn(guesser, now).try_acquire_owned().unwrap();
-        assert!(clients.turn(colleague, now).try_acquire_owned().is_ok());
-        assert!(clients.turn(guesser, now).try_acquire_owned().is_err());
+        let _attempt = clients.semaphore(guesser, now).try_acquire_owned().unwrap();
+        assert!(clients.semaphore(colleague, now).try_acquire_owned().is_ok());
+        assert!(clients.semaphore(guesser, now).try_acquire_owned().is_err());
         clients.record_failure(guesser, now);
         assert_eq!([guesser, colleague].map(|address| clients.has_failed_recently(address, now)), [true, false]);
         assert!(!clients.has_failed_recently(guesser, now + FAILURE_MEMORY));

@@ -20,7 +20,7 @@ use crate::{Admin, Result, lock};
 /// Maximum number of notifications summarised in one call.
 pub const MAX_SUMMARIES: usize = 50;
 /// Number of notifications whose content is in memory at once.
-const SUMMARIES_PER_STEP: usize = 10;
+const SUMMARY_BATCH_SIZE: usize = 10;
 /// Time budget for one call: no further batch of notifications is loaded after this long.
 const SUMMARY_BUDGET: Duration = Duration::from_millis(500);
 const MAX_SUBJECT_CHARS: usize = 140;
@@ -86,8 +86,8 @@ impl Admin {
         Ok(())
     }
 
-    /// Summarises up to [`MAX_SUMMARIES`] distinct notifications. Omits those that are not the owner's, and those for
-    /// which no time was left.
+    /// Summarises up to [`MAX_SUMMARIES`] distinct notifications. Omits those of other owners, and those that were not
+    /// reached within the time budget.
     pub async fn summarize_content(
         &self,
         owner: Owner,
@@ -98,9 +98,9 @@ impl Admin {
             return Ok(summaries);
         }
         let page = self.deps.deliveries.search(SearchQuery { ids: Some(ids), ..SearchQuery::for_owner(owner) }).await?;
-        for records in page.records.chunks(SUMMARIES_PER_STEP) {
-            let step = try_join_all(records.iter().map(|record| self.summarize(record))).await?;
-            summaries.extend(records.iter().map(|record| record.notification.id).zip(step));
+        for records in page.records.chunks(SUMMARY_BATCH_SIZE) {
+            let batch_summaries = try_join_all(records.iter().map(|record| self.summarize(record))).await?;
+            summaries.extend(records.iter().map(|record| record.notification.id).zip(batch_summaries));
             if self.deps.clock.monotonic() >= deadline {
                 break;
             }

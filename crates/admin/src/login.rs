@@ -58,9 +58,9 @@ impl AttemptLimit {
 
 #[derive(Clone, Copy)]
 pub enum LoginRequester<'a> {
-    /// A visitor, with the browser token that they presented, if any.
+    /// An unauthenticated visitor, with the browser token that they presented, if any.
     Visitor(ClientAddress, Option<&'a str>),
-    /// Has a session, the first-admin link or an operator key.
+    /// A requester who has a session, the first-admin link or an operator key.
     Trusted,
 }
 
@@ -137,8 +137,8 @@ impl Admin {
 
     async fn check_unknown_browser(&self, address: ClientAddress, attempt: Attempt<'_>) -> Result<LoginResult> {
         let (vault, clock) = (&self.deps.vault, &self.deps.clock);
-        let turn = lock(&self.clients).turn(address, clock.monotonic());
-        let _turn = turn.acquire_owned().await;
+        let semaphore = lock(&self.clients).semaphore(address, clock.monotonic());
+        let _permit = semaphore.acquire_owned().await;
         let name_key = document_key("name tries", attempt.name);
         let name_failures = vault.get::<FailedAttempts>(name_key).await?;
         let is_being_guessed = NAME_LIMIT.retry_after(name_failures.as_ref(), clock.now()).is_some();

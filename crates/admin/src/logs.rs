@@ -13,13 +13,14 @@ use serde::{Deserialize, Serialize};
 use crate::clients::ClientAddress;
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
-/// Maximum denials logged and their time window, per actor on one node. This stops a client that is denied in a loop
-/// from filling the store.
-const DENIAL_LOG_LIMIT: (u32, Duration) = (30, Duration::from_secs(3_600));
+/// Maximum number of denials that one node logs per actor in each [`DENIAL_WINDOW`]. This stops a client that is denied
+/// in a loop from filling the store.
+const MAX_LOGGED_DENIALS: u32 = 30;
+const DENIAL_WINDOW: Duration = Duration::from_secs(3_600);
 /// Maximum number of users whose denials are counted separately. Further users share one count.
 const MAX_TRACKED_USERS: usize = 256;
-/// Maximum number of API keys, and of client addresses, whose denials are counted separately. It is low because both
-/// can be obtained in any number.
+/// Maximum number of API keys, and of client addresses, whose denials are counted separately. It is low because an
+/// attacker can obtain any number of either.
 const MAX_TRACKED_OTHERS: usize = 8;
 
 /// The party whose request was denied.
@@ -39,7 +40,7 @@ struct ActorCounts(BTreeMap<String, (u32, MonotonicTime)>);
 
 impl ActorCounts {
     fn increment(&mut self, actor: &str, max_actors: usize, now: MonotonicTime) -> u32 {
-        self.0.retain(|_, (_, since)| now.saturating_sub(*since) < DENIAL_LOG_LIMIT.1);
+        self.0.retain(|_, (_, since)| now.saturating_sub(*since) < DENIAL_WINDOW);
         let actor = if self.0.len() < max_actors || self.0.contains_key(actor) { actor } else { "" };
         let (count, _) = self.0.entry(actor.into()).or_insert((0, now));
         *count = count.saturating_add(1);
@@ -158,8 +159,8 @@ impl Admin {
             DeniedActor::Unauthenticated => (UNAUTHENTICATED_ACTOR, String::new()),
         };
         let limit_note =
-            if count == DENIAL_LOG_LIMIT.0 { " (further denials for this actor are not logged this hour)" } else { "" };
-        if count <= DENIAL_LOG_LIMIT.0 {
+            if count == MAX_LOGGED_DENIALS { " (further denials for this actor are not logged this hour)" } else { "" };
+        if count <= MAX_LOGGED_DENIALS {
             let line = LogLine {
                 status: Some(403),
                 ..self.new_log_line(actor, action, &format!("Denied{limit_note}: {reason}{origin}"))
@@ -196,10 +197,10 @@ mod tests {
         let (mut counts, now) = (DenialCounts::default(), MonotonicTime::ZERO);
         let client =
             |number: u32| DeniedActor::Client(ClientAddress(std::net::Ipv4Addr::from_bits(number % 100).into()));
-        let logged = (0..10_000).filter(|number| counts.increment(client(*number), now) <= DENIAL_LOG_LIMIT.0).count();
+        let logged = (0..10_000).filter(|number| counts.increment(client(*number), now) <= MAX_LOGGED_DENIALS).count();
         assert_eq!(logged, 270);
         assert_eq!(counts.increment(DeniedActor::User("ada"), now), 1);
         assert_eq!(counts.increment(DeniedActor::ApiKey("key_1"), now), 1);
-        assert_eq!(counts.increment(client(99), now + DENIAL_LOG_LIMIT.1), 1);
+        assert_eq!(counts.increment(client(99), now + DENIAL_WINDOW), 1);
     }
 }

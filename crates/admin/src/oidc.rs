@@ -28,9 +28,11 @@ use crate::sso::{IdentityProvider, SignInAttempt, find_claim};
 
 const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
-/// How long a successful and a failed discovery are cached, so that unauthenticated clients cannot make Belfry flood
-/// the identity provider.
-const DISCOVERY_CACHE_TTL: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(1));
+/// How long a successful discovery is cached, so that unauthenticated clients cannot make Belfry flood the identity
+/// provider.
+const DISCOVERY_SUCCESS_TTL: Duration = Duration::from_secs(300);
+/// How long a failed discovery is cached, for the same reason.
+const DISCOVERY_FAILURE_TTL: Duration = Duration::from_secs(1);
 /// Maximum number of concurrent authorization code exchanges.
 const MAX_CONCURRENT_EXCHANGES: usize = 8;
 
@@ -151,7 +153,7 @@ impl OidcClient {
             let discovery_result = discovery_result.map_err(|error| format!("discovery: {}", error_chain(error)));
             *cache = (
                 self.clock.monotonic()
-                    + if discovery_result.is_ok() { DISCOVERY_CACHE_TTL.0 } else { DISCOVERY_CACHE_TTL.1 },
+                    + if discovery_result.is_ok() { DISCOVERY_SUCCESS_TTL } else { DISCOVERY_FAILURE_TTL },
                 discovery_result,
             );
         }
@@ -216,7 +218,7 @@ impl IdentityProvider for OidcClient {
         &self,
         attempt: &SignInAttempt,
         code: &str,
-        wanted_claims: [&str; 2],
+        needed_claims: [&str; 2],
     ) -> Result<Value, String> {
         let _permit = self.exchange_permits.acquire().await;
         let client = self.build_client(attempt).await?;
@@ -236,7 +238,7 @@ impl IdentityProvider for OidcClient {
             }
         };
         let claims = Value::Object(decode_all_claims(token).ok_or("the ID token cannot be parsed")?);
-        if wanted_claims.iter().all(|name| find_claim(&claims, name).is_some()) {
+        if needed_claims.iter().all(|name| find_claim(&claims, name).is_some()) {
             return Ok(claims);
         }
         match (self.fetch_user_info(&client, tokens.access_token().clone(), subject).await?, claims) {

@@ -97,7 +97,7 @@ struct Totals {
 }
 
 impl Series {
-    /// Sums the groups whose name `includes` accepts.
+    /// Sums the groups for whose name `includes` returns true.
     fn new(name: &str, buckets: &[&OutcomeGroups], includes: impl Fn(&str) -> bool) -> Self {
         let mut total = OutcomeCounts::default();
         let mut points = vec![OutcomeCounts::default(); buckets.len()];
@@ -129,9 +129,10 @@ impl Series {
         let has_others = totals.0.remove(OTHER_GROUPS).is_some();
         let mut names = Vec::from_iter(totals.0.keys());
         names.sort_by_key(|name| std::cmp::Reverse(totals.0[*name].volume()));
-        let named = names.into_iter().map(|name| Self::new(name, buckets, |group| group == name));
-        let others = has_others.then(|| Self::new(OTHER_GROUPS, buckets, |group| !totals.0.contains_key(group)));
-        named.chain(others).collect()
+        let named_series = names.into_iter().map(|name| Self::new(name, buckets, |group| group == name));
+        let remainder_series =
+            has_others.then(|| Self::new(OTHER_GROUPS, buckets, |group| !totals.0.contains_key(group)));
+        named_series.chain(remainder_series).collect()
     }
 }
 

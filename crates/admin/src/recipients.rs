@@ -35,7 +35,7 @@ pub struct FoundRecipients {
 }
 
 impl RecipientSearch {
-    /// `text` is the search text in lower case.
+    /// Whether a recipient matches the search. `text` is the search text in lower case.
     fn matches(&self, text: &str, id: &str, profile: &Profile) -> bool {
         let mailbox = profile.email.as_ref();
         let addresses =
@@ -59,29 +59,29 @@ impl Admin {
         search: Option<&RecipientSearch>,
         cursor: Option<String>,
     ) -> Result<FoundRecipients> {
-        let mut found = FoundRecipients { recipients: Vec::new(), next_cursor: cursor };
-        if let Some(search) = search.filter(|_| found.next_cursor.is_none()) {
-            found.recipients = self.find_exact_matches(owner, search).await?;
+        let mut results = FoundRecipients { recipients: Vec::new(), next_cursor: cursor };
+        if let Some(search) = search.filter(|_| results.next_cursor.is_none()) {
+            results.recipients = self.find_exact_matches(owner, search).await?;
         }
         let text = search.map(|search| search.recipient.name.to_lowercase()).unwrap_or_default();
         let limit = if search.is_some() { MAX_RECIPIENT_PAGE_SIZE } else { PAGE_SIZE };
         let deadline = self.deps.clock.monotonic() + SCAN_BUDGET;
         for _ in 0..MAX_SCANNED_PAGES {
-            let page = self.deps.recipients.list_recipients(owner, found.next_cursor.as_deref(), limit).await?;
+            let page = self.deps.recipients.list_recipients(owner, results.next_cursor.as_deref(), limit).await?;
             for (id, profile) in page.recipients {
                 if search.is_none_or(|search| search.matches(&text, &id, &profile))
-                    && found.recipients.iter().all(|(found_id, _)| *found_id != id)
+                    && results.recipients.iter().all(|(found_id, _)| *found_id != id)
                 {
-                    found.recipients.push((id, Some(profile)));
+                    results.recipients.push((id, Some(profile)));
                 }
             }
-            found.next_cursor = page.next_cursor;
-            let is_full = found.recipients.len() >= usize::from(PAGE_SIZE);
-            if found.next_cursor.is_none() || is_full || self.deps.clock.monotonic() >= deadline {
+            results.next_cursor = page.next_cursor;
+            let is_full = results.recipients.len() >= usize::from(PAGE_SIZE);
+            if results.next_cursor.is_none() || is_full || self.deps.clock.monotonic() >= deadline {
                 break;
             }
         }
-        Ok(found)
+        Ok(results)
     }
 
     /// Returns the recipient with exactly this id, and those whose notifications went to exactly this address.

@@ -36,7 +36,7 @@ const ROUTING_MEMBERS: [&str; 11] = [
 
 #[derive(Serialize)]
 pub struct SameContent {
-    /// Closest in time first.
+    /// The other requests, closest in time first.
     data: Vec<OtherRequest>,
     /// Whether every notification within the window was compared.
     is_complete: bool,
@@ -53,7 +53,7 @@ struct OtherRequest {
 impl Admin {
     /// Returns the other notifications that may have brought the same content to one of the record's addresses.
     pub async fn find_same_content(&self, record: &NotificationRecord) -> Result<SameContent> {
-        let (notification, mut found) = (&record.notification, Vec::<OtherRequest>::new());
+        let (notification, mut other_requests) = (&record.notification, Vec::<OtherRequest>::new());
         // Skip login codes: their stored content is identical although the codes differ, so they would look like
         // copies.
         let deliveries = Vec::from_iter(arrived_deliveries(record).filter(|_| !is_login_code(notification)));
@@ -69,7 +69,7 @@ impl Admin {
             for _ in 0..MAX_PAGES_PER_ADDRESS {
                 let page = self.deps.deliveries.search(query.clone()).await?;
                 let copies = page.records.iter().filter(|other| is_copy(notification, delivery, other));
-                found.extend(copies.map(|other| OtherRequest {
+                other_requests.extend(copies.map(|other| OtherRequest {
                     id: other.notification.id,
                     created_at: other.notification.created_at,
                     apart_ms: other.notification.created_at.0.abs_diff(notification.created_at.0),
@@ -82,10 +82,10 @@ impl Admin {
             }
             is_complete &= query.after.is_none();
         }
-        found.sort_by_key(|other| (other.apart_ms, other.id));
-        found.dedup_by_key(|other| other.id);
-        found.truncate(MAX_RESULTS);
-        Ok(SameContent { data: found, is_complete })
+        other_requests.sort_by_key(|other| (other.apart_ms, other.id));
+        other_requests.dedup_by_key(|other| other.id);
+        other_requests.truncate(MAX_RESULTS);
+        Ok(SameContent { data: other_requests, is_complete })
     }
 }
 
@@ -114,14 +114,14 @@ fn is_copy(notification: &Notification, delivery: &Delivery, other: &Notificatio
         })
 }
 
-/// Whether two requests had the same content, judged by their field hashes, which are still stored after the content is
-/// purged. Returns `false` if the hashes do not cover the content.
-fn requests_same_content(one: &Notification, other: &Notification) -> bool {
+/// Whether two requests had the same content, according to their field hashes, which are still stored after the content
+/// is purged. Returns `false` if the hashes do not cover the content.
+fn requests_same_content(notification: &Notification, other: &Notification) -> bool {
     let is_under =
         |pointer: &str, members: &[&str]| pointer.split('/').nth(1).is_some_and(|name| members.contains(&name));
-    one.digest_items.is_empty()
-        && one.fingerprint.field_hashes.keys().any(|pointer| is_under(pointer, &CONTENT_MEMBERS))
-        && one
+    notification.digest_items.is_empty()
+        && notification.fingerprint.field_hashes.keys().any(|pointer| is_under(pointer, &CONTENT_MEMBERS))
+        && notification
             .fingerprint
             .differing_fields(&other.fingerprint)
             .iter()

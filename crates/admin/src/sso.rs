@@ -35,12 +35,12 @@ pub trait IdentityProvider: Send + Sync + 'static {
     /// Returns the URL to redirect the browser to.
     async fn authorization_url(&self, attempt: &SignInAttempt) -> Result<String, String>;
     /// Exchanges an authorization code for verified claims. Also fetches the user info, unless the ID token already has
-    /// all the wanted claims.
+    /// all of `needed_claims`.
     async fn exchange_code(
         &self,
         attempt: &SignInAttempt,
         code: &str,
-        wanted_claims: [&str; 2],
+        needed_claims: [&str; 2],
     ) -> Result<Value, String>;
 }
 

@@ -150,7 +150,8 @@ impl Users {
         role: Role,
         now: UnixMs,
     ) -> std::result::Result<&mut User, &'static str> {
-        // Drop non-admin single sign-on users with no active session, and any other name of this subject.
+        // Drop non-admin single sign-on users with no active session, and this subject's entries under any other user
+        // name.
         self.0.retain(|name, user| match &user.subject {
             Some(subject) if *subject == identity.subject => *name == identity.name,
             Some(_) => user.role == Role::Admin || user.sessions.iter().any(|(_, expires_at)| now < *expires_at),

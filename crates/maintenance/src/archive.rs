@@ -147,7 +147,7 @@ impl Archiver {
                 "specversion": "1.0", "id": id, "type": ARCHIVED_EVENT_TYPE, "subject": subject, "datacontenttype": "application/json",
                 "source": format!("/belfry/{}/{}", notification.tenant, notification.environment), "time": rfc3339(notification.created_at),
             });
-            // Spliced as text, so that the caller's numbers keep every digit.
+            // Concatenate the JSON as text, because parsing it could round the caller's numbers.
             format!(r#"{{"data":{line},{}"#, &envelope.to_string()[1..])
         };
         let (body, body_without_metadata) = match self.format {

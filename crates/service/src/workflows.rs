@@ -45,7 +45,7 @@ pub struct DerivedTrigger<'a> {
     pub target: TriggerTarget<'a>,
     /// JSON text, or the reason why it could not be built. A duplicate is recognized in both cases.
     pub body: Result<&'a str, &'a FieldProblem>,
-    /// The JSON text that is equal in a duplicate.
+    /// The JSON text that is fingerprinted to recognise a duplicate.
     pub fingerprint_json: &'a str,
     /// When the event happened or the slot was due. A trigger older than its deduplication window is refused.
     pub intent_at: Option<UnixMs>,
@@ -86,7 +86,7 @@ pub trait Workflows: Send + Sync + 'static {
     /// Stops all of a trigger's runs, including those that do not exist yet.
     async fn cancel_trigger(&self, id: TriggerId) -> Result<(), StoreError>;
 
-    /// Returns no events while another node is publishing the sink's.
+    /// Returns the sink's oldest unpublished run events, or none while another node is publishing them.
     async fn fetch_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch, StoreError>;
 
     async fn remove_run_events(&self, keys: Vec<Key>) -> Result<(), StoreError>;

@@ -89,12 +89,13 @@ impl List {
     }
 }
 
-/// Returns the place in `list` of a record from time `at`. Lists are newest first, to the second.
+/// Returns the entry in `list` for a record with timestamp `at`. The entries sort newest first, with a resolution of
+/// one second.
 pub(crate) fn newest_first(list: Key, at: UnixMs) -> ListMembership {
     ListMembership { list, position: u32::MAX - u32::try_from(at.0 / 1000).unwrap_or(0) }
 }
 
-/// Returns the group of a workflow's counters per step, which all its versions share.
+/// Returns the key of the group that holds a workflow's per-step counters. All versions of the workflow share it.
 pub(crate) fn step_counter_group(owner: &Owner, workflow: &str) -> Key {
     owner.document_key("workflow steps", &[workflow])
 }

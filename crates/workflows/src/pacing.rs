@@ -1,5 +1,6 @@
-//! Paces the work of large triggers. It goes only as fast as its lanes send, and while the node also accepts urgent
-//! messages, such as login codes, it takes small steps and pauses between them.
+//! Paces the work of large triggers. This bulk work proceeds only as fast as its lanes send. While the node also
+//! accepts urgent messages, such as login codes, it is done in small steps with pauses between them. A step here is a
+//! unit of bulk work, not a step of a workflow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::records::Result;
 
 /// Number of runs in a large trigger's first step, which reveals the lanes that it uses.
 const FIRST_STEP_RUNS: u16 = 8;
-/// How long bulk work waits for a full lane before it is left until its lease expires.
+/// How long bulk work waits for capacity in a full lane. After that, the work is retried when its lease expires.
 const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
 /// Maximum number of triggers whose lanes are remembered.
 const MAX_PACED_TRIGGERS: usize = 1024;
@@ -27,7 +28,8 @@ const THROTTLED_STEP_SIZE: u16 = 8;
 const PAUSE_FACTOR: u32 = 4;
 /// Bounds the pause, which guarantees progress and keeps a poll within its lease.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
-/// About how long an urgent message takes from its accept to its provider. A step that is due meanwhile waits, once.
+/// Approximate time from accepting an urgent message to handing it to its provider. A step that is due during this time
+/// is delayed until it has passed, but only once.
 const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
 
 /// Throttles bulk work for `period` after each urgent message.
@@ -94,7 +96,8 @@ pub(crate) struct Pacer {
 
 impl Default for Pacer {
     fn default() -> Self {
-        // Throttling cannot take back what is already queued, so the first urgent messages compete with all of it.
+        // Keep the backlog short: throttling does not affect deliveries that are already queued, so the first urgent
+        // messages compete with all of those.
         let backpressure = Backpressure::new(BacklogGoal::Short);
         Self { backpressure, lanes: BTreeMap::new(), duty_cycle: DutyCycle::default() }
     }
@@ -163,7 +166,7 @@ mod tests {
     const MILLISECOND: Duration = Duration::from_millis(1);
     const PERIOD: Duration = Duration::from_secs(10);
 
-    /// Jumps to the end of every sleep. If it has `flood`, an urgent message arrives at that moment.
+    /// A clock that jumps to the end of every sleep. If `flood` is set, an urgent message arrives at that moment.
     struct JumpingClock {
         now: Mutex<MonotonicTime>,
         flood: Option<Arc<UrgentTraffic>>,

@@ -1,5 +1,6 @@
 //! Export and erasure of a recipient's runs. Batches hold only run ids, so erasing the runs empties them. The data of a
-//! trigger with several recipients is not one person's: it is exported with their run, and deleted when it expires.
+//! trigger with several recipients belongs to no single person: it is exported with each person's run, but deleted only
+//! when the trigger expires.
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
@@ -16,7 +17,7 @@ use crate::runs::RunView;
 use crate::triggers::MAX_CANCELLED_RECIPIENTS;
 use crate::triggers::record::{Phase, TriggerContent, TriggerState, content_key};
 
-/// Small, because each run comes with its trigger's data.
+/// Items per export page. The number is small because each run comes with its trigger's data.
 const EXPORT_PAGE_SIZE: u16 = 20;
 
 pub struct ExportedRun {
@@ -31,7 +32,7 @@ pub struct ExportedTrigger {
     pub workflow: String,
     pub created_at: UnixMs,
     pub is_actor: bool,
-    /// JSON text.
+    /// The trigger's data, as JSON text.
     pub data: String,
 }
 
@@ -81,7 +82,7 @@ impl WorkflowService {
         Ok(WorkflowExport { next: page.next_cursor.map(ExportPosition::Triggers), ..export })
     }
 
-    /// Takes a person out of the audiences that have yet to get their runs, and returns whether that is complete. Their
+    /// Removes a person from the audiences of unfinished fan-outs, and returns whether the removal is complete. Their
     /// run is also cancelled, in case a worker has already read the page that creates it.
     async fn erase_from_fan_outs(&self, owner: &Owner, person: &str) -> Result<bool> {
         let mut after = None;
@@ -132,7 +133,8 @@ impl WorkflowService {
         Ok(Page { items: items.collect(), next_cursor: page.next_cursor })
     }
 
-    /// Takes a person out of a trigger. One that was only for them is cancelled and loses its data.
+    /// Returns the change that removes a person from a trigger. If they were its only recipient, the trigger is
+    /// cancelled and its data is deleted.
     async fn plan_trigger_erasure(&self, key: Key, person: &str, list: List) -> Result<Option<Change>> {
         let state = self.records.get::<TriggerState>(key).await?;
         let content = self.records.get::<TriggerContent>(content_key(TriggerId(key))).await?;
@@ -144,7 +146,7 @@ impl WorkflowService {
         if content.value.actor.as_deref() == Some(person) {
             content.value.actor = Some(ERASED_ACTOR.to_owned());
         }
-        state.value.lists.retain(|member_of| *member_of != list.key);
+        state.value.lists.retain(|list_key| *list_key != list.key);
         let mut change = Change::default();
         self.put_trigger(&mut change, &mut state);
         self.records.put(&mut change, &mut content, None, |_| Index::default());

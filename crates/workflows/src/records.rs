@@ -48,12 +48,12 @@ pub(crate) struct Index {
     pub counters: Vec<(Key, String)>,
 }
 
-/// A value, and the stored version that a write of it must replace.
+/// A record's value, with the stored version that a compare-and-set write of it expects to replace.
 #[derive(Clone)]
 pub(crate) struct Tracked<T> {
     pub key: Key,
     pub value: T,
-    /// `None` for a record that has not been written.
+    /// The value as last read or written. `None` for a record that has never been written.
     pub saved: Option<T>,
     pub stamp: Vec<u8>,
 }
@@ -102,9 +102,9 @@ pub(crate) struct Records {
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub telemetry: Arc<dyn TelemetrySink>,
-    /// Signalled when this node has made work due in the queues for small audiences.
+    /// Notified when this node commits work that is due now to the queues for small audiences.
     pub urgent_work: Notify,
-    /// The same for the bulk queues.
+    /// Notified when this node commits work that is due now to the bulk queues.
     pub bulk_work: Notify,
 }
 
@@ -197,7 +197,8 @@ impl Records {
         Ok(self.get_all(vec![key]).await?.pop())
     }
 
-    /// Reports a failure that a worker does not return, because the work is repeated when its lease expires.
+    /// Records a store error in telemetry. Workers call this instead of returning the error, because the work is
+    /// repeated when its lease expires.
     pub fn report(&self, error: StoreError) {
         self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "workflows", error });
     }

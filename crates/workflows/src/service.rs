@@ -15,7 +15,8 @@ use tokio::sync::Notify;
 use crate::definitions::Definitions;
 use crate::records::Records;
 
-/// How long a worker has a trigger, run or batch to itself. After that another worker repeats the work, which is safe.
+/// How long a worker's lease on a trigger, run or batch lasts. After that another worker repeats the work, which is
+/// safe.
 pub const WORK_LEASE: Duration = Duration::from_secs(10);
 
 /// What the service needs besides the dependencies of the accept path.

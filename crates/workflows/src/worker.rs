@@ -34,25 +34,26 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_TRIGGERS_PER_POLL: u16 = 32;
 /// Maximum number of runs that are resumed together.
 const MAX_RUNS_PER_STEP: u16 = 128;
-/// Number of runs that the large fan-outs of one poll may create between them, before other bulk work has its turn.
+/// Number of runs that the large fan-outs of one poll may create in total, before the worker moves on to other bulk
+/// work.
 const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
 
-/// Runs both loops until `stopping` is true. They finish their current work first, which would otherwise wait for its
-/// lease to expire.
+/// Runs both loops until `stopping` is true. Each loop first finishes its current work, which no other node could take
+/// over until its lease expired.
 pub async fn run(service: Arc<WorkflowService>, stopping: watch::Receiver<bool>) {
     let is_stopping = || *stopping.borrow();
     let urgent = async {
         while !is_stopping() {
-            let delay = guarded(&service, poll_urgent(&service)).await;
+            let delay = run_guarded_poll(&service, poll_urgent(&service)).await;
             wait(&service, &service.records.urgent_work, stopping.clone(), delay).await;
         }
     };
     let bulk = async {
         let mut pacer = Pacer::default();
         while !is_stopping() {
-            let delay = guarded(&service, poll_bulk(&service, &mut pacer)).await;
+            let delay = run_guarded_poll(&service, poll_bulk(&service, &mut pacer)).await;
             wait(&service, &service.records.bulk_work, stopping.clone(), delay).await;
         }
     };
@@ -73,8 +74,9 @@ pub async fn run_until_idle(service: &WorkflowService) -> Result<()> {
     }
 }
 
-/// Runs one poll, which must neither hang nor end the loop. Returns the time until the next.
-async fn guarded(service: &WorkflowService, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
+/// Runs one poll with a timeout, and reports errors and panics so that they do not end the loop. Returns the time until
+/// the next poll.
+async fn run_guarded_poll(service: &WorkflowService, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
     let poll = with_store_timeout(&*service.records.clock, POLL_TIMEOUT, poll);
     match AssertUnwindSafe(poll).catch_unwind().await {
         Ok(Ok(delay)) => return delay,
@@ -127,11 +129,11 @@ async fn take_work(service: &WorkflowService, trigger_queue: WorkQueue, run_queu
     work.restored_at = service.deps.holds.active_hold().await?;
     let mut expired_events = Vec::new();
     for StoredRecord { key, body } in due.records {
-        let opened = (records.open::<Run>(key, &body).map(|run| work.runs.push(run)))
+        let decode_result = (records.open::<Run>(key, &body).map(|run| work.runs.push(run)))
             .or_else(|_| records.open::<TriggerState>(key, &body).map(|trigger| work.triggers.push(trigger)))
             .or_else(|_| records.open::<Batch>(key, &body).map(|batch| work.batches.push(batch)))
             .or_else(|_| records.open::<RunEvent>(key, &body).map(|event| expired_events.push(event)));
-        report_failure(service, opened);
+        report_failure(service, decode_result);
     }
     report_failure(service, service.expire_run_events(&expired_events).await);
     // Runs that join a batch together do so in the order in which they started.
@@ -176,20 +178,21 @@ async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
 async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Duration> {
     let Work { triggers, runs, mut batches, restored_at, delay } =
         take_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
-    let (fan_outs, others): (Vec<_>, Vec<_>) =
+    let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
-    maintain_triggers(service, pacer, others).await;
+    maintain_triggers(service, pacer, maintenance_triggers).await;
     while !batches.is_empty() {
         let limit = pacer.start_step(service).await;
         let step_batches: Vec<_> = batches.drain(..batches.len().min(limit.into())).collect();
         close_batches(service, step_batches, restored_at).await;
         pacer.end_step(service);
     }
-    let share = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
+    let runs_per_fan_out = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
         if let Some(limit) = pacer.start_runs(service, id).await? {
-            let lanes = service.fan_out(trigger, limit.min(share.max(MAX_SMALL_AUDIENCE)), restored_at).await;
+            let lanes =
+                service.fan_out(trigger, limit.min(runs_per_fan_out.max(MAX_SMALL_AUDIENCE)), restored_at).await;
             pacer.end_runs(service, id, lanes);
         }
     }

@@ -85,7 +85,7 @@ pub struct Observation<'a> {
     pub now: UnixMs,
     pub incidents: &'a [Incident],
     /// How long the node has had uninterrupted access to the ledger. An incident cannot be recorded while the ledger is
-    /// unreachable, so that time must not be taken as proof that it has ended.
+    /// unreachable, so time without access does not count as evidence that an incident has ended.
     pub observed_for: Duration,
 }
 
@@ -98,8 +98,8 @@ impl TrackedIncident {
         !self.is_resolved && self.kind == kind.name() && self.subject == subject
     }
 
-    /// Returns which notice the target has yet to be sent: `Some(true)` if the incident's end, `Some(false)` if its
-    /// start, or `None`.
+    /// Returns which notice the target has yet to be sent: `Some(false)` for the notice that the incident has started,
+    /// `Some(true)` for the notice that it has ended, or `None` if neither is pending.
     fn pending_notice(&self, target: &str, plan: &AlertPlan) -> Option<bool> {
         let kind = self.kind().filter(|kind| self.has_fired && plan.should_notify(target, *kind))?;
         match self.progress_by_target.get(target).filter(|progress| progress.firing_sent) {
@@ -133,7 +133,7 @@ impl AlertLedger {
         plan: &AlertPlan,
     ) {
         let unseen_for = |tracked: &TrackedIncident| now.since(tracked.last_seen_at).min(observed_for);
-        // Forget incidents that disappeared before firing: an intermittent problem has not lasted.
+        // Forget incidents that disappeared before firing: a problem must last without interruption to fire.
         self.incidents
             .retain(|tracked| tracked.has_fired || now.since(tracked.last_seen_at) <= plan.max_check_interval());
         for incident in observed_incidents.iter().filter(|candidate| !plan.muted_kinds.contains(&candidate.kind)) {

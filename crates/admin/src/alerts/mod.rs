@@ -158,7 +158,8 @@ impl Alerts {
             let queue_result = |notice, has_arrived| self.lock_unsaved_results().push((notice, has_arrived));
             let (any_arrived, _) =
                 tokio::join!(self.send(&plan, notices, queue_result), self.send(&plan, outage_notices, settle));
-            // After a send, check again at once to record it: if the node dies before that, the notice is sent again.
+            // After a send, skip the sleep so that the next check records the result at once: if the node dies before
+            // that, the notice is sent again.
             if !any_arrived {
                 self.clock.sleep_until(self.clock.monotonic() + plan.check_interval).await;
             }

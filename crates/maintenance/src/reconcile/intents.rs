@@ -51,7 +51,7 @@ pub struct SendSummary {
     /// All known provider ids.
     #[serde(rename = "ids")]
     pub provider_ids: BTreeSet<String>,
-    /// The times of events that bear on the send's effects.
+    /// The times of events that are relevant to the send's effects.
     #[serde(rename = "moments")]
     pub event_times: Vec<UnixMs>,
     /// Start time of the latest call that the provider accepted.

@@ -17,10 +17,10 @@ use super::{LogSummary, to_timestamp};
 
 pub use super::effects::EffectIndex;
 
-/// Large, because a page of 1,000 Twilio messages is a single line.
+/// Maximum length of a line. It is large because a page of 1,000 Twilio messages is a single line.
 const MAX_LINE_BYTES: u64 = 4 << 20;
 const MAX_FILES: usize = 256;
-/// Limited because all effects are held in memory.
+/// Maximum number of effects that are read, since all are held in memory.
 const MAX_EFFECTS: usize = 1_000_000;
 const LINES_PER_PROGRESS_REPORT: u64 = 4_096;
 

@@ -99,7 +99,7 @@ impl ReconcileStore {
 pub struct Reconciler {
     pub store: ReconcileStore,
     pub logs: ProviderLogs,
-    /// If absent, only requested runs are made.
+    /// Time between scheduled runs. If `None`, reconciliation runs only on request.
     pub interval: Option<Duration>,
     /// Delay between the end of a time range and its comparison, since logs and receipts arrive late.
     pub delay: Duration,

@@ -1,5 +1,6 @@
-//! Loads the brands that requests name, and chooses the one that a notification is frozen with. Loading happens before
-//! validation, which does no I/O. A duplicate request is recognised however the brand has changed since.
+//! Loads the brands that requests name, and chooses the brand whose values are stored (frozen) with a notification.
+//! Loading happens before validation, which does no I/O. A duplicate request is recognised however the brand has
+//! changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,8 +72,9 @@ impl Intake {
     }
 }
 
-/// Returns the brand to freeze with a notification to `slots`. Problems that depend on stored brands or on the
-/// configuration are transient, so that a retry of an accepted request stays a duplicate.
+/// Returns the brand to store with the notification, and checks its senders for the channels in `slots`. Problems that
+/// depend on stored brands or on the configuration are transient, so that a retry of an accepted request stays a
+/// duplicate.
 pub(super) fn read_brand(
     request: &ObjectReader<'_, '_>,
     context: ValidationContext<'_>,
@@ -91,10 +93,10 @@ pub(super) fn read_brand(
     };
     // Checked again here, because the operator may have withdrawn a sender since the brand was stored.
     let (senders, tenant) = (&context.policy.senders, &context.request_context.caller.tenant);
-    let uses = |channel: ChannelKind| slots.iter().any(|slot| slot.channel == channel);
+    let uses_channel = |channel: ChannelKind| slots.iter().any(|slot| slot.channel == channel);
     let sender_errors = [
-        ("from", uses(ChannelKind::Email).then(|| senders.email_error(tenant, brand)).flatten()),
-        ("sms_from", uses(ChannelKind::Sms).then(|| senders.sms_error(tenant, brand)).flatten()),
+        ("from", uses_channel(ChannelKind::Email).then(|| senders.email_error(tenant, brand)).flatten()),
+        ("sms_from", uses_channel(ChannelKind::Sms).then(|| senders.sms_error(tenant, brand)).flatten()),
     ];
     for (field, error) in sender_errors.into_iter().filter_map(|(field, error)| Some((field, error?))) {
         let detail = format!("cannot be used: the `{field}` of brand {} {error}", brand.id);

@@ -13,8 +13,8 @@ use crate::request::json::{JsonKind, Node, RawJson, child_pointer};
 
 /// Maximum number of separately hashed parts in a fingerprint.
 const MAX_PARTS: usize = 64;
-/// A member with a longer name is one part, since the pointer of each of its own members would repeat the name. No
-/// valid request has such a name.
+/// A member with a longer name is hashed as a single part, because the JSON pointer of each nested member would repeat
+/// that name. No valid request has such a name.
 const MAX_SPLIT_NAME_BYTES: usize = 64;
 
 /// The installation's secret, prepared as an HMAC key.
@@ -106,8 +106,8 @@ fn write_string(text: &str, out: &mut String) {
 }
 
 /// Computes the fingerprint of `node`, as a whole and per part. The parts are the request's members and their members,
-/// at most 64; deeper values count towards their parent. `excluded_member` names a member to omit (a batch item's own key,
-/// which is not part of the request's meaning).
+/// at most 64; deeper values count towards their parent. `excluded_member` names a member to omit (a batch item's own
+/// key, which is not part of the request's meaning).
 #[must_use]
 pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&str>) -> Fingerprint {
     if node.source().kind() != JsonKind::Object {
@@ -115,15 +115,15 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
         return Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: BTreeMap::new() };
     }
     let members: Vec<_> = node.source().members().filter(|(key, _)| Some(&**key) != excluded_member).collect();
-    // Holds one part after another, and finally the whole request.
+    // One buffer, reused for the text of each part and finally of the whole request.
     let mut text = String::with_capacity(node.raw.len());
     let mut parts = BTreeMap::new();
-    let mut spare_part_count = MAX_PARTS.saturating_sub(members.len());
+    let mut remaining_part_count = MAX_PARTS.saturating_sub(members.len());
     for (key, member) in members.iter().take(MAX_PARTS) {
         let pointer = child_pointer("", key);
-        let nested_members: Vec<_> = member.members().take(spare_part_count + 2).collect();
-        if (1..=spare_part_count + 1).contains(&nested_members.len()) && key.len() <= MAX_SPLIT_NAME_BYTES {
-            spare_part_count -= nested_members.len() - 1;
+        let nested_members: Vec<_> = member.members().take(remaining_part_count + 2).collect();
+        if (1..=remaining_part_count + 1).contains(&nested_members.len()) && key.len() <= MAX_SPLIT_NAME_BYTES {
+            remaining_part_count -= nested_members.len() - 1;
             parts.extend(
                 nested_members
                     .iter()

@@ -169,7 +169,8 @@ fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
         &group_name,
         &scheduled_for,
     ]);
-    // A digest has one sender and one look. Without a brand, the key is the one that open slots already have.
+    // A digest has one sender and one design, so the brand is part of the key. Without a brand the key is left
+    // unchanged, so that it still matches slots that are already open.
     notification.brand.as_deref().map_or(key, |brand| digest::digest_group_key([key.to_string().as_str(), brand]))
 }
 
@@ -218,14 +219,15 @@ impl Intake {
         Ok(())
     }
 
-    /// Returns whether each id has a tombstone, which is all that the live store has of a moved record.
+    /// Returns whether each id has a tombstone, which is all that remains in the live store of a record that has moved
+    /// to the history store.
     async fn have_tombstones(&self, ids: Vec<NotificationId>) -> Result<Vec<bool>, StoreError> {
         let reads: Vec<_> = ids.into_iter().map(|id| self.deps.deliveries.get_tombstone(id)).collect();
         Ok(futures::future::try_join_all(reads).await?.iter().map(Option::is_some).collect())
     }
 
-    /// Joins only deliveries that are not yet stored. A duplicate would take up another item's capacity in the
-    /// currently open slot.
+    /// Adds deliveries to their digest slots, skipping those that are already stored. A duplicate would take up another
+    /// item's capacity in the currently open slot.
     async fn join_new_digest_items(
         &self,
         join_requests: Vec<JoinSlotRequest>,

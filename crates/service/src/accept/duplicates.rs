@@ -136,7 +136,8 @@ impl Intake {
         // The class, and its window, may no longer exist; the longest configured window is the best estimate.
         let window = (self.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
         match (self.deps.deliveries.get_tombstone(id).await?, read_error) {
-            // While the history store is down, a moved record's tombstone still answers.
+            // While the history store is down, the tombstone of a record that has moved there is enough to detect a
+            // duplicate.
             (Some(tombstone), _) => Ok(Some(StoredIntent::Tombstone(tombstone, window))),
             (None, Some(error)) => Err(error),
             (None, None) => Ok(None),

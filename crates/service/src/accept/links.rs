@@ -16,8 +16,8 @@ use super::submission::AddressSlot;
 use crate::request::address;
 use crate::request::caller::Caller;
 
-/// How long the link in an email can change preferences. Unsubscribing never expires: someone who finds the email years
-/// later still means it.
+/// How long the link in an email can change preferences. Unsubscribing never expires, because it must still work for
+/// someone who finds the email years later.
 const PREFERENCES_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// Encrypts and decrypts link tokens.

@@ -15,7 +15,7 @@ use crate::request::fields::FieldProblem;
 const MAX_ENTRIES: usize = 32;
 
 struct CachedRender {
-    /// Each with the index of its slot.
+    /// The rendered messages, each with the index of its slot.
     messages: Vec<(usize, RenderedContent)>,
     hashes: Vec<String>,
 }
@@ -53,9 +53,10 @@ impl RenderCache {
     }
 }
 
-/// Returns everything that the messages depend on. Returns `None` if they are personal, or need no template.
+/// Builds the cache key from everything that the messages depend on. Returns `None` if they differ per recipient or use
+/// no template.
 fn cache_key(inputs: &RenderInputs, slots: &[ChannelSlot]) -> Option<String> {
-    // Names every field, so that a new one cannot be left out of the key.
+    // Destructure every field, so that the compiler flags a new one that is missing from the key.
     let RenderInputs { to: _, source, locale, time_zone, links, code, push_format, brand } = inputs;
     let channels: Vec<&str> = slots.iter().map(|(channel, _)| channel.name()).collect();
     let is_personal = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());

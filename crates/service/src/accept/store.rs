@@ -31,7 +31,7 @@ impl Intake {
         mut candidates: Vec<Candidate>,
     ) -> Result<Vec<AcceptOutcome>, StoreError> {
         self.bind_endpoints(caller, &mut candidates).await?;
-        // A batch is small enough to be searched linearly. The first entry for an id counts.
+        // A batch is small enough to be searched linearly. If an id occurs more than once, its first entry is used.
         let mut stored_intents = self.store_planned(&mut candidates).await?;
         let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
         let mut outcomes = Vec::with_capacity(candidates.len());
@@ -112,15 +112,16 @@ impl Intake {
         Ok(entries.collect())
     }
 
-    /// Stores the batch through this node's worker if that can send any of it now, and otherwise directly.
+    /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately, and
+    /// otherwise directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
         self.urgent_traffic.observe(&*self.deps.clock, &batch);
         let store = &self.deps.deliveries;
-        let offered = match self.worker.get().and_then(Weak::upgrade) {
+        let worker_result = match self.worker.get().and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),
             None => Err(batch),
         };
-        match offered {
+        match worker_result {
             Ok(pending_accept) => pending_accept.await,
             Err(batch) => store.accept(batch).await,
         }

@@ -64,8 +64,10 @@ impl Intake {
         let (owner, ids) = (caller.owner(), Vec::from_iter(ids));
         let mut recipients = BTreeMap::new();
         for chunk in ids.chunks(MAX_BATCH_ITEMS) {
-            let found = self.deps.recipients.get_recipients(&owner, chunk).await?;
-            recipients.extend(chunk.iter().zip(found).filter_map(|(id, recipient)| Some((id.clone(), recipient?))));
+            let chunk_recipients = self.deps.recipients.get_recipients(&owner, chunk).await?;
+            recipients.extend(
+                chunk.iter().zip(chunk_recipients).filter_map(|(id, recipient)| Some((id.clone(), recipient?))),
+            );
         }
         Ok(StoredRecipients(recipients))
     }

@@ -223,7 +223,7 @@ pub(super) fn validate_in_any_region(
     Err(to_refusal(validator.problems, is_too_old, names_recipient))
 }
 
-/// Returns the push format to store. The default takes no space in the records of other channels.
+/// Returns the push format to store. A notification without push gets the default, which takes no space in a store.
 fn push_format(slots: &[AddressSlot]) -> PushFormat {
     let has_push = slots.iter().any(|slot| ChannelKind::PUSH.contains(&slot.channel));
     if has_push { PushFormat::CURRENT } else { PushFormat::default() }

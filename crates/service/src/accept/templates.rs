@@ -1,5 +1,5 @@
 //! Loads the stored templates that requests name. Loading happens before validation, which does no I/O. A name without
-//! a published version is left to the templates folder and the built-in templates.
+//! a published version is looked up in the templates folder and the built-in templates instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl LoadedTemplates {
         Self { render_cache: Some(RenderCache::default()), ..self }
     }
 
-    /// Returns what pins and renders a template: its stored version, or else `folder`.
+    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `folder`.
     #[must_use]
     pub fn content_check<'a>(&'a self, name: Option<&str>, folder: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
         match name.and_then(|name| self.by_name.get(name)) {
@@ -83,7 +83,8 @@ impl Intake {
         Ok(templates)
     }
 
-    /// Returns what renders the version that a notification was accepted with, which may no longer be current.
+    /// Returns the [`ContentCheck`] for the template version that a notification was accepted with, which may no longer
+    /// be current.
     pub(crate) async fn frozen_content_check(
         &self,
         template: Option<&TemplateRef>,

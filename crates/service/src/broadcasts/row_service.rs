@@ -135,8 +135,8 @@ impl RowService {
             if index > 0 && deadline.is_some_and(is_past) {
                 break;
             }
-            // Planning a row takes as long as many whole requests do, and sockets may not be polled until this task
-            // yields.
+            // Yield before each row: planning one takes as long as serving many whole requests, and sockets may not be
+            // polled until this task yields.
             tokio::task::yield_now().await;
             prepared_rows.push(self.prepare_row(
                 broadcast,

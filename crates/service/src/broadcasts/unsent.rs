@@ -16,12 +16,12 @@ use crate::request::json::{Node, Value, parse};
 /// Maximum number of pages of active broadcasts that are read.
 const MAX_PAGES: usize = 4;
 
-/// A running or paused broadcast, with what a pause can match in its notifications.
+/// A running or paused broadcast, with the notification fields that a pause can match.
 pub struct UnfinishedBroadcast {
     pub broadcast: Broadcast,
     template: Option<String>,
     group: String,
-    /// Empty if the notification names none.
+    /// Empty if the notification names no channels.
     channels: Vec<ChannelKind>,
 }
 

@@ -212,7 +212,8 @@ impl AudienceUpload<'_> {
             .map(drop)
     }
 
-    /// Summarises the file. An opt-out column that the template reads is known to the sender and gets no warning.
+    /// Summarises the file. An opt-out column gets no warning if the template reads it, since the sender then knows
+    /// about it.
     fn build_report(&self, templates: &LoadedTemplates) -> AudienceReport {
         let content_check =
             templates.content_check(self.content.template.as_deref(), &*self.service.intake.deps.content_check);

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{DeadLetterService, Result};
 
-/// Shorter than the default deduplication window, so that a redrive still recognises what the event's other routes have
-/// sent.
+/// How long a dead event is stored. It is shorter than the default deduplication window, so that a redrive still
+/// recognises what the event's other routes have sent.
 const DEAD_EVENT_RETENTION: Duration = Duration::from_secs(14 * 24 * 3_600);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 const PAGE_SIZE: u16 = 100;

@@ -58,7 +58,7 @@ pub enum CreateRedriveResult {
     Done(Box<Redrive>),
     /// The idempotency key was already used for a different redrive.
     KeyReused,
-    /// The limit, given here, of redrives in progress is reached.
+    /// Too many redrives are in progress. The value is the limit.
     TooMany(usize),
 }
 

@@ -142,7 +142,7 @@ impl DeliveryService {
                 ActionOutcome::StaleSend { current_send }
             }
             TransitionOutcome::Rejected(StepError::InvalidState(state), _) => ActionOutcome::InvalidState(state),
-            // Only returned for receipts.
+            // Cannot happen for a manual action: only a receipt causes `EarlyReceipt`.
             TransitionOutcome::Rejected(StepError::EarlyReceipt, delivery) => {
                 ActionOutcome::InvalidState(delivery.state.name())
             }

@@ -25,8 +25,8 @@ use crate::dead_letters::DeadLetterService;
 
 /// How often a batch's acknowledgement deadline is extended. Well within the shortest `ack_wait`.
 const EXTEND_INTERVAL: Duration = Duration::from_millis(300);
-/// A batch that the store has not accepted by then is returned to the broker: another node may reach the store, and no
-/// broker waits forever.
+/// A batch that the store has not accepted within this time is returned to the broker: another node may be able to
+/// reach the store, and brokers limit how long they wait for an acknowledgement.
 const MAX_BATCH_HOLD: Duration = Duration::from_secs(30);
 
 /// Consumes one event source.

@@ -234,7 +234,7 @@ impl EventService {
                     routed_event,
                 )?);
             }
-            // Each candidate renders its template; a login code must not wait for a hundred of them.
+            // Yield, because each candidate renders its template, and a login code must not wait for a hundred of them.
             tokio::task::yield_now().await;
         }
         Ok(candidates)

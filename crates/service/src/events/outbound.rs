@@ -56,7 +56,7 @@ fn build_event(
     if let Some(origin) = &notification.workflow {
         data["workflow"] = json!({"name": origin.name, "run": origin.run, "step": origin.step});
     }
-    // Spliced as text, so that the caller's numbers keep every digit.
+    // Concatenate the JSON as text, because parsing it could round the caller's numbers.
     let (data, event) = (data.to_string(), event.to_string());
     let body_with_metadata = |metadata| format!(r#"{{"data":{{"metadata":{metadata},{},{}"#, &data[1..], &event[1..]);
     OutboundEvent {

@@ -128,12 +128,12 @@ impl Publisher {
         }
         let is_seen = kind == SinkEventKind::Seen;
         for (change, record) in changes.into_iter().take(MAX_PUBLISH_BATCH) {
-            let is_wanted = is_seen || self.states.is_empty() || self.states.contains(&change.state);
-            let found = record.as_ref().and_then(|stored| {
+            let matches_filter = is_seen || self.states.is_empty() || self.states.contains(&change.state);
+            let delivery_and_record = record.as_ref().and_then(|stored| {
                 Some((stored.deliveries.iter().find(|candidate| candidate.id == change.delivery)?, stored))
             });
-            batch.lost_count += u64::from(is_wanted && found.is_none());
-            let event = match found.filter(|(_, stored)| is_wanted && self.owner.owns(stored)) {
+            batch.lost_count += u64::from(matches_filter && delivery_and_record.is_none());
+            let event = match delivery_and_record.filter(|(_, stored)| matches_filter && self.owner.owns(stored)) {
                 Some((delivery, stored)) if is_seen => outbound::to_seen_event(&change, delivery, &stored.notification),
                 Some((delivery, stored)) => Some(outbound::to_cloud_event(&change, delivery, &stored.notification)),
                 None => None,
@@ -149,9 +149,9 @@ impl Publisher {
         if !self.kinds.contains(&SinkEventKind::Run) {
             return Ok(());
         }
-        let fetched = self.workflows.fetch_run_events(&self.sink_name, &self.node).await?;
-        batch.lag += fetched.lag;
-        for (key, event) in fetched.events {
+        let run_events = self.workflows.fetch_run_events(&self.sink_name, &self.node).await?;
+        batch.lag += run_events.lag;
+        for (key, event) in run_events.events {
             batch.pending.push(StoredEvent::Run(key));
             batch.events.push(event);
         }

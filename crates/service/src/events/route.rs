@@ -217,7 +217,7 @@ impl StructuredEvent<'_> {
         for (name, expression) in &route.to {
             match self.evaluate_field("to", expression)? {
                 Some(value) => drop(to.insert(name.clone(), value.into())),
-                // Without the recipient, messages that they have opted out of would be sent.
+                // The recipient id is required: without it, their preferences would be bypassed.
                 None if name == "recipient" || route.to.len() == 1 => {
                     return Err(missing_field_problem(&format!("to/{name}"), expression));
                 }

@@ -28,11 +28,13 @@ use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::{address, json};
 
-/// Maximum length of an SMS, in characters: two segments. `MAX_CHAT_CHARS` follows Discord's limit, `MAX_PUSH_CHARS` is
-/// what fits in a push in any writing system, and `MAX_TITLE_CHARS` is the length of a subject line.
+/// Maximum length of an SMS, in characters: two segments.
 const MAX_SMS_CHARS: usize = 300;
+/// Maximum length of a chat message, in characters, based on Discord's limit.
 const MAX_CHAT_CHARS: usize = 1_900;
+/// Number of characters that fit in a push notification in any writing system.
 const MAX_PUSH_CHARS: usize = 600;
+/// Maximum length of a title, in characters: that of a subject line.
 const MAX_TITLE_CHARS: usize = 200;
 const EMAIL_CONTENT_FIELDS: [&str; 9] =
     ["from", "reply_to", "subject", "text", "html", "headers", "raw_headers", "attachments", "alternatives"];

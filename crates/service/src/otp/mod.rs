@@ -108,8 +108,8 @@ impl OtpService {
         let templates = &self.intake.load_templates(&caller.owner(), [template_name].into()).await?;
         let (policy, now) = ((self.intake.deps.policy)(), self.intake.deps.clock.now());
         let fallback = request.fallback_escalation(&policy);
-        let loaded = RequestContext { caller, recipients: &recipients, brands, templates };
-        let context = self.intake.validation_context(&policy, loaded, now);
+        let request_context = RequestContext { caller, recipients: &recipients, brands, templates };
+        let context = self.intake.validation_context(&policy, request_context, now);
         let context = ValidationContext { escalation: fallback.as_ref(), ..context };
         // Validate before anything is counted, so that a rejected request uses up no limit.
         let trial_submission = parse_notification(
@@ -171,11 +171,11 @@ impl OtpService {
         Key::from_bytes(std::array::from_fn(|index| hash[index]))
     }
 
-    /// Checks a code that a user typed. The try, and the use of a correct code, are stored before the result is
+    /// Checks a code that a user typed. The attempt, and the use of a correct code, are stored before the result is
     /// returned.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying with the same `key` does not use up another try.
+    /// [`StoreError`]: retrying with the same `key` does not count as another attempt.
     pub async fn check(
         &self,
         caller: &Caller,
@@ -270,7 +270,7 @@ impl OtpService {
         Ok(())
     }
 
-    /// Allows one more code request. The count of tries and any lock are unchanged.
+    /// Allows one more code request. The count of verification attempts and any lockout are unchanged.
     ///
     /// # Errors
     /// [`StoreError`]: safe to retry.

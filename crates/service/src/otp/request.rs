@@ -50,7 +50,7 @@ impl CodeRequest {
         let data = request.get("data").and_then(|node| ObjectReader::open_any(node, "/data", problems));
         // In template data, `null` is a value like any other.
         let data_members = || data.iter().flat_map(ObjectReader::members_with_nulls);
-        let data_has = |wanted_name: &str| data_members().any(|(name, _)| name == wanted_name);
+        let data_has = |member_name: &str| data_members().any(|(name, _)| name == member_name);
         for name in RESERVED_VARIABLES.iter().filter(|name| data_has(name)) {
             problems.add(format!("/data/{name}"), "must be omitted: Belfry generates this value");
         }
@@ -61,7 +61,8 @@ impl CodeRequest {
         let has_own_purpose = data_has("purpose");
         let to = serialize_members(to.iter().flat_map(ObjectReader::members));
         let mut data = serialize_members(data_members());
-        // The purpose goes into the metadata because support staff need it to look up the tries and the lock.
+        // The purpose goes into the metadata because support staff need it to look up the verification attempts and any
+        // lockout.
         let [recipient, purpose] = [&scope.recipient, &scope.purpose].map(|text| Json::from(text.as_str()));
         // Unlike the code, `purpose` is not a reserved variable: callers may already pass their own to their templates.
         if !has_own_purpose {

@@ -180,7 +180,8 @@ impl PrivacyService {
         Ok(report)
     }
 
-    /// Identifies an erasure. Uses only the spellings in the request, so that it can be resumed across releases.
+    /// Identifies an erasure. The hash covers only the request's own addresses, not their other spellings, so that the
+    /// erasure can be resumed across releases.
     fn subject_hash(&self, subject: &DataSubject) -> String {
         let address_hashes: BTreeSet<String> =
             subject.addresses.iter().map(|address| self.hash_address(address)).collect();
@@ -223,8 +224,8 @@ impl ErasureStep<'_> {
             if !record.deliveries.iter().any(is_pending) {
                 ended_records.push(record);
             } else if in_flight_count == 0 {
-                // The person is copied on someone else's email, which has yet to be sent and is built with their
-                // address.
+                // The person is in Cc or Bcc of someone else's unsent email. The record is retained, because building
+                // that email needs the person's address.
                 self.report.note_retained(record.notification.id.to_string());
             }
         }

@@ -82,20 +82,20 @@ impl ErasureStep<'_> {
         Ok(if page.next_cursor.is_some() { ErasureStage::Schedules(page.next_cursor) } else { FIRST_RECORDS_STAGE })
     }
 
-    /// Takes the person out of a schedule's trigger, and deletes a schedule that was only for them. Returns whether the
+    /// Removes the person from a schedule's trigger, and deletes a schedule that was only for them. Returns whether the
     /// schedule named them.
-    async fn erase_from_scheduled_trigger(&self, listed: &Schedule) -> Result<bool> {
+    async fn erase_from_scheduled_trigger(&self, listed_schedule: &Schedule) -> Result<bool> {
         let Some(person) = &self.subject.recipient else { return Ok(false) };
-        let Some(trigger) = ScheduledTrigger::from_stored(&listed.notification) else { return Ok(false) };
+        let Some(trigger) = ScheduledTrigger::from_stored(&listed_schedule.notification) else { return Ok(false) };
         let remainder = trigger.without_person(person);
         if remainder.as_ref() == Some(&trigger) {
             return Ok(false);
         }
         let store = &self.privacy.schedules;
-        let Some(stored) = store.get_schedule(&self.owner, &listed.name).await? else { return Ok(false) };
+        let Some(stored) = store.get_schedule(&self.owner, &listed_schedule.name).await? else { return Ok(false) };
         let next = remainder.map(|trigger| Schedule { notification: trigger.to_stored(), ..stored.schedule.clone() });
-        if stored.schedule.notification != listed.notification
-            || store.write_schedule(&self.owner, &listed.name, Some(&stored.raw), next.as_ref()).await?
+        if stored.schedule.notification != listed_schedule.notification
+            || store.write_schedule(&self.owner, &listed_schedule.name, Some(&stored.raw), next.as_ref()).await?
                 != WriteScheduleResult::Done
         {
             return Err(StoreError::Unavailable("a schedule was modified concurrently".into()));

@@ -15,7 +15,7 @@ use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 
 use super::{DataSubject, PrivacyService, Result};
 
-/// Small, because each record may have a mebibyte of content.
+/// Records per page. The number is small because each record may have a mebibyte of content.
 const PAGE_SIZE: u16 = 20;
 
 /// The index of a query, and the cursor within its results.

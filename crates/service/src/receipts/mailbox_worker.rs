@@ -20,7 +20,8 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub async fn run(receipts: ReceiptService, policy: PolicySource, clock: Arc<dyn Clock>) {
     let mut polls = FuturesUnordered::new();
-    // Per provider: whether a poll or the pause after it is in progress, and the result of the last poll.
+    // Per provider: whether a poll or the pause after it is in progress, and the result of the last poll (`None` before
+    // the first, `Some(None)` after a success).
     let mut states: BTreeMap<String, (bool, Option<Option<MailboxError>>)> = BTreeMap::new();
     loop {
         for (name, provider) in

@@ -31,7 +31,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 
 /// How long a callback waits for its reply to be applied. Twilio waits 15 seconds for the response.
 const CALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the worker spends on one number, or on the index of numbers, before it turns to the others.
+/// How long the worker spends on one number, or on the index of numbers, before it moves on to the next.
 const WORKER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How much longer than the timeout a lease lasts, so that the writes in flight have ended.
 const LEASE_MARGIN: Duration = Duration::from_secs(3);
@@ -62,7 +62,7 @@ impl Document for PendingReplies {
 }
 
 impl PendingReplies {
-    /// Takes the lease if it is free, and returns what to apply.
+    /// Takes the lease if it is free, and returns the replies to apply.
     fn try_lease(&mut self, now: UnixMs, timeout: Duration) -> Option<Self> {
         // A lease that ends far in the future was taken with a wrong clock.
         if self.leased_until.is_some_and(|until| now < until && until.since(now) <= 2 * WORKER_TIMEOUT) {
@@ -176,8 +176,8 @@ impl OptOutService {
         }
     }
 
-    /// Adds the records that an earlier release stored to the phone number index in advance, so that a STOP need not
-    /// wait for that.
+    /// Backfills the phone number index with records that an earlier release stored, so that a STOP need not wait for
+    /// the backfill.
     async fn update_phone_index(&self) -> Result<()> {
         let policy = (self.receipts.policy)();
         if policy.channel_providers(ChannelKind::Sms).all(|route| route.provider == OUTBOX_PROVIDER) {
@@ -247,7 +247,8 @@ impl OptOutService {
         result
     }
 
-    /// Looks at every owner, because a suppression outlives the records that led to it.
+    /// Lifts the number's STOP suppressions for `senders`. Checks every owner, because a suppression outlives the
+    /// records that led to it.
     async fn apply_start(&self, address_hash: &str, senders: &[String]) -> Result<()> {
         if senders.is_empty() {
             return Ok(());

@@ -61,8 +61,8 @@ pub struct Problems {
     pub transient: Vec<FieldProblem>,
 }
 
-/// Arrays and objects with more children than this are rejected without being looked into, because that takes memory.
-/// Template data and webhook bodies have no such limit.
+/// Arrays and objects with more children than this are rejected without being examined, to limit memory use. Template
+/// data and webhook bodies have no such limit.
 const MAX_EXAMINED_CHILDREN: usize = 10_000;
 
 /// Maximum number of problems reported in one response.

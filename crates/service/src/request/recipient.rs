@@ -20,8 +20,10 @@ pub const TO_MEMBERS: &[&str] = &["recipient", "email", "phone", "devices", "web
 pub const DEVICE_MEMBERS: &[&str] = &["kind", "token", "subscription", "app", "environment"];
 /// Members of a stored recipient's profile, which excludes devices.
 pub const PROFILE_MEMBERS: &[&str] = &["email", "phone", "locale", "time_zone", "attributes"];
-/// Maximum length of an attribute's name and of its value, in characters.
-pub const MAX_ATTRIBUTE_CHARS: (usize, usize) = (64, 255);
+/// Maximum length of an attribute's name, in characters.
+pub const MAX_ATTRIBUTE_NAME_CHARS: usize = 64;
+/// Maximum length of an attribute's value, in characters.
+pub const MAX_ATTRIBUTE_VALUE_CHARS: usize = 255;
 /// Maximum number of devices per recipient.
 pub const MAX_DEVICES: usize = 50;
 /// Maximum length of a device token or Web Push subscription, in characters.
@@ -79,9 +81,10 @@ pub fn read_attributes(object: &ObjectReader<'_, '_>, problems: &mut Problems) -
     for (name, value) in attribute_object.members() {
         let member_pointer = attribute_object.pointer_to(name);
         let length = name.chars().count();
-        if length == 0 || length > MAX_ATTRIBUTE_CHARS.0 || name.chars().any(char::is_control) {
-            problems.add(&member_pointer, format!("must have a name of 1 to {} characters", MAX_ATTRIBUTE_CHARS.0));
-        } else if let Some(value) = read_text(value, &member_pointer, single_line(MAX_ATTRIBUTE_CHARS.1), problems) {
+        if length == 0 || length > MAX_ATTRIBUTE_NAME_CHARS || name.chars().any(char::is_control) {
+            problems.add(&member_pointer, format!("must have a name of 1 to {MAX_ATTRIBUTE_NAME_CHARS} characters"));
+        } else if let Some(value) = read_text(value, &member_pointer, single_line(MAX_ATTRIBUTE_VALUE_CHARS), problems)
+        {
             attributes.insert(name.to_owned(), value);
         }
     }

@@ -330,7 +330,8 @@ impl ScheduleService {
         Err(contention_error())
     }
 
-    /// Writes even if nothing changes, so that the response waits until what was read is durable.
+    /// Stores or deletes a schedule by compare-and-set. Writes even if nothing changes, so that the response waits
+    /// until what was read is durable.
     async fn write(
         &self,
         owner: &Owner,

@@ -116,15 +116,16 @@ impl ScheduledTrigger {
         let Ok(body) = parse(self.request.as_bytes()) else { return Some(self.clone()) };
         let is_person = |node: &Node<'_>| node.text() == Some(person);
         let audience = || items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));
-        let named = || items_of(body.member("to"), "recipients");
-        let is_mentioned = named().chain(items_of(Some(&body), "exclude")).chain(body.member("actor")).any(is_person);
+        let recipient_nodes = || items_of(body.member("to"), "recipients");
+        let is_mentioned =
+            recipient_nodes().chain(items_of(Some(&body), "exclude")).chain(body.member("actor")).any(is_person);
         if !is_mentioned {
             return Some(self.clone());
         }
-        if !self.is_topic && audience().count() == named().filter(|node| is_person(node)).count() {
+        if !self.is_topic && audience().count() == recipient_nodes().filter(|node| is_person(node)).count() {
             return None;
         }
-        let others = |parent: Option<&Node<'_>>, name: &str| {
+        let other_ids = |parent: Option<&Node<'_>>, name: &str| {
             json!(items_of(parent, name).filter_map(Node::text).filter(|id| *id != person).collect::<Vec<_>>())
         };
         let topics: Vec<&str> = items_of(body.member("to"), "topics").filter_map(Node::text).collect();
@@ -132,8 +133,8 @@ impl ScheduledTrigger {
         let rewritten = members.iter().map(|(name, node)| {
             let name: &str = name.as_ref();
             let text = match name {
-                "to" => json!({"topics": topics, "recipients": others(Some(node), "recipients")}).to_string(),
-                "exclude" => others(Some(&body), "exclude").to_string(),
+                "to" => json!({"topics": topics, "recipients": other_ids(Some(node), "recipients")}).to_string(),
+                "exclude" => other_ids(Some(&body), "exclude").to_string(),
                 "actor" if is_person(node) => json!(crate::workflows::ERASED_ACTOR).to_string(),
                 _ => node.raw.to_owned(),
             };

@@ -22,7 +22,8 @@ use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::accept::templates::LoadedTemplates;
 use crate::request::caller::Caller;
 
-/// Same as the default content retention, because a response may quote the content.
+/// How long the last failure is stored. It equals the default content retention, because a response may quote the
+/// content.
 const LAST_FAILURE_RETENTION: Duration = Duration::from_secs(3 * 24 * 3_600);
 
 /// An endpoint's most recent failure. Stored separately from the endpoint, which is read for every call.
@@ -135,7 +136,7 @@ impl WebhookEndpointService {
             via: EntryPoint::Http,
             traceparent: None,
         };
-        // Sent without a brand, so that the warning still goes out if the brand's sender is no longer allowed.
+        // Sent without a brand, so that the warning is still sent if the brand's sender is no longer allowed.
         let candidate = self.intake.prepare(
             RequestContext {
                 caller: &caller,

@@ -30,7 +30,7 @@ impl WorkflowService {
 
     fn plan_close(&self, record: &Tracked<Batch>, items: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Change {
         let (batch, now) = (&record.value, self.now());
-        let (mut change, mut kept) = (Change::default(), Vec::new());
+        let (mut change, mut included_items) = (Change::default(), Vec::new());
         change.delete(record, |_| Index::default());
         for mut item in items {
             let decision = if item.is_cancelled() {
@@ -43,21 +43,22 @@ impl WorkflowService {
             item.record.value.state.leave_batch(decision, now);
             self.put_run(&mut change, &mut item, now);
             if decision == ItemDecision::Keep {
-                kept.push(item);
+                included_items.push(item);
             }
         }
-        let Some(last) = kept.last() else { return change };
+        let Some(last_item) = included_items.last() else { return change };
         let mut run = Run {
-            items: kept.iter().map(|item| item.trigger.id).collect(),
+            items: included_items.iter().map(|item| item.trigger.id).collect(),
             state: RunState::after_batch(batch.step, now),
             is_bulk: batch.is_bulk,
-            ..last.record.value.clone()
+            ..last_item.record.value.clone()
         };
         if restored_at.is_some_and(|at| batch.closes_at <= at) {
-            // The batch may have been sent between the backup and the restore.
+            // Fail the run instead of sending: the batch may already have been sent between the backup and the restore.
             run.state.fail(RunError::Restored, now);
         }
-        let mut continuation = ActiveRun::new(Tracked::new(RunId::from_batch(batch.id).0, run), last.trigger.clone());
+        let mut continuation =
+            ActiveRun::new(Tracked::new(RunId::from_batch(batch.id).0, run), last_item.trigger.clone());
         self.put_run(&mut change, &mut continuation, now);
         change
     }

@@ -77,7 +77,8 @@ impl WorkflowService {
             Some(open_batch) => open_batch,
             None => Tracked::new(group_key, new_batch),
         };
-        // The id may still be listed for a cancelled or erased run of an expired trigger that had the same key.
+        // Remove any stale entry with this run's id. One can be left by a cancelled or erased run of an expired trigger
+        // that had the same idempotency key.
         record.value.items.retain(|(item, _)| *item != run.id());
         record.value.items.push((run.id(), run.trigger.content.data.len()));
         if record.value.is_full(join.max_items) {

@@ -25,7 +25,8 @@ pub(crate) struct Batch {
     step: u8,
     closes_at: UnixMs,
     is_bulk: bool,
-    /// In the order of joining, each with the size of its data. Some may have been cancelled or erased since.
+    /// The runs in the order in which they joined, each with the size of its data. Some may have been cancelled or
+    /// erased since.
     items: Vec<(RunId, usize)>,
 }
 

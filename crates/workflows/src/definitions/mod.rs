@@ -2,7 +2,8 @@
 //! the folder's workflow of the same name, for its tenant and environment.
 //!
 //! Every version is also stored under its content hash before a trigger can use it. Versions are never changed or
-//! deleted, so a run can read its own on any node, whatever has been saved, deleted or reloaded since.
+//! deleted, so any node can read the version that a run started with, whatever has been saved, deleted or reloaded
+//! since.
 
 mod folder;
 mod parse;
@@ -57,7 +58,7 @@ pub enum SaveResult {
     Replaced(CurrentWorkflow),
     /// The same version was already stored.
     Unchanged(CurrentWorkflow),
-    /// The owner has [`MAX_WORKFLOWS`] others.
+    /// The owner already has [`MAX_WORKFLOWS`] other workflows.
     TooMany,
 }
 
@@ -105,12 +106,12 @@ pub struct Definitions {
     folder: Mutex<Arc<WorkflowFolder>>,
     /// Versions that are known to be stored, by their document key.
     versions: Mutex<HashMap<Key, Arc<Workflow>>>,
-    /// Each owner's channels, and when to read them again.
+    /// A cache of the channels that each owner's workflows use, with each entry's expiry time.
     channels: Mutex<HashMap<Owner, (Arc<ChannelsByClass>, MonotonicTime)>>,
 }
 
 impl Definitions {
-    /// Makes no store call.
+    /// Creates the registry without calling the store.
     #[must_use]
     pub fn new(vault: Arc<Vault>, clock: Arc<dyn Clock>, folder: WorkflowFolder) -> Self {
         Self {
@@ -218,7 +219,7 @@ impl Definitions {
         result
     }
 
-    /// Deletes a stored workflow. Its runs go on, and new triggers use the folder's workflow of that name, if any.
+    /// Deletes a stored workflow. Its runs continue, and new triggers use the folder's workflow of that name, if any.
     pub async fn delete(&self, owner: &Owner, name: &str) -> Result<DeleteResult> {
         let was_stored = self.stored.update(owner, name, |stored| stored.take().is_some()).await?;
         lock(&self.channels).remove(owner);
@@ -241,8 +242,10 @@ impl Definitions {
                 by_class
             }
         };
-        let named = by_class.get(&class.name).into_iter().flatten();
-        Ok(named.flat_map(|channel| channel.map_or_else(|| class.channels.clone(), |channel| vec![channel])).collect())
+        let step_channels = by_class.get(&class.name).into_iter().flatten();
+        Ok(step_channels
+            .flat_map(|channel| channel.map_or_else(|| class.channels.clone(), |channel| vec![channel]))
+            .collect())
     }
 
     async fn store_version(&self, owner: &Owner, workflow: &Arc<Workflow>) -> Result<()> {

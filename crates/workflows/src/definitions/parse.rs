@@ -106,7 +106,7 @@ pub fn check_classes(workflow: &Workflow, classes: &[&str]) -> Vec<FieldProblem>
     to_problems(&outside_steps.into_iter().chain(in_steps).collect::<Vec<_>>())
 }
 
-/// Returns a problem for each `send` step whose template `template_problem` objects to.
+/// Returns a problem for each `send` step for which `template_problem` returns a message.
 pub fn check_templates(
     workflow: &Workflow,
     template_problem: impl Fn(&SendStep) -> Option<String>,
@@ -118,8 +118,8 @@ pub fn check_templates(
     to_problems(&errors.collect::<Vec<_>>())
 }
 
-/// Says which of a step's channels its template has no content for. A step that names none has `class_channels`. Of
-/// those, and of the channels that `push` stands for, one with content is enough.
+/// Returns a message if the step's template has no content for one of the step's channels. For `push`, content for any
+/// push channel is enough. For a step that names no channels, content for any of `class_channels` is enough.
 #[must_use]
 pub fn missing_content_problem(
     send: &SendStep,

@@ -15,7 +15,7 @@ use crate::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
 pub enum FailedRunOutcome {
     Done,
     NotFound,
-    /// The run is in this other state, as after a repeated request.
+    /// The run is not in the failed state, for example because the request is a repeat. The value is its current state.
     NotFailed(&'static str),
 }
 
@@ -40,7 +40,7 @@ impl WorkflowService {
         self.update_failed_run(owner, id, redrive).await
     }
 
-    /// Takes a failed run off the list for good.
+    /// Permanently removes a run from the list of failed runs.
     ///
     /// # Errors
     /// A store error.

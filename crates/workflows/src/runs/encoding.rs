@@ -1,4 +1,4 @@
-//! The stored form of a run. It is binary because millions of runs may be asleep in Redis.
+//! The stored form of a run. It is binary because millions of runs may be stored in Redis while they wait in a delay.
 
 use belfry_domain::workflow::{RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
@@ -6,7 +6,7 @@ use belfry_domain::{Key, UnixMs};
 use super::record::Run;
 use crate::records::Record;
 
-/// The first byte of a stored run.
+/// The format version, which is the first byte of a stored run.
 const FORMAT: u8 = 1;
 const BULK_FLAG: u8 = 1;
 const DISCARDED_FLAG: u8 = 2;
@@ -64,7 +64,7 @@ impl Record for Run {
 const UUID_LENGTH: usize = 36;
 const UUID_HYPHENS: [usize; 4] = [8, 13, 18, 23];
 
-/// Parses a UUID, but only in the form that [`format_uuid`] gives back.
+/// Parses a UUID, but only if [`format_uuid`] would reproduce the same text.
 fn parse_uuid(id: &str) -> Option<u128> {
     if id.len() != UUID_LENGTH {
         return None;

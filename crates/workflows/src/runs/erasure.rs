@@ -1,6 +1,7 @@
 //! Erases a recipient's runs. Deleting a run does not stop a worker that has already read it, because a step accepts
-//! its notification before it writes the run. So the ids of the run's unsent notifications get tombstones first. A late
-//! accept then either finds a tombstone and creates nothing, or came earlier and left a record that the erasure finds.
+//! its notification before it writes the run. So the ids of the run's unsent notifications get tombstones first. If the
+//! worker's accept comes after the tombstone, it creates nothing. If it came before, it left a record that the erasure
+//! finds.
 
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::retention::RetentionStore;

@@ -73,7 +73,8 @@ impl RunEvent {
     }
 }
 
-/// The node that publishes a sink's events. The lease only avoids publishing them from every node.
+/// The node that publishes a sink's events. The lease is only an optimization that stops every node from publishing
+/// them.
 #[derive(Clone, Serialize, Deserialize)]
 struct PublisherLease {
     node: String,
@@ -94,7 +95,8 @@ impl WorkflowService {
         let (state, ended_at) = (&run.trigger.state, run.record.value.ended_at().unwrap_or_else(|| self.now()));
         let is_owner = |owner: &Owner| owner.tenant == state.tenant && owner.environment == state.environment;
         for (sink, _) in self.run_event_sinks.get().into_iter().flatten().filter(|(_, owner)| is_owner(owner)) {
-            // A redriven run ends again. The version of the run that this write replaces tells the two ends apart.
+            // A redriven run ends a second time, so the key includes the run's previous version stamp to give each end
+            // its own event.
             let parts: [&[u8]; 4] = [b"run event", sink.as_bytes(), run.record.key.as_bytes(), &run.record.stamp];
             let key = derive_key(KeyKind::Document, &parts).in_partition_of(run.record.key);
             let event = RunEvent {
@@ -141,7 +143,7 @@ impl WorkflowService {
         let mut record = match self.records.get::<PublisherLease>(key).await? {
             None => Tracked::new(key, lease),
             Some(stored) => {
-                // A lease from the future was taken by a node whose clock is ahead.
+                // Use the absolute time difference: a node whose clock is ahead writes a lease time in the future.
                 let age = lease.taken_at.since(stored.value.taken_at).max(stored.value.taken_at.since(lease.taken_at));
                 let is_own = stored.value.node == node;
                 if age < if is_own { JOURNAL_LEASE / 2 } else { JOURNAL_LEASE } {
@@ -165,7 +167,7 @@ impl WorkflowService {
         self.records.commit_all(changes).await.map(drop)
     }
 
-    /// Deletes events that their sink has not taken within the retention period, and counts them as lost.
+    /// Deletes events that their sink has not confirmed within the retention period, and counts them as lost.
     pub(crate) async fn expire_run_events(&self, events: &[Tracked<RunEvent>]) -> Result<()> {
         self.delete_run_events(events).await?;
         for event in events {

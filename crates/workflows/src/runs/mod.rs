@@ -1,4 +1,4 @@
-//! Runs: one recipient's way through a workflow.
+//! Runs: executions of a workflow, each for one recipient.
 
 mod dead_letters;
 mod encoding;

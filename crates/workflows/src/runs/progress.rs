@@ -1,6 +1,7 @@
-//! Copies what has happened to a run's notifications onto the run. A notification's record may expire during a long
-//! delay, so a run whose conditions read that progress wakes shortly before. After that, the tombstone still has the
-//! final state, and the inbox still knows whether its message was read.
+//! Copies the progress of a run's notifications (sent, delivered, seen or failed) into the run's state. A
+//! notification's record may expire during a long delay, so a run whose conditions read that progress wakes shortly
+//! before the expiry. After the expiry, the tombstone still has the final state, and the inbox still knows whether its
+//! message was read.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use super::record::ActiveRun;
 use crate::WorkflowService;
 use crate::records::Result;
 
-/// How long before a record expires its progress is copied, at most.
+/// Maximum time between copying a notification's progress and the expiry of its record.
 const MAX_EXPIRY_MARGIN: Duration = Duration::from_secs(600);
 
 impl WorkflowService {
@@ -45,7 +46,8 @@ impl WorkflowService {
         Ok(())
     }
 
-    /// Makes the run wake before the record of a notification that ends at `ended_at` or later can expire.
+    /// Schedules a progress check shortly before a notification's record can expire. `ended_at` is the time at which
+    /// the notification ended, or the earliest at which it can end.
     pub(super) fn check_progress_before_expiry(&self, run: &mut ActiveRun, ended_at: UnixMs) {
         let retention = (self.deps.intake.deps().policy)().record_retention;
         let check_at = ended_at.plus(retention).minus((retention / 4).min(MAX_EXPIRY_MARGIN));
@@ -75,16 +77,17 @@ impl WorkflowService {
         let fact = match tombstone.map(|tombstone| tombstone.state) {
             Some(StateName::Accepted) => SendFact::Sent,
             Some(StateName::Delivered) => SendFact::Delivered,
-            // A tombstone has the state of the least successful delivery, so it cannot contradict a known success.
+            // A tombstone has the state of the least successful delivery, so a failure in it is ignored if the run
+            // already knows that a delivery was sent.
             Some(StateName::Bounced | StateName::Failed | StateName::Expired | StateName::Suppressed)
-                if run.state().progress(step).is_some_and(|known| known.sent_at.is_none()) =>
+                if run.state().progress(step).is_some_and(|stored_progress| stored_progress.sent_at.is_none()) =>
             {
                 SendFact::Failed
             }
             _ => return Ok(SendProgress::default()),
         };
         let accepted_at = run.state().steps().find(|(index, _)| *index == step).map(|(_, record)| record.at);
-        let known_at = run.state().progress(step).and_then(|known| known.time_of(fact));
+        let known_at = run.state().progress(step).and_then(|stored_progress| stored_progress.time_of(fact));
         Ok(SendProgress::from_fact(fact, known_at.or(accepted_at).unwrap_or(now)))
     }
 

@@ -14,13 +14,15 @@ use crate::lists::{List, newest_first};
 use crate::records::{Change, Index, Result, Tracked};
 use crate::triggers::record::{Trigger, Triggers};
 
-/// A trigger's counters are the states of its runs, and these two.
+/// A trigger has one counter for each run state, and the two below. This one counts the unfinished runs that continue a
+/// batch in which the trigger has an item.
 pub(crate) const OPEN_BATCH_RUNS_COUNTER: &str = "open_batch_runs";
+/// Counts the runs whose recipient had no address for one of the `send` steps.
 pub(crate) const NO_ADDRESS_COUNTER: &str = "no_address";
 /// The states of runs that can still send, and so keep their trigger from expiring.
 const OPEN_STATES: [&str; 4] = ["running", "waiting", "batched", "failed"];
 
-/// Returns the number of runs that still need the trigger with these counters.
+/// Returns the number of runs that still need a trigger, given that trigger's counters.
 pub(crate) fn count_open_runs(counters: &BTreeMap<String, i64>) -> u64 {
     let names = OPEN_STATES.into_iter().chain([OPEN_BATCH_RUNS_COUNTER]);
     u64::try_from(names.filter_map(|name| counters.get(name)).sum::<i64>()).unwrap_or(0)
@@ -172,7 +174,8 @@ impl ActiveRun {
         if self.items.is_empty() { std::slice::from_ref(&self.trigger) } else { &self.items }
     }
 
-    /// A closed batch's items are frozen, so its run is cancelled only if all of them are.
+    /// Whether the run is cancelled. A closed batch's items are frozen, so the run that continues it is cancelled only
+    /// if all of them are.
     pub fn is_cancelled(&self) -> bool {
         self.sources().iter().all(|trigger| trigger.is_cancelled_for(self.recipient()))
     }
@@ -232,7 +235,7 @@ impl WorkflowService {
     }
 
     /// Like [`Self::activate`], for workers: a run whose trigger cannot be read is reported and does not hold up the
-    /// others. One whose trigger the store has lost can never go on, and is deleted.
+    /// others. A run whose trigger the store has lost can never continue, and is deleted.
     pub(crate) async fn activate_readable(&self, records: Vec<Tracked<Run>>) -> Vec<ActiveRun> {
         let triggers = self.load_triggers_of(&records).await;
         let (mut runs, mut deletions) = (Vec::new(), Vec::new());

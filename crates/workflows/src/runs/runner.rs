@@ -16,7 +16,8 @@ use super::sends::{PendingSend, items_json};
 use crate::records::{Change, Index, Result};
 use crate::{WORK_LEASE, WorkflowService};
 
-/// Maximum number of rounds, in each of which every run takes one action. Runs that join the same batch take turns.
+/// Maximum number of rounds, in each of which every run takes one action. Only one run can join a given batch in each
+/// round.
 const MAX_ROUNDS: usize = 512;
 
 impl ActiveRun {
@@ -43,7 +44,7 @@ impl ActiveRun {
         }))
     }
 
-    /// Takes `state` through the steps that need no I/O.
+    /// Advances `state` through the steps that need no I/O, and returns the run's next action.
     fn decide<'w>(&self, workflow: &'w Workflow, state: &mut RunState, now: UnixMs) -> NextAction<'w> {
         self.with_evaluator(|evaluator| {
             let facts = RunFacts {
@@ -86,9 +87,10 @@ impl WorkflowService {
         lanes
     }
 
-    /// Writes back, unchanged, the runs that continue a batch and have taken no step, and omits those for which that
-    /// fails. A lease can return such a run before it is durable. If a failover then undid the close, the batch could
-    /// close again with other items, which the notification that already has its id does not contain.
+    /// Makes sure that runs which continue a batch and have taken no step yet are durable, by writing them back
+    /// unchanged. Omits those whose write fails. A worker can lease such a run before it is durable. If a store
+    /// failover then undid the closing of the batch, the batch could close again with other items. Those would never be
+    /// sent, because a notification with the same id would already exist.
     async fn confirm_batch_runs(&self, runs: Vec<ActiveRun>) -> Vec<ActiveRun> {
         let (mut ready, mut unconfirmed, mut changes) = (Vec::with_capacity(runs.len()), Vec::new(), Vec::new());
         for mut run in runs {
@@ -111,7 +113,7 @@ impl WorkflowService {
         ready
     }
 
-    /// Reads what conditions need, for runs that are evaluated together.
+    /// Loads the data that the runs' conditions read (recipient profiles and notification progress), concurrently.
     pub(crate) async fn load_facts_of_all(&self, runs: &mut [ActiveRun]) -> Result<()> {
         let mut loads = Vec::with_capacity(runs.len());
         for run in runs {
@@ -132,7 +134,7 @@ impl WorkflowService {
         Ok(())
     }
 
-    /// Loads a run's facts, and ends it if it must not go on.
+    /// Loads the data that a run's conditions read. Ends the run if it is cancelled or was due before a restore.
     async fn prepare_run(&self, mut run: ActiveRun, restored_at: Option<UnixMs>) -> Result<ActiveRun> {
         if run.record.value.is_dead_letter() {
             // A dead letter is due only when its retention ends.
@@ -175,8 +177,8 @@ impl WorkflowService {
         }
     }
 
-    /// Called for a run that another writer has changed. If that one has cancelled it while this worker was stalled in
-    /// a `send` step, adds the step to the stored run, which would otherwise say that nothing was sent.
+    /// Called for a run that another writer has changed. If that writer cancelled the run while this worker was stalled
+    /// in a `send` step, adds the step to the stored run, which would otherwise show that nothing was sent.
     pub(crate) async fn record_late_sends(&self, mut run: ActiveRun) -> Result<()> {
         let steps = std::mem::take(&mut run.record.value.state.records);
         let Some(last_send) = steps.iter().rposition(|step| matches!(step.outcome, StepOutcome::Accepted(_))) else {
@@ -215,22 +217,27 @@ impl WorkflowService {
                 }
             }
         }
-        let (results, sent, reserved, unjoined) = futures::future::join4(
+        let (results, runs_after_send, runs_after_throttle, runs_to_rejoin) = futures::future::join4(
             self.records.commit(changes),
             self.accept_sends(sends, lanes),
             self.reserve_throttles(throttles),
             self.join_batches(joins),
         )
         .await;
-        let mut saved = Vec::new();
-        for ((run, goes_on), result) in saved_runs.into_iter().zip(results?) {
+        let mut runs_after_save = Vec::new();
+        for ((run, should_continue), result) in saved_runs.into_iter().zip(results?) {
             match result {
-                CommitResult::Done if goes_on => saved.push(run),
+                CommitResult::Done if should_continue => runs_after_save.push(run),
                 // The run belongs to the other writer, which has also set when it is due.
                 CommitResult::Conflict => self.record_late_sends(run).await?,
                 CommitResult::Done | CommitResult::Unavailable => {}
             }
         }
-        Ok(saved.into_iter().chain(sent).chain(reserved?).chain(unjoined?).collect())
+        Ok(runs_after_save
+            .into_iter()
+            .chain(runs_after_send)
+            .chain(runs_after_throttle?)
+            .chain(runs_to_rejoin?)
+            .collect())
     }
 }

@@ -59,7 +59,7 @@ pub(crate) fn item_json(content: &TriggerContent, at: UnixMs) -> String {
 pub(crate) struct StepRequest<'a> {
     pub content: &'a TriggerContent,
     pub send: &'a SendStep,
-    /// JSON text.
+    /// The request's `to` object, as JSON text.
     pub to: String,
     /// After a batch step: the items as JSON text, and their number.
     pub items: Option<(String, usize)>,
@@ -77,17 +77,19 @@ impl StepRequest<'_> {
         };
         let all_channels: Vec<&String> = self.send.channels.iter().collect();
         let result = attempt(&all_channels);
-        let missing: Vec<usize> = (problems_of(&result).iter().filter(|problem| is_missing_address(problem)))
-            .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
-            .collect();
-        if missing.is_empty() || missing.len() == all_channels.len() {
+        let unaddressable_indexes: Vec<usize> =
+            (problems_of(&result).iter().filter(|problem| is_missing_address(problem)))
+                .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
+                .collect();
+        if unaddressable_indexes.is_empty() || unaddressable_indexes.len() == all_channels.len() {
             return result;
         }
-        let usable = all_channels.into_iter().enumerate().filter(|(index, _)| !missing.contains(index));
-        attempt(&usable.map(|(_, channel)| channel).collect::<Vec<_>>())
+        let usable_channels =
+            all_channels.into_iter().enumerate().filter(|(index, _)| !unaddressable_indexes.contains(index));
+        attempt(&usable_channels.map(|(_, channel)| channel).collect::<Vec<_>>())
     }
 
-    /// Works on JSON text, so that the data's numbers keep every digit.
+    /// Builds the request by concatenating JSON text, because parsing the data could round its numbers.
     fn to_json(&self, channels: &[&String]) -> String {
         let mut members = vec![("class", json!(self.send.class).to_string()), ("to", self.to.clone())];
         if !channels.is_empty() {
@@ -149,7 +151,8 @@ impl WorkflowService {
         let templates = self.load_templates(&caller, names).await?.with_render_cache();
         let (mut candidates, mut planned, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         for (index, send) in sends.into_iter().enumerate() {
-            // Planning takes as long as many whole requests do, and sockets may not be polled until this task yields.
+            // Yield regularly: planning takes as long as serving many whole requests, and sockets may not be polled
+            // until this task yields.
             if (index + 1) % SENDS_BETWEEN_YIELDS == 0 {
                 tokio::task::yield_now().await;
             }
@@ -215,11 +218,13 @@ impl WorkflowService {
         ))
     }
 
-    /// Records the result of a step whose id has a different notification. Usually that is the step's own, from when
-    /// the recipient had other addresses. If it belongs to an expired trigger with the same key, nothing has been sent.
+    /// Records the result of a step whose notification id is already taken by a different request. Usually this step
+    /// made that request earlier, when the recipient had other addresses, so the step counts as accepted. If an expired
+    /// trigger with the same idempotency key made it, this step has sent nothing and fails.
     async fn settle_mismatch(&self, send: PendingSend) -> Result<ActiveRun> {
         let (owner, trigger) = (send.run.trigger.state.owner(), &send.run.trigger.state);
-        // An expired trigger's notifications are a whole window older. The other half allows for clock skew.
+        // An expired trigger's notifications are at least one deduplication window older than this trigger. Use half a
+        // window as the cutoff, to allow for clock skew.
         let cutoff = trigger.created_at.minus(trigger.window / 2);
         let record = self.deps.intake.deps().deliveries.read(&owner, send.id).await?;
         let is_of_expired_trigger = record.is_some_and(|record| record.notification.created_at < cutoff);
@@ -230,7 +235,7 @@ impl WorkflowService {
 
     /// Records why a step has no notification. Returns `None` if the step is to be retried.
     async fn settle_refusal(&self, send: PendingSend, problems: Vec<FieldProblem>) -> Result<Option<ActiveRun>> {
-        // What is invalid now may have been accepted before a crash.
+        // A request that is invalid now may have been valid, and accepted, before a crash.
         if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
         }

@@ -35,7 +35,7 @@ impl WorkflowService {
     }
 }
 
-/// The reservation takes effect at once, so it needs no commit.
+/// Builds the request for a throttle's reservation, which takes effect at once and so needs no commit.
 fn reserve_request(throttle: &ReserveThrottle) -> ReserveRequest {
     ReserveRequest {
         limits: vec![CapLimit { ledger_key: throttle.ledger_key, limit: throttle.limit, window: throttle.window }],

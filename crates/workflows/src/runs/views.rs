@@ -85,7 +85,8 @@ impl WorkflowService {
         Ok(Some(RunView::new(&run)))
     }
 
-    /// Lists a trigger's runs in the order of their ids, with those that continue a batch whose last item it was.
+    /// Lists a trigger's runs in the order of their ids, including runs that continue a batch whose last item came from
+    /// this trigger.
     ///
     /// # Errors
     /// A store error.
@@ -146,7 +147,7 @@ impl WorkflowService {
         Ok(Page { items: runs.iter().map(RunView::new).collect(), next_cursor: page.next_cursor })
     }
 
-    /// Loads those of the runs that exist and belong to `owner`.
+    /// Loads the runs with these keys, omitting those that do not exist or belong to another owner.
     pub(crate) async fn load_runs(&self, owner: &Owner, keys: Vec<Key>) -> Result<Vec<ActiveRun>> {
         let mut runs = self.activate(self.records.get_all(keys).await?).await?;
         runs.retain(|run| run.trigger.state.owner() == *owner);

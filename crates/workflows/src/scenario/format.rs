@@ -22,7 +22,7 @@ pub struct Scenario {
     pub start: UnixMs,
     pub(super) recipients: BTreeMap<String, Recipient>,
     pub(super) topics: BTreeMap<String, Vec<String>>,
-    /// In order of time, each with its position in the file, from 1.
+    /// The events in chronological order, each with its time and its 1-based position in the file.
     pub(super) events: Vec<(UnixMs, usize, Event)>,
     pub(super) expected: Option<Vec<(UnixMs, ExpectedMessage)>>,
 }
@@ -89,7 +89,7 @@ pub(super) struct Audience {
     pub recipients: Vec<String>,
 }
 
-/// Selects the messages that a recipient has been sent by a step: all of them, or that of one trigger.
+/// Selects the messages that a step has sent to a recipient: all of them, or only the one for `trigger`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Receipt {
@@ -159,8 +159,9 @@ impl EventFields {
         let receipts =
             [(SendFact::Seen, self.seen), (SendFact::Delivered, self.delivered), (SendFact::Failed, self.failed)];
         let receipts = receipts.into_iter().filter_map(|(fact, receipt)| Some(Event::Receipt(fact, receipt?)));
-        let others = [self.trigger.map(Event::Trigger), self.cancel.map(Event::Cancel), self.update.map(Event::Update)];
-        let mut events = receipts.chain(others.into_iter().flatten());
+        let other_events =
+            [self.trigger.map(Event::Trigger), self.cancel.map(Event::Cancel), self.update.map(Event::Update)];
+        let mut events = receipts.chain(other_events.into_iter().flatten());
         match (events.next(), events.next()) {
             (Some(event), None) => Ok(event),
             _ => Err("must have exactly one of `trigger`, `seen`, `delivered`, `failed`, `cancel` and `update`"),

@@ -62,7 +62,7 @@ struct OpenBatch {
     id: BatchId,
     step: u8,
     closes_at: UnixMs,
-    /// Indexes of runs.
+    /// The batch's items, as indexes into the player's `runs`.
     members: Vec<usize>,
 }
 
@@ -70,7 +70,7 @@ struct OpenBatch {
 enum Timer {
     /// The batch of this group closes.
     CloseBatch(Key),
-    /// The run with this index goes on.
+    /// The run with this index resumes.
     Advance(usize),
 }
 
@@ -283,20 +283,20 @@ impl<'a> Player<'a> {
     fn close_batch(&mut self, group: Key) {
         let Some(OpenBatch { id, step, closes_at, members }) = self.open_batches.remove(&group) else { return };
         self.timers.remove(&(closes_at, Timer::CloseBatch(group)));
-        let mut kept: Vec<usize> = Vec::new();
+        let mut included_indexes: Vec<usize> = Vec::new();
         for index in members {
             let decision = self
                 .with_facts(index, |facts| decide_item(self.workflow, step, &self.runs[index].state, facts.evaluator));
             self.runs[index].state.leave_batch(decision, self.now);
-            kept.extend((decision == ItemDecision::Keep).then_some(index));
+            included_indexes.extend((decision == ItemDecision::Keep).then_some(index));
         }
-        let Some(last) = kept.last().map(|index| &self.runs[*index]) else { return };
+        let Some(last) = included_indexes.last().map(|index| &self.runs[*index]) else { return };
         let continuation = Run {
             id: RunId::from_batch(id),
             recipient: last.recipient.clone(),
             trigger: last.trigger,
             trigger_key: None,
-            items: Some(kept.iter().map(|index| self.runs[*index].to_item()).collect()),
+            items: Some(included_indexes.iter().map(|index| self.runs[*index].to_item()).collect()),
             state: RunState::after_batch(step, self.now),
         };
         self.start(continuation);
@@ -321,7 +321,7 @@ impl Run<'_> {
     }
 }
 
-/// Returns the variables that a trigger alone defines.
+/// Returns the variables that depend only on the trigger.
 fn variables<'a>(trigger: &'a Trigger, data: &'a str) -> RunVariables<'a> {
     RunVariables {
         data,

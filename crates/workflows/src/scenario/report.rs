@@ -11,13 +11,13 @@ use super::format::ExpectedMessage;
 
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// In order of time.
+    /// The messages, in chronological order.
     pub messages: Vec<PlayedMessage>,
-    /// In the order in which they started.
+    /// The runs, in the order in which they started.
     pub runs: Vec<PlayedRun>,
     /// Refused triggers, failed runs, messages that do not render and unmet expectations.
     pub problems: Vec<String>,
-    /// What is worth knowing but not wrong, such as a duplicate trigger.
+    /// Remarks that are not errors, such as that a trigger was a duplicate.
     pub notes: Vec<String>,
 }
 
@@ -31,7 +31,7 @@ pub struct PlayedMessage {
     pub send: SendStep,
     /// The number of items, after a batch.
     pub count: Option<usize>,
-    /// What the template gets.
+    /// The template data.
     pub data: Value,
     /// The message on each of the template's channels, once [`Report::render`] has run.
     pub rendered: Option<String>,

@@ -24,7 +24,7 @@ pub async fn has_topic(
     recipient: &str,
     topic: &str,
 ) -> Result<bool, StoreError> {
-    // The list is in byte order, so the search can start after the name without its last character.
+    // The list is in byte order, so the search can use the topic name minus its last character as the starting cursor.
     let mut after = topic.get(..topic.len().saturating_sub(1)).filter(|prefix| !prefix.is_empty()).map(str::to_owned);
     loop {
         let page = store.list_recipient_topics(owner, recipient, after.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
@@ -81,7 +81,7 @@ pub fn read_subscriber_changes(
     Ok(SubscriberChanges { add: added_ids.into_iter().collect(), remove: removed_ids.into_iter().collect() })
 }
 
-/// Returns the valid recipient ids of a list, each after its pointer.
+/// Returns the valid recipient ids of a list, each paired with its JSON pointer.
 fn read_ids(request: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems) -> Vec<(String, String)> {
     let mut ids = Vec::new();
     for (pointer, item) in request.list(name, MAX_SUBSCRIBER_CHANGES, problems) {

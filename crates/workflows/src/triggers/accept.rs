@@ -209,10 +209,12 @@ impl WorkflowService {
             (StoredRecipients::default(), content.brand.clone().into_iter().collect());
         let context = RequestContext { caller, recipients: &recipients, brands: &brands, templates };
         let mut problems = Vec::new();
-        for possible in sends {
-            for problem in self.check_send(context, content, possible.send) {
+        for possible_send in sends {
+            for problem in self.check_send(context, content, possible_send.send) {
                 problems.push(match content.program {
-                    Program::Workflow { .. } => problem_in_step(problem, possible.name, possible.send.follows_batch),
+                    Program::Workflow { .. } => {
+                        problem_in_step(problem, possible_send.name, possible_send.send.follows_batch)
+                    }
                     Program::Notification(_) => problem,
                 });
             }

@@ -36,7 +36,7 @@ pub struct SkippedRecipients {
     pub other_region: u64,
     /// The indexes in `to.recipients` of values that are not recipient ids.
     pub invalid: Vec<u16>,
-    /// Topics without subscribers. A topic exists only while it has some, so this includes unknown topics.
+    /// Topics without subscribers. A topic exists only while it has subscribers, so this includes unknown topics.
     pub empty_topics: Vec<String>,
 }
 
@@ -47,11 +47,11 @@ impl SkippedRecipients {
     }
 }
 
-/// The next people of an audience.
+/// One page of an audience.
 pub(super) struct AudiencePage {
-    /// The maximum number of people that it was read with.
+    /// The page size that was requested.
     pub limit: u16,
-    /// Those who get a run.
+    /// The recipients who get a run.
     pub recipients: BTreeSet<String>,
     /// The audience after this page.
     pub rest: Audience,

@@ -29,9 +29,10 @@ const BULK_CANCEL_PAGE_SIZE: u16 = 64;
 /// What a cancellation did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CancelCounts {
-    /// Triggers that have the key.
+    /// Triggers that have the cancel key.
     pub triggers: u64,
-    /// Those of them whose fan-out had not finished. The cancellation also covers the runs that they had yet to create.
+    /// Matching triggers whose fan-out had not finished. The cancellation also covers the runs that they had yet to
+    /// create.
     pub unfinished_fan_outs: u64,
     /// Runs that were waiting or had failed.
     pub runs_cancelled: u64,
@@ -39,7 +40,7 @@ pub struct CancelCounts {
     pub batch_items_removed: u64,
     /// Runs that a worker will end. One that a worker is advancing at this moment may still send.
     pub runs_pending: u64,
-    /// Among the runs that the request examined.
+    /// Runs that had already ended, counting only those that the request examined.
     pub runs_already_ended: u64,
 }
 
@@ -50,9 +51,9 @@ pub enum CancelOutcome {
     Refused(FieldProblem),
 }
 
-enum Marked {
+enum MarkCancelledResult {
     Done { was_fanning_out: bool },
-    Gone,
+    NotFound,
     TooManyRecipients,
 }
 
@@ -71,9 +72,11 @@ impl WorkflowService {
                 let runs: Option<Vec<RunId>> =
                     request.recipients.as_ref().map(|names| names.iter().map(|name| RunId::new(id, name)).collect());
                 match self.mark_cancelled(id, runs.as_deref()).await? {
-                    Marked::Done { was_fanning_out } => counts.unfinished_fan_outs += u64::from(was_fanning_out),
-                    Marked::Gone => continue,
-                    Marked::TooManyRecipients => {
+                    MarkCancelledResult::Done { was_fanning_out } => {
+                        counts.unfinished_fan_outs += u64::from(was_fanning_out)
+                    }
+                    MarkCancelledResult::NotFound => continue,
+                    MarkCancelledResult::TooManyRecipients => {
                         let detail =
                             format!("a trigger can have at most {MAX_CANCELLED_RECIPIENTS} cancelled recipients");
                         return Ok(CancelOutcome::Refused(FieldProblem::new("/recipients", detail)));
@@ -98,8 +101,8 @@ impl WorkflowService {
         self.mark_cancelled(id, None).await.map(drop)
     }
 
-    /// Cancels the unfinished ones among a page of a workflow's triggers, and returns their ids. With `dry_run`, only
-    /// returns them.
+    /// Cancels the unfinished triggers in one page of a workflow's triggers, and returns their ids. With `dry_run`,
+    /// only returns them.
     ///
     /// # Errors
     /// [`StoreError`]: the cancellation may apply to some of the triggers.
@@ -128,19 +131,21 @@ impl WorkflowService {
     }
 
     /// Stores the cancellation of a trigger's `runs`, or of all its runs.
-    async fn mark_cancelled(&self, id: TriggerId, runs: Option<&[RunId]>) -> Result<Marked> {
+    async fn mark_cancelled(&self, id: TriggerId, runs: Option<&[RunId]>) -> Result<MarkCancelledResult> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let Some(mut record) = self.records.get::<TriggerState>(id.0).await? else { return Ok(Marked::Gone) };
+            let Some(mut record) = self.records.get::<TriggerState>(id.0).await? else {
+                return Ok(MarkCancelledResult::NotFound);
+            };
             let was_fanning_out = matches!(record.value.phase, Phase::FanOut(_));
             match runs {
                 Some(runs) => record.value.cancelled_runs.extend(runs.iter().copied()),
                 None => record.value.cancel(self.now()),
             }
             if record.value.cancelled_runs.len() > MAX_CANCELLED_RECIPIENTS {
-                return Ok(Marked::TooManyRecipients);
+                return Ok(MarkCancelledResult::TooManyRecipients);
             }
             if self.save_trigger(record).await? {
-                return Ok(Marked::Done { was_fanning_out });
+                return Ok(MarkCancelledResult::Done { was_fanning_out });
             }
         }
         Err(contention_error())
@@ -189,15 +194,15 @@ impl WorkflowService {
         })
     }
 
-    /// Ends those of the runs, and of the runs that continue their batches, that are cancelled and not due. A due run
-    /// may have a notification that its record does not show yet, so only the worker ends it.
+    /// Ends each of these runs, and each run that continues one of their batches, if it is cancelled and not due. A due
+    /// run may have a notification that its record does not show yet, so only the worker ends it.
     async fn end_cancelled_runs(&self, keys: Vec<Key>, counts: &mut CancelCounts) -> Result<()> {
         let mut records = self.records.get_all::<Run>(keys.clone()).await?;
         let continuations = records.iter().filter_map(|record| record.value.merged_into()).map(|run| run.0);
         let continuations: BTreeSet<Key> = continuations.filter(|key| !keys.contains(key)).collect();
         records.extend(self.records.get_all::<Run>(continuations.into_iter().collect()).await?);
         let runs = self.activate(records).await?;
-        let (now, mut changes, mut were_items) = (self.now(), Vec::new(), Vec::new());
+        let (now, mut changes, mut batch_item_flags) = (self.now(), Vec::new(), Vec::new());
         for mut run in runs {
             if !run.is_cancelled() {
                 continue;
@@ -214,11 +219,11 @@ impl WorkflowService {
                     let mut change = Change::default();
                     self.put_run(&mut change, &mut run, now);
                     changes.push(change);
-                    were_items.push(matches!(status, RunStatus::Batched { .. }));
+                    batch_item_flags.push(matches!(status, RunStatus::Batched { .. }));
                 }
             }
         }
-        for (result, was_item) in self.records.commit(changes).await?.into_iter().zip(were_items) {
+        for (result, was_item) in self.records.commit(changes).await?.into_iter().zip(batch_item_flags) {
             match result {
                 CommitResult::Done if was_item => counts.batch_items_removed += 1,
                 CommitResult::Done => counts.runs_cancelled += 1,
@@ -231,7 +236,8 @@ impl WorkflowService {
 }
 
 impl TriggerState {
-    /// Cancels all runs and stops the fan-out. The worker's pass starts after the request has had time for its own.
+    /// Cancels all runs and stops the fan-out. The worker starts ending the runs one lease period later, so that the
+    /// cancel request can end them first.
     pub(crate) fn cancel(&mut self, now: UnixMs) {
         self.cancelled_at.get_or_insert(now);
         if matches!(self.phase, Phase::FanOut(_) | Phase::Running) {

@@ -1,5 +1,5 @@
-//! Triggers from event routes and schedules. Unlike a request's, they have an age: an event that is replayed after its
-//! trigger has expired must not start its runs again.
+//! Triggers from event routes and schedules. Unlike triggers from API requests, they are checked for age: an event that
+//! is replayed after its trigger has expired must not start its runs again.
 
 use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;

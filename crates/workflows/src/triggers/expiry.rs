@@ -1,5 +1,5 @@
 //! Deletes a trigger and its runs one deduplication window after its last run has ended. Until then a repeated request
-//! is a duplicate, and every run can be explained.
+//! is a duplicate, and every run can be inspected.
 
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
@@ -54,7 +54,7 @@ impl WorkflowService {
         })
     }
 
-    /// Deletes the first of a trigger's runs, and returns whether none is left.
+    /// Deletes the first page of a trigger's runs, and returns whether none is left.
     async fn delete_run_page(&self, id: TriggerId) -> Result<bool> {
         let page = self.records.list(List::runs_of_trigger(id), None, MAX_PAGE_SIZE).await?;
         let runs = self.activate(self.records.get_all(page.items).await?).await?;

@@ -28,7 +28,7 @@ struct FanOut {
     record: Tracked<TriggerState>,
     /// Read with the first page. Any later change to the trigger makes the next write of `record` conflict.
     trigger: Option<Arc<Trigger>>,
-    /// How many more recipients may be read before the lease is given back.
+    /// How many more recipients may be read before the lease is released.
     remaining_count: u16,
     /// Read while the previous page's runs were written, which saves a round trip between pages.
     next_page: Option<AudiencePage>,
@@ -49,10 +49,10 @@ impl WorkflowService {
         while let Some(fan_out) = next.take() {
             let mut creation = pin!(self.create_page(fan_out));
             let created = loop {
-                let has_room = started_pages.len() < MAX_CONCURRENT_PAGES;
+                let can_start_page = started_pages.len() < MAX_CONCURRENT_PAGES;
                 tokio::select! {
                     biased;
-                    created = &mut creation, if has_room => break created,
+                    created = &mut creation, if can_start_page => break created,
                     Some(page_lanes) = started_pages.next() => lanes.push(page_lanes),
                 }
             };
@@ -71,11 +71,11 @@ impl WorkflowService {
     }
 
     /// Creates the next page of runs and advances the cursor. Returns the runs to start, and the fan-out if this worker
-    /// goes on with it.
+    /// should continue it.
     async fn create_page(&self, fan_out: FanOut) -> Result<(Vec<ActiveRun>, Option<FanOut>)> {
         let FanOut { mut record, trigger, mut remaining_count, next_page } = fan_out;
         if record.value.is_bulk {
-            // An urgent message ends a long step early.
+            // Shorten this step of bulk work if an urgent message has arrived since it began.
             remaining_count = remaining_count.min(self.max_bulk_step_size());
         }
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.now());
@@ -114,7 +114,7 @@ impl WorkflowService {
             self.put_trigger(&mut change, &mut record);
         }
         if !is_page_durable || !self.records.commit_all(vec![change]).await? {
-            // The trigger may have been cancelled since it was read.
+            // Reload the runs' trigger, which may have been cancelled since it was read.
             return Ok((self.activate_readable(runs.into_iter().map(|run| run.record).collect()).await, None));
         }
         let fan_out = FanOut { record, trigger: Some(trigger), remaining_count, next_page };
@@ -124,14 +124,14 @@ impl WorkflowService {
     async fn trigger_of_fan_out(
         &self,
         record: &Tracked<TriggerState>,
-        known: Option<Arc<Trigger>>,
+        cached_trigger: Option<Arc<Trigger>>,
     ) -> Result<Option<Arc<Trigger>>> {
-        if known.is_some() {
-            return Ok(known);
+        if cached_trigger.is_some() {
+            return Ok(cached_trigger);
         }
         let id = TriggerId(record.key);
         let Some(content) = self.records.get::<TriggerContent>(content_key(id)).await? else { return Ok(None) };
-        self.assemble(id, record.value.clone(), content.value).await.map(Some)
+        self.assemble_trigger(id, record.value.clone(), content.value).await.map(Some)
     }
 
     /// Returns the runs that this call created and that have not ended, leased to this worker, and whether every

@@ -118,18 +118,19 @@ pub(crate) struct TriggerContent {
     /// The workflow or topic in the request's path, which the fingerprint does not cover.
     pub target: String,
     pub fingerprint: Fingerprint,
-    /// Makes each request's write unique. The store would take an identical one for a retry, and report it as applied.
+    /// Makes each request's write unique. Otherwise the store would treat a duplicate request's identical write as a
+    /// retry, and report it as applied.
     pub nonce: u64,
     pub program: Program,
     pub requested_by: String,
     pub traceparent: Option<String>,
     pub topics: Vec<String>,
-    /// Set if the whole audience is one named recipient, whose personal data the trigger then is.
+    /// Set if the whole audience is one named recipient. The trigger then counts as that recipient's personal data.
     pub only_recipient: Option<String>,
     pub actor: Option<String>,
     /// The brand as it was when the trigger was accepted.
     pub brand: Option<Brand>,
-    /// A JSON object.
+    /// The trigger's data, as the text of a JSON object.
     pub data: String,
 }
 
@@ -151,7 +152,7 @@ pub(crate) struct Trigger {
     pub state: TriggerState,
     pub content: TriggerContent,
     pub workflow: Arc<Workflow>,
-    /// The group of the workflow's counters per step.
+    /// The key of the group that holds the workflow's per-step counters.
     pub step_counters: Key,
 }
 
@@ -188,7 +189,7 @@ impl WorkflowService {
         self.records.put(change, record, Some(due), TriggerState::index);
     }
 
-    /// Writes a trigger's state, and returns whether nobody else had changed it.
+    /// Writes a trigger's state, and returns `false` if another writer changed it first.
     pub(crate) async fn save_trigger(&self, mut record: Tracked<TriggerState>) -> Result<bool> {
         let mut change = Change::default();
         self.put_trigger(&mut change, &mut record);
@@ -206,7 +207,9 @@ impl WorkflowService {
         let mut triggers = Triggers::new();
         for ((id, state), content) in ids.into_iter().zip(states).zip(contents) {
             let trigger = match (state, content) {
-                (Ok(Some(state)), Ok(Some(content))) => self.assemble(id, state.value, content.value).await.map(Some),
+                (Ok(Some(state)), Ok(Some(content))) => {
+                    self.assemble_trigger(id, state.value, content.value).await.map(Some)
+                }
                 (Err(error), _) | (_, Err(error)) => Err(error),
                 _ => Ok(None),
             };
@@ -221,7 +224,7 @@ impl WorkflowService {
         Ok(trigger.filter(|trigger| trigger.state.owner() == *owner))
     }
 
-    pub(crate) async fn assemble(
+    pub(crate) async fn assemble_trigger(
         &self,
         id: TriggerId,
         state: TriggerState,

@@ -16,7 +16,8 @@ pub const MAX_RECIPIENTS: usize = 1_000;
 pub const MAX_TOPICS: usize = 100;
 /// Maximum size of a trigger's data, and of a topic notification's content, as JSON text.
 pub const MAX_DATA_BYTES: usize = 128 * 1024;
-/// Leaves room for the levels that a batch and a notification wrap around the data.
+/// Maximum nesting depth of a trigger's data. It leaves room for the levels that a batch and a notification wrap around
+/// the data.
 const MAX_DATA_DEPTH: usize = MAX_DEPTH - 4;
 
 pub const TRIGGER_MEMBERS: &[&str] = &["to", "actor", "exclude", "data", "brand", "cancel_key"];
@@ -90,7 +91,8 @@ impl TriggerRequest {
         }
     }
 
-    /// An invalid recipient is counted and stops nobody else, unless there is nobody else.
+    /// Reads `to`. An invalid recipient id is recorded and skipped; it is an error only if the audience is otherwise
+    /// empty.
     fn read_audience(&mut self, node: &Node<'_>, problems: &mut Problems) {
         let Some(to) = ObjectReader::open(node, "/to", &["topics", "recipients"], problems) else { return };
         self.audience.topics = read_ids(&to, "topics", MAX_TOPICS, problems).into_iter().collect();
@@ -123,14 +125,14 @@ fn read_notification(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> 
     if channels.is_empty() && matches!(object.get("channels").map(|node| &node.value), Some(Value::List(_))) {
         problems.add("/channels", "must name at least one channel, or be omitted");
     }
-    let passed_on = object.members().filter(|(name, _)| !INTERPRETED_MEMBERS.contains(name));
+    let forwarded_members = object.members().filter(|(name, _)| !INTERPRETED_MEMBERS.contains(name));
     TopicNotification {
         class: object.required_text("class", single_line(64), problems).unwrap_or_default(),
         template: object.text("template", single_line(128), problems),
         channels: (channels.into_iter())
             .filter_map(|(pointer, node)| read_text(node, &pointer, single_line(64), problems))
             .collect(),
-        members: passed_on.map(|(name, node)| (name.to_owned(), node.raw.to_owned())).collect(),
+        members: forwarded_members.map(|(name, node)| (name.to_owned(), node.raw.to_owned())).collect(),
     }
 }
 

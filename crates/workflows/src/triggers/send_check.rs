@@ -39,7 +39,7 @@ impl WorkflowService {
         problems.retain(|problem| !is_missing_address(problem));
         let policy = (intake.deps().policy)();
         let channels = remaining_channels(send, &policy);
-        // Inline content has no data.
+        // A step without a template has inline content, which uses no data and so needs no further check.
         if !problems.is_empty() || channels.is_empty() || send.template.is_empty() {
             return problems;
         }
@@ -48,7 +48,8 @@ impl WorkflowService {
         let context = RequestContext { recipients: &recipients, ..context };
         let request = StepRequest { content, send: &send, to: FULL_SAMPLE.to_owned(), items };
         let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
-        // Other problems may concern channels on which no recipient has an address.
+        // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
+        // an address.
         problems.retain(|problem| problem.timed_out || problem.pointer.starts_with("/data"));
         problems
     }
@@ -65,12 +66,12 @@ fn remaining_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind>
         return escalation.channels().filter(|channel| !is_basic(channel)).collect();
     }
     // A notification uses the first of its class's channels on which the recipient has an address.
-    let used = class.channels.iter().copied().find(is_basic);
-    class.channels.iter().copied().filter(|channel| Some(*channel) != used).collect()
+    let sampled_channel = class.channels.iter().copied().find(is_basic);
+    class.channels.iter().copied().filter(|channel| Some(*channel) != sampled_channel).collect()
 }
 
-/// Returns the sample recipient with one device of each kind. They count as stored, because a device in the request is
-/// refused, and nothing is rendered, if no provider serves its app.
+/// Returns the sample recipient with one device of each kind. The devices are supplied as stored devices: a device
+/// given in the request would be refused before rendering if no provider served its app.
 fn stored_sample() -> StoredRecipients {
     let to_device = |kind: ChannelKind| Device {
         id: kind.name().to_owned(),

@@ -12,12 +12,12 @@ async fn reminder() -> Harness {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancellation_counts_what_it_stopped_and_spares_later_triggers() {
-    let h = reminder().await;
-    h.start("ended", &to(&["ann"])).await;
-    h.pass(10 * MINUTE).await;
-    let waiting = h.start("waiting", &to(&["ann", "bob"])).await;
-    h.trigger("not started", &to(&["cat"])).await;
+async fn a_cancellation_counts_the_stopped_runs_and_does_not_affect_later_triggers() {
+    let harness = reminder().await;
+    harness.start("ended", &to(&["ann"])).await;
+    harness.advance_time(10 * MINUTE).await;
+    let waiting = harness.start("waiting", &to(&["ann", "bob"])).await;
+    harness.trigger("not started", &to(&["cat"])).await;
     let expected = CancelCounts {
         triggers: 3,
         unfinished_fan_outs: 1,
@@ -25,39 +25,43 @@ async fn a_cancellation_counts_what_it_stopped_and_spares_later_triggers() {
         runs_already_ended: 1,
         ..CancelCounts::default()
     };
-    assert_eq!(h.cancel(&json!({"cancel_key": "all"})).await, expected);
-    assert_eq!(h.cancel(&json!({"cancel_key": "unknown"})).await, CancelCounts::default());
+    assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await, expected);
+    assert_eq!(harness.cancel(&json!({"cancel_key": "unknown"})).await, CancelCounts::default());
 
-    let later = h.start("later", &to(&["ann"])).await;
-    h.pass(10 * MINUTE).await;
-    assert_eq!((h.status(waiting).await.runs, h.accepted().len()), (counts(&[("cancelled", 2)]), 2));
-    assert_eq!(h.run(later, "ann").await.state_name, "completed");
+    let later = harness.start("later", &to(&["ann"])).await;
+    harness.advance_time(10 * MINUTE).await;
+    assert_eq!((harness.status(waiting).await.runs, harness.accepted().len()), (counts(&[("cancelled", 2)]), 2));
+    assert_eq!(harness.run(later, "ann").await.state_name, "completed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancelling_for_a_recipient_covers_a_run_that_does_not_exist_yet() {
-    let h = reminder().await;
-    h.subscribe("doc", ["ann", "bob"]).await;
-    let id = h.trigger("k", &json!({"to": {"topics": ["doc"]}, "cancel_key": "all"})).await;
-    h.cancel(&json!({"cancel_key": "all", "recipients": ["bob"]})).await;
-    h.pass(Duration::ZERO).await;
-    h.pass(10 * MINUTE).await;
-    assert_eq!((h.status(id).await.runs, h.accepted().len()), (counts(&[("cancelled", 1), ("completed", 1)]), 1));
+    let harness = reminder().await;
+    harness.subscribe("doc", ["ann", "bob"]).await;
+    let id = harness.trigger("k", &json!({"to": {"topics": ["doc"]}, "cancel_key": "all"})).await;
+    harness.cancel(&json!({"cancel_key": "all", "recipients": ["bob"]})).await;
+    harness.advance_time(Duration::ZERO).await;
+    harness.advance_time(10 * MINUTE).await;
+    assert_eq!(
+        (harness.status(id).await.runs, harness.accepted().len()),
+        (counts(&[("cancelled", 1), ("completed", 1)]), 1)
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_run_cancelled_after_a_crash_still_shows_what_it_had_sent() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome"), delay("10m"), send("mail", "email", "welcome")]).await;
-    let id = h.trigger("k", &to(&["ann"])).await;
+    let harness =
+        Harness::new(&[send("in_app", "inbox", "welcome"), delay("10m"), send("mail", "email", "welcome")]).await;
+    let id = harness.trigger("k", &to(&["ann"])).await;
     // The commits after the trigger's are the run's creation, the cursor, and the run's first step.
-    *h.records.failure.lock().unwrap() = Some((h.records.commit_count.load(Ordering::SeqCst) + 3, false));
-    h.pass(Duration::ZERO).await;
-    assert_eq!((h.run(id, "ann").await.state_name, h.accepted().len()), ("running", 1));
+    *harness.records.failure.lock().unwrap() = Some((harness.records.commit_count.load(Ordering::SeqCst) + 3, false));
+    harness.advance_time(Duration::ZERO).await;
+    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted().len()), ("running", 1));
 
-    assert_eq!(h.cancel(&json!({"cancel_key": "all"})).await.runs_pending, 1);
-    h.pass(WORK_LEASE).await;
-    h.pass(10 * MINUTE).await;
-    let run = h.run(id, "ann").await;
-    assert_eq!((run.state_name, run.notifications()), ("cancelled", vec![(0, h.accepted()[0])]));
-    assert_eq!(h.accepted().len(), 1);
+    assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await.runs_pending, 1);
+    harness.advance_time(WORK_LEASE).await;
+    harness.advance_time(10 * MINUTE).await;
+    let run = harness.run(id, "ann").await;
+    assert_eq!((run.state_name, run.notifications()), ("cancelled", vec![(0, harness.accepted()[0])]));
+    assert_eq!(harness.accepted().len(), 1);
 }

@@ -8,22 +8,22 @@ use crate::harness::{Harness, MINUTE, counts};
 
 /// Sends two comments while one of the worker's commits fails, and returns the number of commits.
 async fn send_two_comments(failure: Option<(u64, bool)>) -> u64 {
-    let h = Harness::new(&comment_steps(100)).await;
-    let triggers = [h.trigger("a", &comment("a", "7")).await, h.trigger("b", &comment("b", "7")).await];
-    h.records.commit_count.store(0, Ordering::SeqCst);
-    *h.records.failure.lock().unwrap() = failure;
+    let harness = Harness::new(&comment_steps(100)).await;
+    let triggers = [harness.trigger("a", &comment("a", "7")).await, harness.trigger("b", &comment("b", "7")).await];
+    harness.records.commit_count.store(0, Ordering::SeqCst);
+    *harness.records.failure.lock().unwrap() = failure;
     for wait in [Duration::ZERO, WORK_LEASE, 11 * MINUTE, WORK_LEASE] {
-        h.pass(wait).await;
+        harness.advance_time(wait).await;
     }
-    let mut batches = h.batch_titles().await;
+    let mut batches = harness.batch_titles().await;
     batches.iter_mut().for_each(|titles| titles.sort());
     assert_eq!(batches, [["a", "b"]], "{failure:?}");
-    assert_eq!(h.accepted().len(), 3, "{failure:?}");
+    assert_eq!(harness.accepted().len(), 3, "{failure:?}");
     for id in triggers {
-        let status = h.status(id).await;
+        let status = harness.status(id).await;
         assert_eq!((status.state_name, status.runs), ("done", counts(&[("merged", 1)])), "{failure:?}");
     }
-    h.records.commit_count.load(Ordering::SeqCst)
+    harness.records.commit_count.load(Ordering::SeqCst)
 }
 
 #[tokio::test(start_paused = true)]
@@ -39,12 +39,12 @@ async fn losing_any_write_or_its_reply_neither_loses_nor_repeats_a_notification(
 
 #[tokio::test(start_paused = true)]
 async fn a_batch_is_not_sent_until_its_run_is_known_to_be_durable() {
-    let h = Harness::new(&comment_steps(100)).await;
-    h.start("a", &comment("a", "7")).await;
+    let harness = Harness::new(&comment_steps(100)).await;
+    harness.start("a", &comment("a", "7")).await;
     // The first commit closes the batch, and the second confirms its run.
-    *h.records.failure.lock().unwrap() = Some((h.records.commit_count.load(Ordering::SeqCst) + 2, true));
-    h.pass(10 * MINUTE).await;
-    assert!(h.batch_titles().await.is_empty());
-    h.pass(WORK_LEASE).await;
-    assert_eq!(h.batch_titles().await, [["a"]]);
+    *harness.records.failure.lock().unwrap() = Some((harness.records.commit_count.load(Ordering::SeqCst) + 2, true));
+    harness.advance_time(10 * MINUTE).await;
+    assert!(harness.batch_titles().await.is_empty());
+    harness.advance_time(WORK_LEASE).await;
+    assert_eq!(harness.batch_titles().await, [["a"]]);
 }

@@ -9,14 +9,14 @@ use serde_json::json;
 use crate::batches::{comment, comment_steps};
 use crate::harness::{Harness, MINUTE, owner};
 
-async fn erase_ann(h: &Harness) {
-    while !h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap() {}
+async fn erase_ann(harness: &Harness) {
+    while !harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {}
 }
 
-async fn count_notifications(h: &Harness, recipient: &str) -> usize {
+async fn count_notifications(harness: &Harness, recipient: &str) -> usize {
     let mut count = 0;
-    for id in h.accepted() {
-        let record = h.store.read(&owner(), id).await.unwrap().unwrap();
+    for id in harness.accepted() {
+        let record = harness.store.read(&owner(), id).await.unwrap().unwrap();
         count += usize::from(record.notification.recipient.as_deref() == Some(recipient));
     }
     count
@@ -26,23 +26,23 @@ async fn count_notifications(h: &Harness, recipient: &str) -> usize {
 async fn a_step_in_progress_creates_no_notification_once_its_recipient_is_erased() {
     let mut counts_at_erasure = Vec::new();
     for call_number in 1..100 {
-        let h = Harness::new(&comment_steps(100)).await;
-        h.put_profile("bob", &[]).await;
+        let harness = Harness::new(&comment_steps(100)).await;
+        harness.put_profile("bob", &[]).await;
         let mut shared = comment("shared", "7");
         shared["to"] = json!({"recipients": ["ann", "bob"]});
-        h.trigger("k", &shared).await;
+        harness.trigger("k", &shared).await;
         let work = async {
             for duration in [Duration::ZERO, 11 * MINUTE, 11 * MINUTE] {
-                h.pass(duration).await;
+                harness.advance_time(duration).await;
             }
         };
         let erase = async {
-            erase_ann(&h).await;
-            count_notifications(&h, "ann").await
+            erase_ann(&harness).await;
+            count_notifications(&harness, "ann").await
         };
-        let Some(count_at_erasure) = h.records.stall.interrupt(work, call_number, erase).await else { break };
+        let Some(count_at_erasure) = harness.records.stall.interrupt(work, call_number, erase).await else { break };
 
-        let counts = (count_notifications(&h, "ann").await, count_notifications(&h, "bob").await);
+        let counts = (count_notifications(&harness, "ann").await, count_notifications(&harness, "bob").await);
         assert_eq!(counts, (count_at_erasure, 2), "erased after call {call_number}");
         counts_at_erasure.push(count_at_erasure);
     }
@@ -54,14 +54,20 @@ async fn a_step_in_progress_creates_no_notification_once_its_recipient_is_erased
 async fn a_batch_that_closes_during_an_erasure_leaves_no_run() {
     let mut interruption_count = 0;
     for call_number in 1..100 {
-        let h = Harness::new(&comment_steps(100)).await;
+        let harness = Harness::new(&comment_steps(100)).await;
         let mut shared = comment("shared", "7");
         shared["to"] = json!({"recipients": ["ann", "bob"]});
-        h.start("k", &shared).await;
-        if h.records.stall.interrupt(erase_ann(&h), call_number, h.pass(11 * MINUTE)).await.is_none() {
+        harness.start("k", &shared).await;
+        if harness
+            .records
+            .stall
+            .interrupt(erase_ann(&harness), call_number, harness.advance_time(11 * MINUTE))
+            .await
+            .is_none()
+        {
             break;
         }
-        let runs = h.service.export_runs(&owner(), "ann", None).await.unwrap().items;
+        let runs = harness.service.export_runs(&owner(), "ann", None).await.unwrap().items;
         assert!(runs.is_empty(), "closed after call {call_number}");
         interruption_count += 1;
     }

@@ -17,16 +17,16 @@ use serde_json::{Value, json};
 
 use crate::harness::{Harness, WORKFLOW, counts, owner, send, to};
 
-async fn harness() -> Harness {
+async fn new_harness() -> Harness {
     Harness::new(&[send("in_app", "inbox", "welcome")]).await
 }
 
-fn comment_event(h: &Harness, id: &str) -> Value {
-    json!({"specversion": "1.0", "type": "commented", "source": "app", "id": id, "time": rfc3339(h.clock.now()),
+fn comment_event(harness: &Harness, id: &str) -> Value {
+    json!({"specversion": "1.0", "type": "commented", "source": "app", "id": id, "time": rfc3339(harness.clock.now()),
         "data": {"title": "Plan", "document": 7, "author": "bob", "mentioned": ["cat", "ann"]}})
 }
 
-async fn receive(h: &Harness, workflow: &str, event: &Value) -> EventOutcome {
+async fn receive(harness: &Harness, workflow: &str, event: &Value) -> EventOutcome {
     let route = EventRoute {
         kind: "commented".into(),
         workflow: Some(workflow.into()),
@@ -45,38 +45,38 @@ async fn receive(h: &Harness, workflow: &str, event: &Value) -> EventOutcome {
         routes: [("comments".to_owned(), route)].into(),
     };
     let message = ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
-    let outcome = EventService::new(&h.intake).accept("main", &rules, &[message]).await.unwrap().remove(0);
-    h.pass(Duration::ZERO).await;
+    let outcome = EventService::new(&harness.intake).accept("main", &rules, &[message]).await.unwrap().remove(0);
+    harness.advance_time(Duration::ZERO).await;
     outcome
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_event_triggers_its_workflow_once_even_if_it_is_replayed_after_the_window() {
-    let h = harness().await;
-    h.subscribe("doc-7", ["ann", "bob"]).await;
-    let event = comment_event(&h, "1");
-    assert_eq!(receive(&h, WORKFLOW, &event).await, EventOutcome::Accepted);
+    let harness = new_harness().await;
+    harness.subscribe("doc-7", ["ann", "bob"]).await;
+    let event = comment_event(&harness, "1");
+    assert_eq!(receive(&harness, WORKFLOW, &event).await, EventOutcome::Accepted);
     let id = TriggerId::from_event("acme", "live", "app", "1", "comments");
-    assert_eq!(h.status(id).await.runs, counts(&[("completed", 2)]));
+    assert_eq!(harness.status(id).await.runs, counts(&[("completed", 2)]));
     for workflow in [WORKFLOW, "renamed"] {
-        assert_eq!(receive(&h, workflow, &event).await, EventOutcome::Duplicate);
+        assert_eq!(receive(&harness, workflow, &event).await, EventOutcome::Duplicate);
     }
     let mut changed = event.clone();
     changed["data"]["title"] = json!("Other");
-    assert!(matches!(receive(&h, WORKFLOW, &changed).await, EventOutcome::DeadLetter(_)));
+    assert!(matches!(receive(&harness, WORKFLOW, &changed).await, EventOutcome::DeadLetter(_)));
 
     for _ in 0..40 {
-        h.pass(DAY).await;
+        harness.advance_time(DAY).await;
     }
-    let outcome = receive(&h, WORKFLOW, &event).await;
+    let outcome = receive(&harness, WORKFLOW, &event).await;
     assert!(matches!(&outcome, EventOutcome::DeadLetter(reason) if reason.contains("older than")), "{outcome:?}");
-    assert_eq!(h.accepted().len(), 2);
+    assert_eq!(harness.accepted().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
-    let h = harness().await;
-    let outcome = receive(&h, "unknown", &comment_event(&h, "1")).await;
+    let harness = new_harness().await;
+    let outcome = receive(&harness, "unknown", &comment_event(&harness, "1")).await;
     assert!(
         matches!(&outcome, EventOutcome::DeadLetter(reason) if reason.contains("not a defined workflow")),
         "{outcome:?}"
@@ -85,12 +85,12 @@ async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
 
 #[tokio::test(start_paused = true)]
 async fn the_end_of_a_run_waits_for_each_sink_of_its_owner_and_one_node_publishes_it() {
-    let h = harness().await;
+    let harness = new_harness().await;
     let other = Owner { tenant: "other".into(), environment: "live".into() };
-    h.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other)]);
-    let trigger = h.start("k", &to(&["ann"])).await;
-    assert_eq!(h.service.fetch_run_events("c", "one").await.unwrap().lag, 0);
-    let (key, event) = h.service.fetch_run_events("a", "one").await.unwrap().events.remove(0);
+    harness.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other)]);
+    let trigger = harness.start("k", &to(&["ann"])).await;
+    assert_eq!(harness.service.fetch_run_events("c", "one").await.unwrap().lag, 0);
+    let (key, event) = harness.service.fetch_run_events("a", "one").await.unwrap().events.remove(0);
     let body: Value = serde_json::from_str(&event.body).unwrap();
     assert_eq!(
         (event.event_type.as_str(), event.subject),
@@ -98,16 +98,16 @@ async fn the_end_of_a_run_waits_for_each_sink_of_its_owner_and_one_node_publishe
     );
     assert_eq!((&body["data"]["state"], &body["data"]["recipient"]), (&json!("completed"), &json!("ann")));
 
-    let while_leased = h.service.fetch_run_events("a", "two").await.unwrap();
+    let while_leased = harness.service.fetch_run_events("a", "two").await.unwrap();
     assert_eq!((while_leased.events.len(), while_leased.lag), (0, 1));
-    h.pass(JOURNAL_LEASE).await;
-    assert_eq!(h.service.fetch_run_events("a", "two").await.unwrap().events[0].1.id, event.id);
-    h.service.remove_run_events(vec![key]).await.unwrap();
-    assert_eq!(h.service.fetch_run_events("a", "two").await.unwrap().lag, 0);
+    harness.advance_time(JOURNAL_LEASE).await;
+    assert_eq!(harness.service.fetch_run_events("a", "two").await.unwrap().events[0].1.id, event.id);
+    harness.service.remove_run_events(vec![key]).await.unwrap();
+    assert_eq!(harness.service.fetch_run_events("a", "two").await.unwrap().lag, 0);
 
-    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
-    let after_erasure = h.service.fetch_run_events("b", "one").await.unwrap().events.remove(0).1;
+    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    let after_erasure = harness.service.fetch_run_events("b", "one").await.unwrap().events.remove(0).1;
     assert!(after_erasure.id == event.id && !after_erasure.body.contains("ann"));
-    h.pass(400 * DAY).await;
-    assert_eq!(h.service.fetch_run_events("b", "one").await.unwrap().lag, 0);
+    harness.advance_time(400 * DAY).await;
+    assert_eq!(harness.service.fetch_run_events("b", "one").await.unwrap().lag, 0);
 }

@@ -40,7 +40,7 @@ pub const MINUTE: Duration = Duration::from_secs(60);
 /// The name under which [`Harness::define`] stores its workflow.
 pub const WORKFLOW: &str = "comment";
 
-/// Tokio's paused time, from a fixed date.
+/// A clock that follows Tokio's paused time, starting at a fixed date.
 pub struct VirtualClock(tokio::time::Instant);
 
 #[async_trait]
@@ -76,7 +76,7 @@ impl TelemetrySink for Observed {
     }
 }
 
-/// Holds back the reply to one chosen store call, so that a test can act while the caller is stalled.
+/// Delays the reply to one chosen store call, so that a test can act while the caller is stalled.
 #[derive(Default)]
 pub struct Stall {
     /// The number of calls up to and including the chosen one; 0 if none is chosen.
@@ -95,13 +95,13 @@ impl Stall {
         }
     }
 
-    /// Runs `work`, and runs `meanwhile` after the store has handled its commit or list call with this number, from 1.
-    /// Returns `None` if `work` makes fewer calls.
+    /// Runs `work`, and runs `interruption` after the store has handled commit or list call number `call_number`
+    /// (1-based) of `work`. Returns `None` if `work` makes fewer calls.
     pub async fn interrupt<T>(
         &self,
         work: impl Future<Output = ()>,
         call_number: u64,
-        meanwhile: impl Future<Output = T>,
+        interruption: impl Future<Output = T>,
     ) -> Option<T> {
         self.remaining_calls.store(call_number, Ordering::SeqCst);
         let mut work = Box::pin(work);
@@ -113,14 +113,14 @@ impl Stall {
             }
             () = self.reached.notified() => {}
         }
-        let result = meanwhile.await;
+        let result = interruption.await;
         self.released.notify_one();
         work.await;
         Some(result)
     }
 }
 
-/// Fails one chosen commit, which loses what a crash at that point would.
+/// A store that fails one chosen commit, to simulate a crash at that point.
 pub struct FailingStore {
     inner: Arc<InlineStore>,
     pub commit_count: AtomicU64,
@@ -287,12 +287,12 @@ impl Harness {
     /// Triggers the workflow and does the work that is due.
     pub async fn start(&self, key: &str, body: &Value) -> TriggerId {
         let id = self.trigger(key, body).await;
-        self.pass(Duration::ZERO).await;
+        self.advance_time(Duration::ZERO).await;
         id
     }
 
     /// Advances the time and does the work that is due.
-    pub async fn pass(&self, duration: Duration) {
+    pub async fn advance_time(&self, duration: Duration) {
         tokio::time::advance(duration).await;
         worker::run_until_idle(&self.service).await.unwrap();
     }

@@ -6,101 +6,101 @@ use crate::batches::{comment, comment_steps};
 use crate::harness::{Harness, MINUTE, WORKFLOW, counts, delay, owner, send, to};
 
 #[tokio::test(start_paused = true)]
-async fn a_trigger_is_remembered_for_a_window_after_its_last_run_and_then_leaves_nothing() {
-    let h = Harness::new(&[delay("20d"), send("in_app", "inbox", "welcome")]).await;
-    let id = h.start("k", &to(&["ann", "bob"])).await;
+async fn a_trigger_is_deleted_completely_one_dedup_window_after_its_last_run() {
+    let harness = Harness::new(&[delay("20d"), send("in_app", "inbox", "welcome")]).await;
+    let id = harness.start("k", &to(&["ann", "bob"])).await;
     for _ in 0..34 {
-        h.pass(DAY).await;
+        harness.advance_time(DAY).await;
     }
-    assert_eq!(h.status(id).await.runs, counts(&[("completed", 2)]));
+    assert_eq!(harness.status(id).await.runs, counts(&[("completed", 2)]));
 
-    h.pass(DAY).await;
-    assert_eq!(h.service.trigger_status(&owner(), id).await.unwrap(), None);
-    assert!(h.store.get_counters(id.0).await.unwrap().is_empty());
-    assert!(h.service.step_counts(&owner(), WORKFLOW).await.unwrap().is_empty());
-    assert!(h.service.list_triggers(&owner(), WORKFLOW, None, 10).await.unwrap().items.is_empty());
-    assert!(h.service.list_recipient_runs(&owner(), "ann", None, 10).await.unwrap().items.is_empty());
+    harness.advance_time(DAY).await;
+    assert_eq!(harness.service.trigger_status(&owner(), id).await.unwrap(), None);
+    assert!(harness.store.get_counters(id.0).await.unwrap().is_empty());
+    assert!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap().is_empty());
+    assert!(harness.service.list_triggers(&owner(), WORKFLOW, None, 10).await.unwrap().items.is_empty());
+    assert!(harness.service.list_recipient_runs(&owner(), "ann", None, 10).await.unwrap().items.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_batch_keeps_its_items_data_for_as_long_as_its_run_waits() {
     let batch = json!({"name": "gather", "batch": {"window": "10m"}});
-    let h = Harness::new(&[batch, delay("40d"), send("mail", "email", "digest")]).await;
+    let harness = Harness::new(&[batch, delay("40d"), send("mail", "email", "digest")]).await;
     for title in ["a", "b"] {
-        h.start(title, &comment(title, "7")).await;
+        harness.start(title, &comment(title, "7")).await;
     }
     for _ in 0..42 {
-        h.pass(DAY).await;
+        harness.advance_time(DAY).await;
     }
-    assert_eq!(h.batch_titles().await, [["a", "b"]]);
+    assert_eq!(harness.batch_titles().await, [["a", "b"]]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn erasure_removes_what_an_export_shows_and_spares_other_recipients() {
-    let h = Harness::new(&comment_steps(100)).await;
-    h.put_profile("bob", &[]).await;
+async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients() {
+    let harness = Harness::new(&comment_steps(100)).await;
+    harness.put_profile("bob", &[]).await;
     let mut shared = comment("shared", "7");
     shared["to"] = json!({"recipients": ["ann", "bob"]});
-    let shared = h.start("shared", &shared).await;
-    h.pass(MINUTE).await;
-    h.start("own", &comment("own", "7")).await;
-    let not_started = h.trigger("not started", &comment("not started", "7")).await;
-    let exported = h.service.export_runs(&owner(), "ann", None).await.unwrap().items;
+    let shared = harness.start("shared", &shared).await;
+    harness.advance_time(MINUTE).await;
+    harness.start("own", &comment("own", "7")).await;
+    let not_started = harness.trigger("not started", &comment("not started", "7")).await;
+    let exported = harness.service.export_runs(&owner(), "ann", None).await.unwrap().items;
     assert!(exported.len() == 2 && exported[0].data.contains("own") && exported[1].data.contains("shared"));
 
-    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
-    h.pass(10 * MINUTE).await;
-    assert!(h.service.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
-    assert_eq!(h.batch_titles().await, [["shared"]]);
+    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    harness.advance_time(10 * MINUTE).await;
+    assert!(harness.service.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
+    assert_eq!(harness.batch_titles().await, [["shared"]]);
     assert_eq!(
-        (h.status(shared).await.runs, h.status(not_started).await.runs),
+        (harness.status(shared).await.runs, harness.status(not_started).await.runs),
         (counts(&[("merged", 1)]), counts(&[]))
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_erased_person_gets_nothing_from_a_waiting_run_or_an_unfinished_fan_out() {
-    let h = Harness::new(&[delay("1m"), send("in_app", "inbox", "welcome")]).await;
-    let waiting = h.start("waiting", &to(&["ann", "bob"])).await;
-    let pending = h.trigger("pending", &to(&["ann", "bob"])).await;
+    let harness = Harness::new(&[delay("1m"), send("in_app", "inbox", "welcome")]).await;
+    let waiting = harness.start("waiting", &to(&["ann", "bob"])).await;
+    let pending = harness.trigger("pending", &to(&["ann", "bob"])).await;
     let mut by_ann = to(&["cat"]);
     by_ann["actor"] = json!("ann");
-    let by_ann = h.trigger("by ann", &by_ann).await;
+    let by_ann = harness.trigger("by ann", &by_ann).await;
     let start = belfry_workflows::ExportPosition::Runs(None);
-    let export = h.service.export_person(&owner(), "ann", start).await.unwrap();
+    let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
     assert_eq!((export.runs.len(), export.triggers.len(), export.next), (1, 1, None));
     assert!(export.runs[0].run.trigger == waiting && export.triggers[0].id == by_ann && export.triggers[0].is_actor);
 
-    assert!(h.service.erase_runs(&owner(), "ann", &*h.store).await.unwrap());
+    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     for _ in 0..2 {
-        h.pass(2 * MINUTE).await;
+        harness.advance_time(2 * MINUTE).await;
     }
-    assert_eq!(h.accepted().len(), 3, "two for bob and one for cat");
-    assert_eq!(h.status(pending).await.runs, counts(&[("completed", 1)]));
-    let export = h.service.export_person(&owner(), "ann", start).await.unwrap();
+    assert_eq!(harness.accepted().len(), 3, "two for bob and one for cat");
+    assert_eq!(harness.status(pending).await.runs, counts(&[("completed", 1)]));
+    let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
     assert!(export.runs.is_empty() && export.triggers.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_key_that_is_used_again_puts_its_item_in_a_batch_once() {
     let batch = json!({"name": "gather", "batch": {"window": "40d"}});
-    let h = Harness::new(&[batch, send("mail", "email", "digest")]).await;
-    h.start("k", &comment("old", "7")).await;
-    h.cancel(&json!({"cancel_key": "old"})).await;
+    let harness = Harness::new(&[batch, send("mail", "email", "digest")]).await;
+    harness.start("k", &comment("old", "7")).await;
+    harness.cancel(&json!({"cancel_key": "old"})).await;
     for _ in 0..20 {
-        h.pass(DAY).await;
+        harness.advance_time(DAY).await;
     }
-    let id = h.start("k", &comment("new", "7")).await;
-    h.pass(20 * DAY).await;
-    assert_eq!(h.batch_titles().await, [["new"]]);
-    assert_eq!(h.status(id).await.runs, counts(&[("merged", 1)]));
+    let id = harness.start("k", &comment("new", "7")).await;
+    harness.advance_time(20 * DAY).await;
+    assert_eq!(harness.batch_titles().await, [["new"]]);
+    assert_eq!(harness.status(id).await.runs, counts(&[("merged", 1)]));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_step_fails_if_an_expired_triggers_notification_still_has_its_id() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
-    h.start("k", &comment("old", "7")).await;
-    h.pass(16 * DAY).await;
-    let id = h.start("k", &comment("new", "7")).await;
-    assert_eq!((h.run(id, "ann").await.state_name, h.accepted().len()), ("failed", 1));
+    let harness = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
+    harness.start("k", &comment("old", "7")).await;
+    harness.advance_time(16 * DAY).await;
+    let id = harness.start("k", &comment("new", "7")).await;
+    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted().len()), ("failed", 1));
 }

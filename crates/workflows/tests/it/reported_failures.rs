@@ -15,59 +15,59 @@ async fn cancelling_the_first_a_middle_or_every_item_removes_exactly_those_from_
     let cases: [(&[&str], &[&[&str]]); 3] =
         [(&["a"], &[&["b", "c"]]), (&["b"], &[&["a", "c"]]), (&["a", "b", "c"], &[])];
     for (cancelled, expected_batches) in cases {
-        let h = Harness::new(&comment_steps(100)).await;
+        let harness = Harness::new(&comment_steps(100)).await;
         for title in ["a", "b", "c"] {
-            h.start(title, &comment(title, "7")).await;
+            harness.start(title, &comment(title, "7")).await;
         }
         for title in cancelled {
-            assert_eq!(h.cancel(&json!({"cancel_key": title})).await.batch_items_removed, 1);
+            assert_eq!(harness.cancel(&json!({"cancel_key": title})).await.batch_items_removed, 1);
         }
-        h.pass(10 * MINUTE).await;
-        assert_eq!(h.batch_titles().await, expected_batches, "cancelled: {cancelled:?}");
-        assert_eq!(h.accepted().len(), 3 + expected_batches.len());
+        harness.advance_time(10 * MINUTE).await;
+        assert_eq!(harness.batch_titles().await, expected_batches, "cancelled: {cancelled:?}");
+        assert_eq!(harness.accepted().len(), 3 + expected_batches.len());
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn after_a_cancellation_a_new_trigger_with_its_key_sends_and_a_retry_of_the_old_one_does_not() {
-    let h = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
-    let cancelled = h.start("first", &to(&["ann"])).await;
-    h.cancel(&json!({"cancel_key": "all"})).await;
-    let retry = h.submit("first", TriggerTarget::Workflow(WORKFLOW), &to(&["ann"])).await;
+    let harness = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
+    let cancelled = harness.start("first", &to(&["ann"])).await;
+    harness.cancel(&json!({"cancel_key": "all"})).await;
+    let retry = harness.submit("first", TriggerTarget::Workflow(WORKFLOW), &to(&["ann"])).await;
     assert!(matches!(retry, TriggerOutcome::Duplicate(receipt) if receipt.id == cancelled));
 
-    let later = h.start("second", &to(&["ann"])).await;
-    h.pass(10 * MINUTE).await;
-    assert_eq!(h.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
-    assert_eq!(h.status(cancelled).await.state_name, "cancelled");
+    let later = harness.start("second", &to(&["ann"])).await;
+    harness.advance_time(10 * MINUTE).await;
+    assert_eq!(harness.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
+    assert_eq!(harness.status(cancelled).await.state_name, "cancelled");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_recipient_who_is_invalid_or_has_no_address_stops_nobody_else() {
-    let h = Harness::new(&[send("mail", "email", "welcome")]).await;
-    let id = h.start("k", &json!({"to": {"recipients": ["", "unknown", 7, "ann"]}})).await;
-    assert_eq!(h.accepted(), [RunId::new(id, "ann").notification_id("mail")]);
-    let status = h.status(id).await;
+async fn a_recipient_who_is_invalid_or_has_no_address_does_not_block_the_others() {
+    let harness = Harness::new(&[send("mail", "email", "welcome")]).await;
+    let id = harness.start("k", &json!({"to": {"recipients": ["", "unknown", 7, "ann"]}})).await;
+    assert_eq!(harness.accepted(), [RunId::new(id, "ann").notification_id("mail")]);
+    let status = harness.status(id).await;
     assert_eq!((status.skipped.invalid, status.runs_without_address), (vec![0, 2], 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_trigger_for_an_unknown_topic_shows_why_it_reached_nobody() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
-    let status = h.status(h.start("k", &json!({"to": {"topics": ["typo"]}})).await).await;
+    let harness = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
+    let status = harness.status(harness.start("k", &json!({"to": {"topics": ["typo"]}})).await).await;
     assert_eq!((status.state_name, status.runs), ("done", counts(&[])));
     assert_eq!(status.skipped.empty_topics, ["typo"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_retry_with_changed_data_is_refused_and_the_whole_original_audience_is_still_notified() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
+    let harness = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
     let people: Vec<String> = (0..150).map(|number| format!("user{number}")).collect();
     let request = |title: &str| json!({"to": {"recipients": people}, "data": {"title": title}});
-    let id = h.trigger("k", &request("Plan")).await;
-    let retry = h.submit("k", TriggerTarget::Workflow(WORKFLOW), &request("New plan")).await;
+    let id = harness.trigger("k", &request("Plan")).await;
+    let retry = harness.submit("k", TriggerTarget::Workflow(WORKFLOW), &request("New plan")).await;
     assert!(matches!(retry, TriggerOutcome::KeyReused { .. }), "{retry:?}");
 
-    h.pass(Duration::ZERO).await;
-    assert_eq!((h.status(id).await.runs, h.accepted().len()), (counts(&[("completed", 150)]), 150));
+    harness.advance_time(Duration::ZERO).await;
+    assert_eq!((harness.status(id).await.runs, harness.accepted().len()), (counts(&[("completed", 150)]), 150));
 }

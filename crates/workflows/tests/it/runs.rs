@@ -20,17 +20,18 @@ fn mail_if(condition: &str) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_waits_and_keeps_the_version_that_it_started_with() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome"), delay("10m"), send("mail", "email", "welcome")]).await;
-    let id = h.start("k", &to(&["ann"])).await;
-    h.define(&[delay("1m"), send("other", "inbox", "welcome")]).await;
-    h.pass(9 * MINUTE).await;
-    assert_eq!((h.accepted().len(), h.status(id).await.runs), (1, counts(&[("waiting", 1)])));
-    assert_eq!(h.service.step_counts(&owner(), WORKFLOW).await.unwrap()["wait"].waiting, 1);
+    let harness =
+        Harness::new(&[send("in_app", "inbox", "welcome"), delay("10m"), send("mail", "email", "welcome")]).await;
+    let id = harness.start("k", &to(&["ann"])).await;
+    harness.define(&[delay("1m"), send("other", "inbox", "welcome")]).await;
+    harness.advance_time(9 * MINUTE).await;
+    assert_eq!((harness.accepted().len(), harness.status(id).await.runs), (1, counts(&[("waiting", 1)])));
+    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["wait"].waiting, 1);
 
-    h.pass(MINUTE).await;
-    let sent: Vec<_> = h.run(id, "ann").await.notifications().into_iter().map(|(_, id)| id).collect();
-    assert_eq!((sent.len(), sent), (2, h.accepted()));
-    let steps = h.service.step_counts(&owner(), WORKFLOW).await.unwrap();
+    harness.advance_time(MINUTE).await;
+    let sent: Vec<_> = harness.run(id, "ann").await.notifications().into_iter().map(|(_, id)| id).collect();
+    assert_eq!((sent.len(), sent), (2, harness.accepted()));
+    let steps = harness.service.step_counts(&owner(), WORKFLOW).await.unwrap();
     assert_eq!((steps["wait"].waiting, &steps["mail"].outcomes), (0, &counts(&[("accepted", 1)])));
 }
 
@@ -40,103 +41,112 @@ async fn a_sleeping_run_of_a_uuid_recipient_is_at_most_150_bytes_after_several_s
     const RECIPIENT: &str = "0b9f6c1e-52d7-4a38-9e41-7c2d8f30a6b5";
     let second_delay = json!({"name": "wait_again", "delay": "30d"});
     let steps = [send("in_app", "inbox", "welcome"), delay("3d"), mail_if("steps.in_app.seen"), second_delay];
-    let h = Harness::new(&[&steps[..], &[send("last", "inbox", "welcome")]].concat()).await;
-    h.put_profile(RECIPIENT, &[]).await;
-    let id = h.start("k", &to(&[RECIPIENT])).await;
-    h.pass(DAY).await;
-    h.mark_seen(id, RECIPIENT, "in_app").await;
-    h.pass(2 * DAY).await;
+    let harness = Harness::new(&[&steps[..], &[send("last", "inbox", "welcome")]].concat()).await;
+    harness.put_profile(RECIPIENT, &[]).await;
+    let id = harness.start("k", &to(&[RECIPIENT])).await;
+    harness.advance_time(DAY).await;
+    harness.mark_seen(id, RECIPIENT, "in_app").await;
+    harness.advance_time(2 * DAY).await;
 
-    let run = h.run(id, RECIPIENT).await;
-    assert_eq!((run.state_name, run.recipient.as_str(), h.accepted().len()), ("waiting", RECIPIENT, 2));
-    let body = h.store.get_records(vec![run.id.0]).await.remove(0).unwrap();
+    let run = harness.run(id, RECIPIENT).await;
+    assert_eq!((run.state_name, run.recipient.as_str(), harness.accepted().len()), ("waiting", RECIPIENT, 2));
+    let body = harness.store.get_records(vec![run.id.0]).await.remove(0).unwrap();
     assert!(body.len() <= 150, "{}", body.len());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_run_sends_under_the_brand_as_it_was_at_the_trigger() {
-    let h = Harness::new(&[delay("10m"), mail_if("brand == 'acme'")]).await;
+    let harness = Harness::new(&[delay("10m"), mail_if("brand == 'acme'")]).await;
     let brand = Brand { id: "acme".into(), name: "Acme".into(), ..Brand::default() };
-    h.intake.brands().put(&owner(), &brand).await.unwrap();
-    h.start("branded", &json!({"to": {"recipients": ["ann"]}, "brand": "acme"})).await;
-    h.start("plain", &to(&["ann"])).await;
-    h.intake.brands().remove(&owner(), "acme").await.unwrap();
-    h.pass(10 * MINUTE).await;
+    harness.intake.brands().put(&owner(), &brand).await.unwrap();
+    harness.start("branded", &json!({"to": {"recipients": ["ann"]}, "brand": "acme"})).await;
+    harness.start("plain", &to(&["ann"])).await;
+    harness.intake.brands().remove(&owner(), "acme").await.unwrap();
+    harness.advance_time(10 * MINUTE).await;
 
-    assert_eq!(h.accepted().len(), 1);
-    let inputs: Value = serde_json::from_str(&h.store.get_inputs(h.accepted()[0]).await.unwrap().unwrap()).unwrap();
+    assert_eq!(harness.accepted().len(), 1);
+    let inputs: Value =
+        serde_json::from_str(&harness.store.get_inputs(harness.accepted()[0]).await.unwrap().unwrap()).unwrap();
     assert_eq!(inputs["brand"]["name"], "Acme");
 }
 
 #[tokio::test(start_paused = true)]
 async fn seen_is_remembered_after_the_notification_has_expired() {
-    let h = Harness::new(&[send("in_app", "inbox", "welcome"), delay("30d"), mail_if("not steps.in_app.seen")]).await;
-    h.put_profile("bob", &[]).await;
-    let id = h.start("k", &to(&["ann", "bob"])).await;
-    h.mark_seen(id, "ann", "in_app").await;
-    h.pass(15 * DAY - MINUTE).await;
-    h.pass(DAY).await;
+    let harness =
+        Harness::new(&[send("in_app", "inbox", "welcome"), delay("30d"), mail_if("not steps.in_app.seen")]).await;
+    harness.put_profile("bob", &[]).await;
+    let id = harness.start("k", &to(&["ann", "bob"])).await;
+    harness.mark_seen(id, "ann", "in_app").await;
+    harness.advance_time(15 * DAY - MINUTE).await;
+    harness.advance_time(DAY).await;
     for _ in 0..3 {
-        h.store.purge(PurgeRequest { now: h.clock.now(), record_retention: 15 * DAY, limit: 100 }).await.unwrap();
+        harness
+            .store
+            .purge(PurgeRequest { now: harness.clock.now(), record_retention: 15 * DAY, limit: 100 })
+            .await
+            .unwrap();
     }
     let in_app = RunId::new(id, "ann").notification_id("in_app");
-    assert_eq!(h.store.read(&owner(), in_app).await.unwrap(), None);
+    assert_eq!(harness.store.read(&owner(), in_app).await.unwrap(), None);
 
-    h.pass(15 * DAY).await;
-    assert_eq!(h.accepted()[2..], [RunId::new(id, "bob").notification_id("mail")]);
-    let mail = h.run(id, "ann").await.explain(&|_| "10:04".to_owned()).remove(2);
+    harness.advance_time(15 * DAY).await;
+    assert_eq!(harness.accepted()[2..], [RunId::new(id, "bob").notification_id("mail")]);
+    let mail = harness.run(id, "ann").await.explain(&|_| "10:04".to_owned()).remove(2);
     assert!(mail.outcome == "skipped" && mail.sentence.contains("seen"), "{}", mail.sentence);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_throttle_lets_so_many_runs_through_per_window() {
+async fn a_throttle_limits_the_number_of_runs_per_window() {
     let throttle = json!({"name": "limit", "throttle": {"limit": 2, "window": "1h"}});
-    let h = Harness::new(&[throttle, send("in_app", "inbox", "welcome")]).await;
+    let harness = Harness::new(&[throttle, send("in_app", "inbox", "welcome")]).await;
     let mut states = Vec::new();
     for (key, wait) in [("a", 0), ("b", 0), ("c", 0), ("d", 61)] {
-        h.pass(wait * MINUTE).await;
-        let id = h.start(key, &to(&["ann"])).await;
-        states.push(h.run(id, "ann").await.state_name);
+        harness.advance_time(wait * MINUTE).await;
+        let id = harness.start(key, &to(&["ann"])).await;
+        states.push(harness.run(id, "ann").await.state_name);
     }
-    assert_eq!((states, h.accepted().len()), (vec!["completed", "completed", "throttled", "completed"], 3));
+    assert_eq!((states, harness.accepted().len()), (vec!["completed", "completed", "throttled", "completed"], 3));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_run_is_listed_and_a_redrive_repeats_only_its_failed_step() {
-    let h =
+    let harness =
         Harness::new(&[send("in_app", "inbox", "welcome"), mail_if("recipient.attributes.plan | length > 0")]).await;
-    h.put_profile("bob", &[("plan", "pro")]).await;
-    let id = h.start("k", &to(&["ann", "bob"])).await;
-    assert_eq!(h.status(id).await.runs, counts(&[("completed", 1), ("failed", 1)]));
-    let failed = h.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
+    harness.put_profile("bob", &[("plan", "pro")]).await;
+    let id = harness.start("k", &to(&["ann", "bob"])).await;
+    assert_eq!(harness.status(id).await.runs, counts(&[("completed", 1), ("failed", 1)]));
+    let failed = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
     assert_eq!(Vec::from_iter(failed.iter().map(|run| run.id)), [RunId::new(id, "ann")]);
-    assert_eq!(h.service.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
+    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
 
-    h.put_profile("ann", &[("plan", "team")]).await;
-    assert_eq!(h.service.redrive_run(&owner(), failed[0].id).await.unwrap(), FailedRunOutcome::Done);
-    h.pass(Duration::ZERO).await;
-    assert_eq!(h.service.redrive_run(&owner(), failed[0].id).await.unwrap(), FailedRunOutcome::NotFailed("completed"));
-    assert_eq!((h.accepted().len(), h.status(id).await.runs), (4, counts(&[("completed", 2)])));
-    assert!(h.service.list_failed_runs(&owner(), None, 10).await.unwrap().items.is_empty());
+    harness.put_profile("ann", &[("plan", "team")]).await;
+    assert_eq!(harness.service.redrive_run(&owner(), failed[0].id).await.unwrap(), FailedRunOutcome::Done);
+    harness.advance_time(Duration::ZERO).await;
+    assert_eq!(
+        harness.service.redrive_run(&owner(), failed[0].id).await.unwrap(),
+        FailedRunOutcome::NotFailed("completed")
+    );
+    assert_eq!((harness.accepted().len(), harness.status(id).await.runs), (4, counts(&[("completed", 2)])));
+    assert!(harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn work_that_was_due_before_a_restore_waits_for_a_redrive() {
-    let h = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
-    let overdue = h.start("overdue", &to(&["ann"])).await;
-    h.pass(5 * MINUTE).await;
-    let later = h.start("later", &to(&["ann"])).await;
-    let not_started = h.trigger("not started", &to(&["ann"])).await;
+    let harness = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
+    let overdue = harness.start("overdue", &to(&["ann"])).await;
+    harness.advance_time(5 * MINUTE).await;
+    let later = harness.start("later", &to(&["ann"])).await;
+    let not_started = harness.trigger("not started", &to(&["ann"])).await;
     tokio::time::advance(6 * MINUTE).await;
-    h.store.place_hold(h.clock.now()).await.unwrap();
-    h.pass(5 * MINUTE).await;
+    harness.store.place_hold(harness.clock.now()).await.unwrap();
+    harness.advance_time(5 * MINUTE).await;
 
     for id in [overdue, not_started] {
-        assert_eq!(h.run(id, "ann").await.state.end(), Some(RunEnd::Failed(RunError::Restored)));
+        assert_eq!(harness.run(id, "ann").await.state.end(), Some(RunEnd::Failed(RunError::Restored)));
     }
-    assert_eq!(h.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
-    h.service.redrive_run(&owner(), RunId::new(overdue, "ann")).await.unwrap();
-    h.service.discard_run(&owner(), RunId::new(not_started, "ann")).await.unwrap();
-    h.pass(DAY).await;
-    assert_eq!((h.accepted().len(), h.status(not_started).await.runs), (2, counts(&[("discarded", 1)])));
+    assert_eq!(harness.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
+    harness.service.redrive_run(&owner(), RunId::new(overdue, "ann")).await.unwrap();
+    harness.service.discard_run(&owner(), RunId::new(not_started, "ann")).await.unwrap();
+    harness.advance_time(DAY).await;
+    assert_eq!((harness.accepted().len(), harness.status(not_started).await.runs), (2, counts(&[("discarded", 1)])));
 }

@@ -220,7 +220,7 @@ impl FanOutLoop<'_> {
         if let Some(claimed_broadcast) = fan_out.claim_or_renew(&self.deps.node, monotonic_now)
             && self.write_broadcast(&claimed_broadcast).await?
         {
-            // Only the owner also cleans up: two writers would just conflict.
+            // Only the node that owns the broadcast cleans up, because two writers would conflict.
             fan_out.refresh(cleanup::delete_leftover_rows(self.deps, claimed_broadcast).await?, monotonic_now);
         }
         self.fan_outs.insert(fan_out.id(), fan_out);

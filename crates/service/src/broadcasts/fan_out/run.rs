@@ -162,8 +162,8 @@ impl FanOut {
             self.timing_out_since.get_or_insert(now);
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         }
-        // The cached state may be a second old, and a caller who paused the broadcast was promised that no further row
-        // is sent.
+        // Reload the broadcast: the cached state may be a second old, and no row may be sent after a pause has been
+        // acknowledged.
         if self.load_broadcast(deps).await?.is_none_or(|stored| stored.rev != self.broadcast.rev) {
             return Ok(FanOutStep::Finished);
         }

@@ -88,7 +88,7 @@ impl ColumnProfile {
         cell.len() - position > ".00".len() || self.decimal_mark.convention() != Some(mark)
     }
 
-    /// Records the column's conventions in `formats`, and returns its warnings.
+    /// Records the column's inferred formats in `formats`, and returns its warnings.
     pub fn infer_formats(
         &self,
         column_index: usize,

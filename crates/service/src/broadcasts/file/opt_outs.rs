@@ -1,4 +1,4 @@
-//! Counts the rows that a column of the file marks as opted out. Such a column does not stop a row.
+//! Counts the rows that a column of the file marks as opted out. Such rows are still sent; they only cause a warning.
 
 use belfry_tables::{Header, OptOutColumn, Row};
 

@@ -12,7 +12,7 @@ use crate::accept::canonical::Secret;
 /// The members of `to` that can identify a row, best first, each with the channel that it serves.
 const IDENTIFYING_FIELDS: [(&str, &str); 5] =
     [("recipient", ""), ("email", "email"), ("phone", "sms"), ("webhook", "webhook"), ("chat", "chat")];
-/// Number of ids that are compared with each other, which keeps memory constant.
+/// Maximum number of recent ids remembered for detecting shared ids. The limit keeps memory use constant.
 const MAX_REMEMBERED_IDS: usize = 50_000;
 /// Maximum number of rows with a shared id that are reported one by one.
 const MAX_REPORTED_PAIRS: usize = 20;
@@ -44,8 +44,8 @@ impl RowIdDeriver {
         }
     }
 
-    /// The id becomes the notification's `reference`, which is shown unmasked. So it is a keyed hash, and differs
-    /// between broadcasts.
+    /// Derives a row's id from its address. The id is a keyed hash that differs between broadcasts, because it becomes
+    /// the notification's `reference`, which is shown unmasked.
     pub(super) fn derive(&self, field: &str, normalized_address: &str) -> String {
         let parts = ["audience row", self.broadcast_id.as_str(), field, normalized_address].map(str::as_bytes);
         hex(&self.secret.hash(&parts)[..16])
@@ -55,7 +55,7 @@ impl RowIdDeriver {
 /// Finds rows that have the same id but different addresses. Only the first of them is sent.
 #[derive(Default)]
 pub(super) struct SharedIdDetector {
-    /// The line and a hash of the address, by a hash of the id.
+    /// Maps the hash of an id to the line number and address hash of the first row with that id.
     recent_ids: HashMap<u64, (u64, u64)>,
     conflict_count: usize,
 }

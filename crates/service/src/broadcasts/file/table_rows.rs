@@ -65,7 +65,8 @@ impl TableRows {
         data_columns(&self.header)
     }
 
-    /// Decides each column's conventions from all the rows, and warns of those that remain in doubt.
+    /// Infers each column's number, date and boolean formats from all the rows, and warns about those that remain
+    /// ambiguous.
     pub fn layout(&self, options: &Options) -> (AudienceLayout, Vec<AudienceWarning>) {
         let (mut formats, mut warnings) = (CellFormats::default(), Vec::new());
         for (position, column) in self.data_columns.iter().enumerate() {

@@ -3,7 +3,7 @@
 /// Maximum number of different warnings about rows.
 const MAX_WARNINGS: usize = 64;
 
-/// Something that did not stop a row but may not be what was meant. Never includes a cell's content.
+/// A likely mistake that did not cause a row to be rejected. Never includes a cell's content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AudienceWarning {
     /// Empty if the warning is not about one column.

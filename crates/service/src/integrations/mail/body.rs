@@ -76,7 +76,8 @@ pub(super) fn normalize_text(text: &str) -> String {
     strip_control_chars(&text.replace("\r\n", "\n"))
 }
 
-/// Whether a part that the parser lists as a body is one. It lists every inline part, even a file with a name.
+/// Whether a part that the parser lists as a body really belongs to the body. The parser lists every inline part, even
+/// a file with a name.
 fn is_body(message: &Message<'_>, id: u32) -> bool {
     let is_first = [&message.text_body, &message.html_body].iter().any(|ids| ids.first() == Some(&id));
     message.part(id).is_some_and(|part| part.is_text() && (is_first || part.attachment_name().is_none()))

@@ -1,8 +1,9 @@
 //! Converts a received email's subject and parts into the content of a request, and into its fingerprint.
 //!
 //! The fingerprint covers the email as the MIME parser alone reads it, with every part outside the body as an
-//! attachment. That reading is fixed, so a retry is a duplicate at a node of any version, even if the versions decode
-//! or rebuild the email differently. Only text that the parser cannot read at all is covered in its decoded form.
+//! attachment. That form never changes, so a node of any version recognises a retry as a duplicate, even if the
+//! versions decode or rebuild the email differently. Only text that the parser cannot read at all is covered in its
+//! decoded form.
 
 use belfry_core::message::mail::{MAX_ALTERNATIVES, alternative_type_error};
 use belfry_core::policy::integrations::SmtpRules;
@@ -19,7 +20,7 @@ const UNDECODABLE_TEXT_MESSAGE: &str =
     "the subject or text is not valid in its declared character set, or that set is unsupported; send UTF-8";
 
 pub(super) struct EmailContent {
-    /// `subject`, `text`, `html`, `attachments` and `alternatives`.
+    /// The request's content fields: `subject`, `text`, `html`, `attachments` and `alternatives`.
     pub fields: Map<String, Value>,
     pub fingerprint_json: String,
     /// Why the email cannot be sent. The error is deferred because the email may be a duplicate of a stored one, which
