@@ -2,7 +2,7 @@
 
 use crate::ports::StoreError;
 
-/// What a node last learned about the history store.
+/// The history store's status, as last observed by this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryStatus {
     /// The first probe has not finished yet.
@@ -16,8 +16,8 @@ pub enum HistoryStatus {
     },
 }
 
-/// Why moved records cannot be reached. Callers retry each like any other [`StoreError::Unavailable`]; only what is
-/// reported differs, because the live store works and sending continues.
+/// Why moved records cannot be reached. Callers retry each fault like any other [`StoreError::Unavailable`]. It is only
+/// reported differently, because the live store works and sending continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HistoryFault {
     Outage,
@@ -42,7 +42,7 @@ impl HistoryFault {
         StoreError::Unavailable(format!("{}: {detail}", self.summary()))
     }
 
-    /// Returns the fault and the text of an error that [`Self::error`] made, and `None` for any other.
+    /// Returns the fault and the text of an error that [`Self::error`] created, and `None` for any other error.
     #[must_use]
     pub fn from_error(error: &StoreError) -> Option<(Self, &str)> {
         let StoreError::Unavailable(reason) = error else { return None };

@@ -1,4 +1,4 @@
-//! What the live store remembers about the history store, so that a node without `[history]`, or with the wrong
+//! Metadata about the history store, stored in the live store, so that a node without `[history]`, or with the wrong
 //! database, knows that it cannot see every record.
 
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
 
-/// Says that records have moved to a history store.
+/// A marker showing that records have moved to a history store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryUsage {
     /// Every moved record has expired by this time.
@@ -37,7 +37,7 @@ impl HistoryUsage {
         vault.update(document_key().into(), raise).await
     }
 
-    /// Forgets the history store, which the operator has deleted.
+    /// Removes the marker, after the operator has deleted the history store.
     pub async fn clear(vault: &Vault) -> Result<(), StoreError> {
         vault.remove(document_key().into()).await
     }
@@ -48,7 +48,7 @@ impl HistoryUsage {
 pub struct PairedDatabase {
     /// See [`HistoryIdentity::database`](crate::ports::history::HistoryIdentity::database).
     pub id: String,
-    /// Whether the operator has given it up, so that erasures no longer cover it.
+    /// Whether the operator has abandoned the database, so that erasures no longer cover it.
     pub is_abandoned: bool,
 }
 

@@ -158,10 +158,10 @@ pub const IN_FLIGHT_RECHECK_DELAY: Duration = Duration::from_secs(30);
 
 /// Decides what happens to a delivery when a cap is full. All times must come from one clock.
 ///
-/// A delivery is never suppressed because of in-flight calls, which may still fail. Nor is one whose earlier call may
-/// have arrived and counts against the cap: it waits for capacity, so that it is either resolved or visibly expires. No
-/// delivery waits past the end of the calls that may release capacity, or a later delivery would take that capacity
-/// first.
+/// A delivery is never suppressed because of in-flight calls, which may still fail. A delivery whose earlier call may
+/// have arrived, and so counts against the cap, is not suppressed either: it waits for capacity until it is resolved or
+/// expires. A delivery is rechecked no later than the end of the in-flight calls, so that a later delivery does not
+/// take the capacity that they release.
 #[must_use]
 pub fn full_cap_verdict(delivery: &Delivery, cap: &Cap, cap_full: CapFull, now: UnixMs) -> AdmissionVerdict {
     let defer = |until| AdmissionVerdict::DeferForCap { until, cap: cap.name.clone() };

@@ -159,7 +159,7 @@ impl CircuitBreaker {
     /// gradually.
     pub fn reset(&mut self, now: Duration) {
         if matches!(self.open_until, Some((_, CircuitOpenReason::Throttled))) {
-            // Nothing was misconfigured: the provider asked for the wait.
+            // The circuit stays open: the provider requested this delay, so there was nothing to fix.
             return;
         }
         let was_open = self.open_until.is_some();
@@ -189,7 +189,8 @@ impl CircuitBreaker {
                 }
                 _ => None,
             },
-            // Each such call occupies a concurrency slot until its deadline.
+            // Repeated timeouts open the circuit, because each such call occupies a concurrency slot until its
+            // deadline.
             Outcome::Unknown { reason, .. } if matches!(reason.code, ReasonCode::TimedOutAfter) => {
                 Some(CircuitOpenReason::Unresponsive)
             }
@@ -224,7 +225,7 @@ impl CircuitBreaker {
             Outcome::Throttled { scope: ThrottleScope::Credential, reason, .. } => {
                 self.trip(now, CircuitOpenReason::from_reason_code(reason.code), None)
             }
-            // Only an accepted token closes a circuit that rejected tokens opened.
+            // A circuit that was opened by token rejections closes only when a token is accepted.
             _ if self.is_open_for_tokens() && !matches!(outcome, Outcome::Accepted { .. }) => {
                 match outcome.reason().code {
                     ReasonCode::BadToken | ReasonCode::WrongApp => {

@@ -3,8 +3,8 @@
 //! Right before a call, the worker makes a reservation under each cap that applies. The reservation is released if the
 //! provider definitely did not accept the message, and counts if the recipient may have received it. The exact time of
 //! delivery within the call is unknown, so a reservation is dated at the latest possible time: the call's deadline,
-//! until the call ends. A cap therefore holds without any further write. A crash or lost write between reserving and
-//! reporting the result wastes capacity for a while but never exceeds the limit.
+//! until the call ends. A cap is therefore enforced without any further write. A crash or lost write between reserving
+//! and reporting the result wastes capacity for a while but never exceeds the limit.
 //!
 //! [`CapLedger`] is the reference model for every store. Each store keeps its operations short as follows:
 //!
@@ -232,7 +232,7 @@ impl CapLedger {
         }
         let mut sorted_times: Vec<_> = self.effect_times.values().copied().collect();
         sorted_times.sort_unstable();
-        // Once this reservation leaves the window, `limit - 1` remain.
+        // Capacity returns when the `limit`-th newest reservation leaves the window, so that `limit - 1` remain.
         let available_at =
             sorted_times.get(sorted_times.len() - limit).map_or(now, |effect_time| effect_time.plus(cap.window));
         let ended_count = sorted_times.partition_point(|effect_time| *effect_time <= now);

@@ -306,7 +306,7 @@ impl Delivery {
     }
 
     /// Whether the delivery must be claimed in a batch of its own, which applies after two expired leases. A poison
-    /// message then takes no other delivery down with it and can be identified.
+    /// message that crashes its worker then affects no other delivery, and can be identified.
     #[must_use]
     pub const fn must_run_alone(&self) -> bool {
         self.expired_leases >= 2

@@ -206,9 +206,10 @@ pub fn decide_escalation(
             }
         ) || earlier.state.is_waiting() && is_provider_down(earlier)
     };
-    // The recipient cannot see a message that a pause, cap or backlog still holds back.
+    // A stage that waits for delivery or reading counts its delay from the earlier stage's first call, because the
+    // recipient cannot see a message that a pause, cap or backlog still delays.
     let delay_starts_at_first_call = stage.skip_if != SkipCondition::Accepted;
-    let is_held_back = |earlier: &Delivery| {
+    let awaits_first_call = |earlier: &Delivery| {
         delay_starts_at_first_call
             && !earlier.has_ended()
             && !earlier.may_have_arrived()
@@ -225,7 +226,7 @@ pub fn decide_escalation(
     let escalate_at = began_at.plus(stage.delay);
     let max_interval =
         if delivery.lane.priority == Priority::High { MAX_URGENT_POLL_INTERVAL } else { MAX_POLL_INTERVAL };
-    // Most failures are known within seconds, and each poll costs a claim.
+    // The poll interval starts short and grows: most failures are known within seconds, and each poll costs a claim.
     let recheck_at = now.max(began_at).plus(now.since(began_at).clamp(MIN_POLL_INTERVAL, max_interval));
     if stage.skip_if == SkipCondition::Accepted && earlier_stages().any(|earlier| earlier.state == State::Accepted) {
         if now >= escalate_at.plus(BOUNCE_GRACE_PERIOD).min(delivery.expires_at) {
@@ -236,7 +237,7 @@ pub fn decide_escalation(
     if now >= delivery.expires_at {
         None
     } else if earlier_stages()
-        .any(|earlier| earlier.awaits_escalation() && !is_provider_down(earlier) || is_held_back(earlier))
+        .any(|earlier| earlier.awaits_escalation() && !is_provider_down(earlier) || awaits_first_call(earlier))
     {
         Some(EscalationDecision::Wait { recheck_at: recheck_at.min(now.max(began_at).plus(stage.delay)) })
     } else if now >= escalate_at || earlier_stages().all(has_failed) {

@@ -80,7 +80,7 @@ impl ChannelKind {
 }
 
 named_enum!(
-    /// Which waiting deliveries go first. High-priority lanes always have workers.
+    /// Determines which waiting deliveries are sent first. High-priority lanes always have workers.
     Priority {
         High = "high",
         Normal = "normal",

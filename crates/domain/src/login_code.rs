@@ -121,8 +121,8 @@ pub struct LoginCodeState {
     wrong_guesses: u8,
     #[serde(rename = "wrong_until")]
     wrong_guesses_until: Option<UnixMs>,
-    /// Wrong guesses since the last correct one; lengthens the lockout. Five guesses every 15 minutes would find one
-    /// code in six within a year.
+    /// Wrong guesses since the last correct one; lengthens the lockout. With a fixed lockout, five guesses every 15
+    /// minutes would have a one-in-six chance of success within a year.
     #[serde(rename = "wrong_in_all")]
     total_wrong_guesses: u32,
     /// The notifications that carry the valid codes.

@@ -284,7 +284,7 @@ impl Outcome {
 pub enum DuplicateProtection {
     /// The provider deduplicates by Belfry's idempotency key for this long.
     IdempotencyKey(Duration),
-    /// The provider can be asked whether it has the message.
+    /// The provider can be queried for the message.
     Lookup,
     /// A second copy replaces the first on the device.
     Collapse,
@@ -300,7 +300,8 @@ pub enum ProviderLookup {
     },
     /// The provider cannot tell yet.
     Inconclusive,
-    /// Missing from an eventually consistent list. Counts as absent only if the previous lookup found the same.
+    /// The message is missing from the provider's eventually consistent list. It counts as absent only if the previous
+    /// lookup had the same result.
     Unlisted,
     Absent,
 }

@@ -1,4 +1,4 @@
-//! Pauses: operator instructions to hold back matching messages.
+//! Pauses: operator instructions to suspend the sending of matching messages.
 
 use std::time::Duration;
 
@@ -137,9 +137,9 @@ impl Pause {
         self.until.is_some_and(|until| until <= now)
     }
 
-    /// Returns when a paused delivery is checked again: once the pause has lasted twice as long, or at its end if
-    /// sooner, so that a pause of days costs few checks. Lifting a pause makes its deliveries due at once; this check
-    /// is the fallback for those that a crash or an outage made it miss.
+    /// Returns when a paused delivery is checked again, at the latest when the pause ends. The interval is the pause's
+    /// age, within bounds, so that a long pause costs few checks. Lifting a pause makes its deliveries due at once;
+    /// this check is the fallback for any that were missed because of a crash or an outage.
     fn recheck_at(&self, now: UnixMs) -> UnixMs {
         let elapsed = now.since(self.since).clamp(Self::MIN_RECHECK_INTERVAL, Self::MAX_RECHECK_INTERVAL);
         let next_check = now.plus(elapsed);

@@ -40,7 +40,8 @@ impl ChannelToggles {
         self.setting(channel).or(self.all).unwrap_or(true)
     }
 
-    /// Returns the channel's own setting. Expo, if it has none, is off if APNs or FCM is, and on if one of them is set.
+    /// Returns the channel's own setting. Without its own setting, Expo is off if APNs or FCM is off, and otherwise on
+    /// if either is on.
     fn setting(&self, channel: ChannelKind) -> Option<bool> {
         let get = |channel| self.channels.get(&channel).copied();
         match get(channel) {
@@ -62,7 +63,8 @@ impl ChannelToggles {
         }
     }
 
-    /// Takes every setting that `changes` has. If that sets the whole push group, Expo follows it, as in [`Self::set`].
+    /// Applies every setting in `changes`. If they cover the whole push group, Expo follows that group, as in
+    /// [`Self::set`].
     fn merge(&mut self, changes: &Self) {
         if ChannelKind::DIRECT_PUSH.iter().all(|channel| changes.channels.contains_key(channel)) {
             self.channels.remove(&ChannelKind::Expo);
@@ -79,7 +81,7 @@ impl ChannelToggles {
 }
 
 impl Preferences {
-    /// Returns these preferences with every setting that `changes` has. Other settings are kept.
+    /// Returns these preferences with every setting in `changes` applied. Other settings are unchanged.
     #[must_use]
     pub fn merged(mut self, changes: &Self) -> Self {
         self.every.merge(&changes.every);

@@ -41,10 +41,10 @@ impl DeliveryReport {
     }
 }
 
-/// The result of asking a provider for a receipt, unless it is a failure.
+/// The result of polling a provider for a receipt. A failure receipt is a [`DeliveryReport`] instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PollResult {
-    /// There is no receipt yet, or the provider could not be asked.
+    /// There is no receipt yet, or the provider could not be polled.
     NotReady { next_poll_at: UnixMs },
     /// The provider passed the message on to the platform, and will report nothing more.
     PassedOn(Reason),

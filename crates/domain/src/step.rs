@@ -95,7 +95,7 @@ pub enum DeliveryEvent {
         outcome: Outcome,
         duration: Duration,
     },
-    /// The provider was asked about an earlier call.
+    /// An earlier call was looked up at the provider.
     LookedUp(ProviderLookup),
     /// The claim's lease expired. `was_alone` means that it was the only claim in its batch.
     LeaseExpired {
@@ -117,7 +117,7 @@ pub enum DeliveryEvent {
         report: DeliveryReport,
     },
     ReceiptWindowClosed,
-    /// The provider was asked for the receipt of its message `provider_ref`, and reported no failure.
+    /// The provider was polled for the receipt of its message `provider_ref`, and reported no failure.
     ReceiptPolled {
         provider_ref: String,
         result: PollResult,
@@ -291,7 +291,8 @@ impl TransitionBuilder<'_> {
         self.telemetry.push(StepTelemetry::Ended { state: state.name(), since_accept });
     }
 
-    /// Defers the delivery, never past its expiry: it is claimed once more then, so that it expires visibly.
+    /// Defers the delivery, but never past its expiry: it is claimed once more at that time, so that the expiry is
+    /// recorded.
     fn defer(&mut self, until: UnixMs, reason: DeferReason) {
         let requested_until = until.max(self.context.now);
         let until = until.min(self.next.expires_at).max(self.context.now);
@@ -318,7 +319,8 @@ impl TransitionBuilder<'_> {
             // The delivery no longer waits for the cap.
             self.next.last_reason = None;
         }
-        // Show the real end of the wait, which explains why a delivery expires before it.
+        // The timeline shows the real end of the wait, even if that is after the expiry, to explain why the delivery
+        // expired.
         let shown_until =
             if matches!(reason, DeferReason::QuietHours | DeferReason::Cap) { requested_until } else { until };
         self.next.timeline.push_deferral(self.context.now, shown_until, reason, cap_name);
@@ -665,7 +667,8 @@ impl TransitionBuilder<'_> {
         let backoff = |retry_after| retry::backoff(&self.class.retry, 1, retry_after, jitter);
         let (delay, reason) = match scope {
             ThrottleScope::Recipient | ThrottleScope::Provider => (backoff(Some(after)), DeferReason::Pace),
-            // With rejected credentials the circuit controls the wait, and a reload with valid ones ends it.
+            // With rejected credentials the circuit controls the wait, and a reload with valid credentials ends the
+            // wait.
             ThrottleScope::Credential => (backoff(None), DeferReason::Breaker),
             ThrottleScope::Sender => {
                 let recheck_after = recheck_delay(now.since(self.next.created_at), jitter);

@@ -38,8 +38,8 @@ impl Delivery {
         }
     }
 
-    /// Returns the explanation that replaces [`Self::explain_state`] during a post-restore hold. `restored_at` is the restore
-    /// time, formatted for display.
+    /// Returns the explanation that replaces [`Self::explain_state`] during a post-restore hold. `restored_at` is the
+    /// restore time, formatted for display.
     #[must_use]
     pub fn explain_on_hold(&self, restored_at: &str) -> String {
         let duplicate_warning =
@@ -57,8 +57,8 @@ impl Delivery {
         self.state.is_waiting() && (is_paused || self.due_at <= now)
     }
 
-    /// Returns the explanation that replaces [`Self::explain_state`] during a pause. The arguments are formatted for display:
-    /// the paused target, the start, the end and the operator's reason.
+    /// Returns the explanation that replaces [`Self::explain_state`] during a pause. The arguments are formatted for
+    /// display: the paused target, the start, the end and the operator's reason.
     #[must_use]
     pub fn explain_paused(&self, target: &str, since: &str, (until, reason): (Option<&str>, Option<&str>)) -> String {
         let duplicate_warning =
@@ -68,13 +68,13 @@ impl Delivery {
         format!("Held: {target} has been paused since {since}{until}{reason}.{duplicate_warning}")
     }
 
-    /// Returns the explanation that replaces [`Self::explain_state`] while the provider's circuit is open and the delivery is
-    /// due but unclaimed. `since` is when the circuit opened, formatted for display. `None` if the delivery waits for
-    /// something else.
+    /// Returns the explanation that replaces [`Self::explain_state`] while the provider's circuit is open and the
+    /// delivery is due but unclaimed. `since` is when the circuit opened, formatted for display. `None` if the delivery
+    /// waits for something else.
     #[must_use]
     pub fn explain_circuit_open(&self, reason: CircuitOpenReason, since: &str, now: UnixMs) -> Option<String> {
         let is_waiting = match self.state {
-            // These circuits hold only some deliveries, and each of those records why it waits.
+            // These circuits block only some deliveries, and each blocked delivery records its own reason.
             _ if matches!(reason, CircuitOpenReason::SenderRefused | CircuitOpenReason::RepeatedRefusals) => false,
             State::Queued | State::Deferred { reason: DeferReason::Breaker, .. } => true,
             State::Scheduled { .. } | State::Deferred { .. } => self.due_at <= now,
@@ -90,8 +90,8 @@ impl Delivery {
         })
     }
 
-    /// Returns the explanation that replaces [`Self::explain_state`] when the delivery is due but waits for the provider's
-    /// rate limit. `rate_limit` is that limit formatted for display (`50 calls per 1d`).
+    /// Returns the explanation that replaces [`Self::explain_state`] when the delivery is due but waits for the
+    /// provider's rate limit. `rate_limit` is that limit formatted for display (`50 calls per 1d`).
     #[must_use]
     pub fn explain_rate_limited(
         &self,

@@ -41,8 +41,8 @@ impl WarmUp {
     pub const MAX_DAYS: usize = 90;
     const MAX_CALLS_PER_DAY: u32 = 100_000_000;
 
-    /// Creates a warm-up. `daily_limits` holds each day's call limit. The first day begins at `starts_at`, and every day lasts 24
-    /// hours.
+    /// Creates a warm-up. `daily_limits` holds each day's call limit. The first day begins at `starts_at`, and every
+    /// day lasts 24 hours.
     ///
     /// # Errors
     /// [`InvalidPaceError`] if `daily_limits` is out of range or decreases.

@@ -32,10 +32,11 @@ pub(super) struct AcceptOffers {
     claim_granted: Notify,
 }
 
-/// Capacity reserved for one offered delivery. Returned on drop.
+/// Capacity reserved for one offered delivery. Released on drop.
 struct Reservation {
     delivery: DeliveryId,
-    /// Declared first, so that it has been returned when the claim permit wakes the claimer.
+    /// Declared before `permit` so that it is dropped first: dropping `permit` wakes the claimer, which must then see
+    /// the released rate limit capacity.
     rate_permit: Option<RatePermit>,
     permit: ClaimPermit,
 }
@@ -75,7 +76,7 @@ impl LocalWorker for EngineState {
         let accept = async move {
             match store.accept_and_claim(batch, offer).await {
                 Ok(accepted) => {
-                    self.hand_over(accepted.claims, reservations, requested_at);
+                    self.enqueue_granted_claims(accepted.claims, reservations, requested_at);
                     Ok(accepted.results)
                 }
                 Err(error) => {
@@ -108,7 +109,7 @@ impl EngineState {
                 }
             }
         }
-        // Checked after the permits are taken, so that a drain that begins now waits for them.
+        // Draining is checked after the permits are taken, so that a drain that begins now waits for those permits.
         if deliveries.is_empty() || self.is_draining() {
             return None;
         }
@@ -137,8 +138,13 @@ impl EngineState {
         Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, claim_limit, 0)?))
     }
 
-    /// Passes the granted claims to [`start_attempts`], and returns the capacity of the declined ones.
-    fn hand_over(&self, claims: Vec<Option<Box<Claim>>>, reservations: Vec<Reservation>, requested_at: MonotonicTime) {
+    /// Passes the granted claims to [`start_attempts`], and releases the capacity reserved for declined offers.
+    fn enqueue_granted_claims(
+        &self,
+        claims: Vec<Option<Box<Claim>>>,
+        reservations: Vec<Reservation>,
+        requested_at: MonotonicTime,
+    ) {
         let mut any_granted = false;
         for (claim, reservation) in claims.into_iter().zip(reservations) {
             let Some(claim) = claim else { continue };
@@ -165,7 +171,7 @@ pub(super) async fn start_attempts(engine: SharedState) {
     let mut granted_claims = Vec::new();
     loop {
         engine.accept_offers.claim_granted.notified().await;
-        // One store reply answers many accepts. Let the others hand over their claims too.
+        // One store reply completes many accepts. Yield, so that they can all add their claims to this batch.
         yield_once().await;
         std::mem::swap(&mut granted_claims, &mut *engine.accept_offers.lock_granted_claims());
         while !granted_claims.is_empty() {

@@ -119,7 +119,7 @@ fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredPro
     let Some(ConfiguredProvider { adapter, .. }) = provider else { return class };
     match (adapter.endpoint_rules(), adapter.receipt_poller()) {
         (Some(rules), _) => Cow::Owned(rules.webhook_class(class.into_owned())),
-        // The receipt is first requested when this window closes.
+        // The first poll for the receipt happens when the receipt window closes.
         (None, Some(poller)) => {
             let receipt_window = class.receipt_window.min(poller.delay());
             Cow::Owned(Class { receipt_window, ..class.into_owned() })
@@ -458,8 +458,8 @@ impl<'a> Attempt<'a> {
         DeliveryEvent::Called { claim, outcome, duration }
     }
 
-    /// Whether this attempt's provider instance is still the configured one. A call that began before a reload says
-    /// nothing about its replacement.
+    /// Whether this attempt's provider instance is still the configured one. The result of a call that began before a
+    /// reload says nothing about the new instance.
     pub(super) fn is_current_provider(&self, provider: &str) -> bool {
         let configured_adapter = self.engine.policy().providers.get(provider).map(|instance| instance.adapter.clone());
         configured_adapter.is_some_and(|instance| Arc::ptr_eq(&instance, &self.provider.adapter))

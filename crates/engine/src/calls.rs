@@ -10,9 +10,10 @@ use tokio::sync::oneshot;
 
 use crate::permits::available_permits;
 
-/// How much of a provider's call time is covered by prefetched claims. Must be longer than a claim takes.
+/// Claims are prefetched for the calls that a provider will make within this time. Must be longer than a claim request
+/// takes.
 const PREFETCH_WINDOW: Duration = Duration::from_millis(10);
-/// How much more of a provider's call time is covered by claims made at accept. Their permits are taken before the
+/// Like [`PREFETCH_WINDOW`], for the additional claims that are made at accept. Their permits are taken before the
 /// store call, so this must be longer than an accept and a consent lookup take on a busy node.
 const ACCEPT_WINDOW: Duration = Duration::from_millis(40);
 const MAX_PREFETCH: u16 = 256;

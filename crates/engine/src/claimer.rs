@@ -53,7 +53,8 @@ pub(super) async fn run(engine: SharedState) {
                 }
                 if started_count == 0 && !is_solo {
                     let wake_at = next_due.map_or(recheck_at, |wake_at| wake_at.min(recheck_at));
-                    // Otherwise every delivery that was claimed at accept would be followed by an empty claim request.
+                    // Wake on a freed permit only if a lane is waiting for one. Otherwise every delivery that was
+                    // claimed at accept would be followed by an empty claim request.
                     wait_for_work(&engine, awaits_permit.then_some(permit_freed), wake_at, true).await;
                 }
             }

@@ -140,8 +140,8 @@ impl<'a> Attempt<'a> {
             Some(_) | None => outcome,
         };
         self.record_retry_after(&outcome, delivery);
-        // A wrong-app rejection counts against that token alone, unless most tokens are rejected, which opens the
-        // circuit.
+        // A wrong-app rejection is not reported as a misconfiguration here. It counts against that token alone, unless
+        // most tokens are rejected, which opens the circuit.
         if let Outcome::Refused { reason } = &outcome
             && matches!(reason.code, ReasonCode::SetupRefused | ReasonCode::ThirdPartyRefused)
         {

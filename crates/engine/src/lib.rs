@@ -1,6 +1,6 @@
 //! The delivery engine. Claims due deliveries, calls providers, renews leases, settles outcomes and reclaims work
-//! abandoned by other workers. State transitions are decided by [`belfry_domain::step`], not here. Depends on the
-//! ports, the domain and content, but not on any store, provider or HTTP code.
+//! abandoned by other workers. State transitions are decided by [`belfry_domain::step`], not here. Depends on the core
+//! and domain crates, but not on any store, provider or HTTP code.
 
 mod accept_offers;
 mod admission;
@@ -202,7 +202,7 @@ pub(crate) struct EngineState {
     /// Whether a solo attempt is running. Only one runs at a time, so that a delivery whose worker was crashed by a
     /// poison message is not mistaken for poison itself.
     solo_running: AtomicBool,
-    /// Whether providers are being asked for receipts.
+    /// Whether the receipt polling task is running.
     is_polling_receipts: AtomicBool,
     /// Lanes with waiting deliveries whose provider is no longer configured.
     orphaned_lanes: watch::Sender<Vec<Lane>>,
@@ -261,7 +261,7 @@ impl Engine {
             settings,
             deps,
         });
-        // Runs on every node, because any node's API can be asked what is paused.
+        // Runs on every node, because every node's API can list the pauses.
         state.spawn_supervised("pauses", pauses::run);
         if roles.work {
             state.start_worker_tasks(settle_loops, receipts);

@@ -180,7 +180,8 @@ impl Permits {
         claim_limit: u16,
         accept_limit: u16,
     ) -> Option<ClaimPermit> {
-        // Under the lock, so that other offers, and a claim request that begins now, see this permit as taken.
+        // The permit is taken under the lock, so that other offers, and a claim request that begins now, see this
+        // permit as taken.
         crate::with_entry(&mut self.lock_providers(), &lane.provider, |permits| {
             let has_room = |pool, pool_size| permits.available(pool, lane.priority, pool_size) > 0;
             let pool = if permits.has_backlog_at_or_above(lane.priority) {

@@ -18,7 +18,8 @@ use crate::consent::BatchConsent;
 use crate::leases::HeldLease;
 use crate::rate_limiter::RatePermit;
 
-/// An attempt that has waited this long since admission asks the store whether a stop was requested in the meantime.
+/// An attempt that has waited this long since admission checks in the store whether a stop was requested in the
+/// meantime.
 const STOP_CHECK_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// Checked by the provider right before it sends the first byte that could have an effect.
@@ -29,7 +30,7 @@ struct SendGate {
     /// The class's quiet hours and the recipient's time zone.
     quiet_hours: Option<(QuietHours, Option<String>)>,
     pauses: Arc<PauseCache>,
-    /// The pause list that was checked and found not to hold this delivery.
+    /// The pause list that was checked and found not to apply to this delivery.
     checked_pauses: Arc<PauseSnapshot>,
 }
 

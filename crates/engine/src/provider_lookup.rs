@@ -1,4 +1,4 @@
-//! Asks the provider about an earlier call with an unknown outcome before making another.
+//! Looks up an earlier call with an unknown outcome at the provider, before another call is made.
 
 use belfry_core::message::OutgoingMessage;
 use belfry_core::ports::StoreError;

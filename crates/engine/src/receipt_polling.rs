@@ -1,8 +1,8 @@
-//! Asks providers for the receipts that they do not post.
+//! Polls for the receipts of providers that send no callbacks.
 //!
 //! The time of the next request is the delivery's `receipt_until`, so it is stored with the call's outcome and survives
 //! a restart. The sweeper starts this task when it finds such a delivery due; it is a separate task so that a slow
-//! provider does not delay the recovery of leases. Two nodes may ask for the same receipt, which is applied once.
+//! provider does not delay the recovery of leases. Two nodes may poll for the same receipt, which is applied once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -27,7 +27,7 @@ use crate::sweeper::max_batch_size;
 /// Maximum number of receipts that are being stored at once.
 const MAX_CONCURRENCY: usize = 32;
 
-/// Returns the poller of the delivery's provider, if it has one and there is a message id to ask about.
+/// Returns the poller of the delivery's provider, if it has one and there is a message id to poll for.
 pub(super) fn poller_for<'a>(policy: &'a Policy, delivery: &Delivery) -> Option<&'a dyn ReceiptPoller> {
     let poller = policy.providers.get(&delivery.lane.provider)?.adapter.receipt_poller();
     poller.filter(|_| delivery.provider_ref.is_some())
@@ -49,7 +49,7 @@ pub(super) fn ensure_running(engine: &SharedState) {
     engine.deps.tasks.spawn("receipt polling", Box::pin(task));
 }
 
-/// Lets the sweeper start the task again, however it ends.
+/// Clears the running flag on drop, so that the sweeper can restart the task however it ended.
 struct RunningGuard(SharedState);
 
 impl Drop for RunningGuard {
@@ -110,7 +110,8 @@ impl EngineState {
         let event = match report {
             None => self.poll_again_or_give_up(poller, delivery),
             Some(report) if report.is_failure() => {
-                // These come first: until the report is stored the receipt stays due, so a crash loses neither.
+                // Invalidate the token or report the misconfiguration before storing the report. Until it is stored,
+                // the receipt stays due, so the poll is repeated after a crash and neither step is lost.
                 match report.reason.code {
                     ReasonCode::NoSuchRecipient => self.invalidate_reported_token(delivery).await?,
                     reason if reason.is_account_or_sender_error() => {
@@ -127,7 +128,8 @@ impl EngineState {
         };
         self.apply_poll_event(delivery, event).await?;
         if report.is_some_and(DeliveryReport::is_failure) {
-            // A failure changes no state if another copy may have arrived. The delivery must not stay due.
+            // A failure report leaves the state unchanged if another copy may have arrived. Close the receipt window,
+            // so that the delivery is not polled forever.
             self.apply_poll_event(delivery, DeliveryEvent::ReceiptWindowClosed).await?;
         }
         Ok(())
@@ -140,7 +142,8 @@ impl EngineState {
         }
     }
 
-    /// Doubles the wait, until the provider has discarded the receipt or the class's receipt window has passed.
+    /// Returns the event that schedules the next poll, doubling the wait, or that closes the receipt window once the
+    /// provider has discarded the receipt or the class's receipt window has passed.
     fn poll_again_or_give_up(&self, poller: &dyn ReceiptPoller, delivery: &Delivery) -> DeliveryEvent {
         let (now, called_at) = (self.deps.clock.now(), delivery.last_call_at());
         let deadline = called_at.plus(poller.retention().min(self.class_of(delivery).receipt_window));
@@ -153,7 +156,8 @@ impl EngineState {
         }
     }
 
-    /// Marks the delivery's token as dead since the call, so that a device that has registered again stays live.
+    /// Marks the delivery's token as dead from the time of the call, so that a device that has registered again since
+    /// then stays live.
     async fn invalidate_reported_token(&self, delivery: &Delivery) -> Result<(), StoreError> {
         let Some((owner, recipient)) = self.find_owner_and_recipient(delivery).await? else { return Ok(()) };
         let stored_device = recipient.zip(delivery.stored_device_id());
@@ -196,7 +200,7 @@ impl EngineState {
         Ok(None)
     }
 
-    /// Returns the token that was called, unless its device or the request's content has been deleted.
+    /// Returns the token that the call was sent to, unless its device or the request's content has been deleted.
     async fn find_token(
         &self,
         owner: &Owner,

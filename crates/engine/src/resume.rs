@@ -18,8 +18,8 @@ use crate::EngineState;
 use crate::settle::SharedState;
 use crate::sweeper::max_batch_size;
 
-/// The waits before each pass. The later passes find the deliveries that other nodes deferred before they saw the
-/// change.
+/// The delay before each pass over the lanes. The later passes find the deliveries that other nodes deferred before
+/// they saw the change.
 const PASS_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Duration::from_secs(8)];
 /// How far the clock of the node that deferred a delivery may be ahead of this node's.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(10);
@@ -51,7 +51,8 @@ pub(super) async fn run(engine: SharedState) {
     }
 }
 
-/// Whether a pause was removed or changed before its end. At its end, its deliveries come due by themselves.
+/// Whether a pause was removed or changed before its end. A pause that expires needs no pass, because its deliveries
+/// are already due at that time.
 fn is_any_lifted(previous: &[Pause], current: &[Pause], now: UnixMs) -> bool {
     previous.iter().any(|pause| !pause.is_expired(now) && !current.contains(pause))
 }
@@ -67,7 +68,8 @@ async fn resume_all_lanes(engine: &EngineState) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Reads only the deliveries that come due within the longest recheck interval, since no pause defers one for longer.
+/// Resumes one lane's deliveries. Reads only the deliveries that come due within the longest recheck interval, since no
+/// pause defers one for longer.
 async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> Result<(), StoreError> {
     let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
     let mut query = DueQuery { lane, after: context.now, until, limit: max_batch_size() };
@@ -79,7 +81,8 @@ async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> 
             .filter_map(|(delivery, notification)| resume(engine, delivery, notification, context))
             .collect();
         let results = if resumed.is_empty() { Vec::new() } else { engine.deps.deliveries.apply(resumed).await? };
-        // More deliveries may be due in the page's last millisecond. Read it again, unless the page would be the same.
+        // More deliveries may be due in the page's last millisecond. Read that millisecond again, unless that would
+        // return the same page.
         let has_progressed = results.contains(&WriteResult::Done) || first.due_at < last.due_at;
         query.after = if has_progressed { last.due_at.minus(Duration::from_millis(1)) } else { last.due_at };
     }

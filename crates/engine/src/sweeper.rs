@@ -32,7 +32,8 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
     loop {
         let sweep = async {
             reclaim(&engine, &mut watched_claims).await?;
-            // This may depend on the history store, whose failures must not keep expired leases from being reclaimed.
+            // An error here does not fail the sweep: this step may depend on the history store, whose failures must not
+            // prevent expired leases from being reclaimed.
             if let Err(error) = time_out_overdue_receipts(&engine).await {
                 engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
             }

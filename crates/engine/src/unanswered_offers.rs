@@ -26,7 +26,7 @@ const REQUIRED_CHECKS: u8 = 8;
 pub(super) struct UnansweredOffers {
     deliveries: Mutex<Vec<OfferedDelivery>>,
     is_full: AtomicBool,
-    added: Notify,
+    delivery_added: Notify,
 }
 
 #[derive(Clone, Copy)]
@@ -49,7 +49,7 @@ impl UnansweredOffers {
 
     pub(super) fn add(&self, nonce: u64, ids: impl Iterator<Item = DeliveryId>) {
         self.update(|deliveries| deliveries.extend(ids.map(|id| OfferedDelivery { id, nonce, check_count: 0 })));
-        self.added.notify_one();
+        self.delivery_added.notify_one();
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -60,7 +60,7 @@ impl UnansweredOffers {
         self.lock().is_empty()
     }
 
-    /// Counts a check of every delivery, and forgets those that were never stored.
+    /// Increments every delivery's check count, and drops those that now count as never stored.
     fn count_check(&self) {
         self.update(|deliveries| {
             deliveries.iter_mut().for_each(|offered| offered.check_count += 1);
@@ -73,12 +73,13 @@ pub(super) async fn run(engine: SharedState) {
     let unanswered = &engine.unanswered_offers;
     loop {
         if unanswered.is_empty() {
-            unanswered.added.notified().await;
+            unanswered.delivery_added.notified().await;
             continue;
         }
         match release_stored(&engine).await {
             Ok(()) if unanswered.is_empty() => continue,
-            // Deliveries on an unreachable shard look as if they were missing.
+            // Count the check only if every shard is available, because deliveries on an unreachable shard also appear
+            // to be missing.
             Ok(()) => {
                 if engine.deps.deliveries.probe().await.is_ok_and(|unavailable| unavailable.is_empty()) {
                     unanswered.count_check();
@@ -90,8 +91,8 @@ pub(super) async fn run(engine: SharedState) {
     }
 }
 
-/// Looks up the offered deliveries and releases those that the offer claimed. One that is stored needs no further
-/// check, because an accept that arrives late is a duplicate.
+/// Looks up the offered deliveries and releases those that the offer claimed. A delivery that is found in the store
+/// needs no further check, because an accept that arrives late is a duplicate.
 pub(super) async fn release_stored(engine: &EngineState) -> Result<(), StoreError> {
     let offered_deliveries = engine.unanswered_offers.lock().clone();
     for batch in offered_deliveries.chunks(MAX_BATCH_ITEMS) {

@@ -11,7 +11,7 @@ use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore}
 use belfry_domain::notification::Tombstone;
 use belfry_domain::{NotificationId, UnixMs};
 
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 use crate::{CombinedStore, Result};
 
 /// The [`RetentionStore`] for one archiver. Unlike an erasure, it leaves no markers in the history store.
@@ -28,10 +28,11 @@ impl ArchiveView {
         Self { store, leased_rows: Mutex::default() }
     }
 
-    /// Returns expired rows, except outdated copies of records that are or were back in the live store.
+    /// Leases and returns expired rows. Omits outdated rows, whose record was restored to the live store and is either
+    /// still there or has been deleted there.
     async fn lease_rows(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
         let store = &self.store;
-        let rows = store.call_history(Need::Required, store.history.lease_expired(now, lease, limit)).await?;
+        let rows = store.call_history(CallKind::Required, store.history.lease_expired(now, lease, limit)).await?;
         let (mut expired_rows, mut deleted_rows) = (Vec::new(), Vec::new());
         for (row, state) in store.with_live_states(rows).await? {
             let notification = &row.record.notification;
@@ -49,7 +50,7 @@ impl ArchiveView {
 
     async fn delete_rows(&self, rows: &[RowVersion]) -> Result<()> {
         for batch in rows.chunks(MAX_BATCH_ITEMS) {
-            self.store.call_history(Need::Required, self.store.history.delete(batch)).await?;
+            self.store.call_history(CallKind::Required, self.store.history.delete(batch)).await?;
         }
         Ok(())
     }
@@ -72,7 +73,8 @@ impl RetentionStore for ArchiveView {
         }
         for row in rows {
             let version = row.version();
-            // The archiver names records by id, so a second record with an id waits for its lease to end.
+            // The archiver identifies records by id alone. A row whose id is already in this batch is skipped, and is
+            // returned again when its lease ends.
             if purge.records.iter().all(|record| record.notification.id != version.id) {
                 leased_rows.insert(version.id, (version, request.now.plus(lease)));
                 purge.records.push(row.record);
@@ -97,7 +99,7 @@ impl RetentionStore for ArchiveView {
             true => Vec::new(),
             false => self.store.live.tombstone_records(live_versions).await?,
         };
-        // A moved record already has its tombstone.
+        // A moved record already has a tombstone in the live store, so only its history row must be deleted.
         let archived_rows: Vec<RowVersion> = rows.iter().flatten().copied().collect();
         self.delete_rows(&archived_rows).await?;
         let mut live_results = live_results.into_iter();

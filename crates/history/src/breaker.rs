@@ -16,15 +16,17 @@ use tokio::sync::Notify;
 use crate::Result;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node can miss that the live store has been paired with another database.
+/// Interval between probes while the history store is healthy. It bounds how long a node takes to notice that the live
+/// store has been paired with another database.
 const IDLE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// A request's call triggers a probe after this long. Waiting for its timeout would not do: the API gives up on a call
-/// much sooner, and a call that is dropped reports nothing.
+/// A request's call triggers a probe after this long. The call's own timeout is too late for that: the API cancels the
+/// call much sooner, and a cancelled call reports no failure.
 const SLOW_CALL_THRESHOLD: Duration = Duration::from_secs(1);
 
-/// How much the caller needs the history store's answer.
+/// How important a call to the history store is. Determines its timeout, and whether it is skipped while the store is
+/// suspected to be down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum CallKind {
     /// The caller has a fallback, and accepting or sending may be waiting for it.
     Optional,
     /// A request fails without the answer.
@@ -33,7 +35,7 @@ pub(crate) enum Need {
     Background,
 }
 
-impl Need {
+impl CallKind {
     const fn timeout(self) -> Duration {
         Duration::from_secs(match self {
             Self::Optional => 1,
@@ -70,7 +72,7 @@ impl Breaker {
         matches!(self.status(), HistoryStatus::Unusable { .. })
     }
 
-    fn suspect(&self) {
+    fn mark_suspect(&self) {
         let mut status = self.lock_status();
         if matches!(*status, HistoryStatus::Unchecked | HistoryStatus::Available) {
             *status = HistoryStatus::Suspect;
@@ -79,30 +81,31 @@ impl Breaker {
         self.probe_requested.notify_one();
     }
 
-    /// Runs a call to the history store, unless the circuit is open for it. Only a [`HistoryFault`] counts against it.
-    pub async fn call<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
+    /// Runs a call to the history store, unless the circuit is open for this kind of call. Only a [`HistoryFault`]
+    /// counts as a failure of the history store.
+    pub async fn call<T>(&self, call_kind: CallKind, call: impl Future<Output = Result<T>>) -> Result<T> {
         match self.status() {
             HistoryStatus::Unusable { reason } => return Err(StoreError::Unavailable(reason)),
-            HistoryStatus::Suspect if need == Need::Optional => {
+            HistoryStatus::Suspect if call_kind == CallKind::Optional => {
                 return Err(HistoryFault::Outage.error("a recent call failed or was slow"));
             }
             _ => {}
         }
         let started_at = self.clock.monotonic();
         let mut call = pin!(call);
-        if need == Need::Required {
+        if call_kind == CallKind::Required {
             match self.run_until(started_at + SLOW_CALL_THRESHOLD, call.as_mut()).await {
-                Some(result) => return result.inspect_err(|error| self.note_failure(error)),
-                None => self.suspect(),
+                Some(result) => return result.inspect_err(|error| self.record_failure(error)),
+                None => self.mark_suspect(),
             }
         }
-        let result = self.run_until(started_at + need.timeout(), call).await;
-        result.unwrap_or_else(timed_out).inspect_err(|error| self.note_failure(error))
+        let result = self.run_until(started_at + call_kind.timeout(), call).await;
+        result.unwrap_or_else(timed_out).inspect_err(|error| self.record_failure(error))
     }
 
-    fn note_failure(&self, error: &StoreError) {
+    fn record_failure(&self, error: &StoreError) {
         if HistoryFault::from_error(error).is_some() {
-            self.suspect();
+            self.mark_suspect();
         }
     }
 
@@ -116,7 +119,7 @@ impl Breaker {
 
     /// Runs the probe, and opens or closes the circuit accordingly. A failure of the live store changes nothing.
     pub async fn probe(&self, probe: impl Future<Output = Result<()>>) -> Result<()> {
-        let deadline = self.clock.monotonic() + Need::Required.timeout();
+        let deadline = self.clock.monotonic() + CallKind::Required.timeout();
         let result = self.run_until(deadline, probe).await.unwrap_or_else(timed_out);
         match result.as_ref().map_err(HistoryFault::from_error) {
             Ok(()) => *self.lock_status() = HistoryStatus::Available,
@@ -147,7 +150,7 @@ mod tests {
 
     use super::*;
 
-    /// Wakes no task: the tests poll their futures after each step.
+    /// A clock that the tests advance manually. It wakes no task, so they poll their futures after each step.
     #[derive(Default)]
     struct ManualClock(Mutex<Duration>);
 
@@ -183,7 +186,7 @@ mod tests {
     fn a_hung_store_opens_the_circuit_although_the_caller_gives_up_first() {
         let (breaker, clock) = available_breaker();
         let mut next_probe = Box::pin(breaker.wait_for_next_probe(false));
-        let mut call = Box::pin(breaker.call(Need::Required, pending::<Result<()>>()));
+        let mut call = Box::pin(breaker.call(CallKind::Required, pending::<Result<()>>()));
         assert_eq!((call.as_mut().now_or_never(), next_probe.as_mut().now_or_never()), (None, None));
         clock.step(Duration::from_millis(1_800));
         assert_eq!(call.now_or_never(), None);
@@ -191,19 +194,19 @@ mod tests {
 
         let mut probe = Box::pin(breaker.probe(pending::<Result<()>>()));
         assert_eq!(probe.as_mut().now_or_never(), None);
-        clock.step(Need::Required.timeout());
+        clock.step(CallKind::Required.timeout());
         assert_eq!(probe.now_or_never(), Some(timed_out()));
-        assert_eq!(breaker.call(Need::Required, pending::<Result<()>>()).now_or_never(), Some(timed_out()));
+        assert_eq!(breaker.call(CallKind::Required, pending::<Result<()>>()).now_or_never(), Some(timed_out()));
 
         assert_eq!(breaker.probe(ready(Ok(()))).now_or_never(), Some(Ok(())));
-        assert_eq!(breaker.call(Need::Optional, ready(Ok(7))).now_or_never(), Some(Ok(7)));
+        assert_eq!(breaker.call(CallKind::Optional, ready(Ok(7))).now_or_never(), Some(Ok(7)));
     }
 
     #[test]
     fn a_failure_of_the_live_store_leaves_the_circuit_closed() {
         let (breaker, _) = available_breaker();
         let failure: Result<()> = Err(StoreError::Unavailable("Redis is down".into()));
-        assert_eq!(breaker.call(Need::Required, ready(failure.clone())).now_or_never(), Some(failure.clone()));
+        assert_eq!(breaker.call(CallKind::Required, ready(failure.clone())).now_or_never(), Some(failure.clone()));
         assert_eq!(breaker.probe(ready(failure.clone())).now_or_never(), Some(failure));
         assert_eq!(breaker.status(), HistoryStatus::Available);
     }

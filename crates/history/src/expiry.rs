@@ -11,8 +11,8 @@ use belfry_domain::{State, UnixMs};
 const MIN_MARKER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// Converts a finished record for the history store, without content that has expired.
-pub(crate) fn to_entry(whole: WholeRecord, record_retention: Duration, now: UnixMs) -> HistoryEntry {
-    let WholeRecord { position, record, content, duplicates } = whole;
+pub(crate) fn to_entry(whole_record: WholeRecord, record_retention: Duration, now: UnixMs) -> HistoryEntry {
+    let WholeRecord { position, record, content, duplicates } = whole_record;
     let notification = &record.notification;
     // A delivery that waits for a receipt ends when its receipt window closes, at the latest.
     let end_times =
@@ -25,7 +25,8 @@ pub(crate) fn to_entry(whole: WholeRecord, record_retention: Duration, now: Unix
         expires_at = expires_at.max(notification.dedup_until);
         expires_at
     } else if notification.keep_content_ms == 0 {
-        // Such content, a login code for example, is kept only for sending, so a pending receipt does not extend it.
+        // Content without retention, such as a login code, is needed only for sending. It expires now, even if a
+        // receipt is pending.
         now
     } else {
         ended_at.plus(Duration::from_millis(notification.keep_content_ms)).min(expires_at)

@@ -33,7 +33,7 @@ struct Tables {
     entries: BTreeMap<(NotificationId, UnixMs), StoredEntry>,
     markers: BTreeMap<NotificationId, ErasureMarker>,
     identity: HistoryIdentity,
-    /// How many more calls succeed, if an outage is planned or has begun.
+    /// How many more calls succeed, before a simulated outage. `None` means that no outage is planned.
     calls_left: Option<usize>,
 }
 

@@ -17,7 +17,7 @@ use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::UnixMs;
 use futures::future::{join_all, try_join_all};
 
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 use crate::expiry::to_entry;
 use crate::{CombinedStore, Result};
 
@@ -67,7 +67,7 @@ impl Mover {
         let poll_interval = (self.move_after / 4).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
         let (mut next_measure_at, mut has_caught_up) = (clock.monotonic(), true);
         loop {
-            // Records that are taken during an outage would only wait for their lease to end.
+            // Lease no records during an outage: they could not be moved, and would be blocked until their lease ends.
             let result = if store.breaker.is_down() { Ok(MoveOutcome::default()) } else { self.move_once().await };
             let pause = match result {
                 Ok(outcome) if outcome.has_more => Duration::ZERO,
@@ -79,7 +79,7 @@ impl Mover {
             };
             has_caught_up |= !pause.is_zero();
             if clock.monotonic() >= next_measure_at {
-                // An unavailable live store is reported by its other users.
+                // An error is ignored, because other components report an unavailable live store.
                 if let Ok(live_records) = store.live.count_records().await {
                     store.report(HistoryEvent::Measured { live_records, has_backlog: !has_caught_up });
                 }
@@ -104,7 +104,7 @@ impl Mover {
             .into_iter()
             .filter(|whole| seen_ids.insert(whole.record.notification.id))
             .map(|whole| to_entry(whole, record_retention, now))
-            // The live store's next purge deletes an expired record.
+            // An expired record is not moved; the live store's next purge deletes it.
             .filter(|entry| entry.row.expires_at > cutoff)
             .collect();
         if let Some(expires_at) = entries.iter().map(|entry| entry.row.expires_at).max() {
@@ -118,7 +118,7 @@ impl Mover {
     /// Stores the entries and, after the commit, replaces the unchanged records. Returns how many were replaced.
     async fn move_entries(&self, entries: &[HistoryEntry]) -> Result<usize> {
         let store = &self.store;
-        let results = store.call_history(Need::Background, store.history.upsert(entries)).await?;
+        let results = store.call_history(CallKind::Background, store.history.upsert(entries)).await?;
         let (mut tombstones, mut erased_versions) = (Vec::new(), Vec::new());
         for (entry, result) in entries.iter().zip(results) {
             match result {
@@ -134,7 +134,8 @@ impl Mover {
         Ok(count)
     }
 
-    /// Tells nodes without a history store that it holds records until at least `expires_at`.
+    /// Records in the live store that the history store holds records until at least `expires_at`. Nodes that have no
+    /// history store configured read this.
     async fn extend_usage(&self, expires_at: UnixMs) -> Result<()> {
         if expires_at.0 > self.usage_until.load(Ordering::Relaxed) {
             let until = expires_at.plus(USAGE_MARGIN);
@@ -152,13 +153,13 @@ impl CombinedStore {
     /// The history store is unavailable.
     pub async fn expire_once(&self) -> Result<()> {
         let request = ExpireRequest { now: self.clock.now(), keep_rows: self.has_archive };
-        self.call_history(Need::Background, self.history.expire(request)).await
+        self.call_history(CallKind::Background, self.history.expire(request)).await
     }
 
     /// Calls [`Self::expire_once`] at the given interval. Never returns.
     pub async fn run_expiry(self: Arc<Self>, interval: Duration) {
         loop {
-            // An outage has been reported already.
+            // Skipped during an outage, which the monitor has already reported.
             if !self.breaker.is_down()
                 && let Err(error) = self.expire_once().await
             {

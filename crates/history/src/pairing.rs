@@ -1,8 +1,9 @@
 //! Makes sure that the history store is the one that the live store's records have moved to.
 //!
-//! A wrong database answers every call, so only ids can reveal it. The database has a random id, which the live store
-//! remembers, and it stores the id of its installation, which is derived from the installation secret. At first use,
-//! the database is written first and the live store second. Both writes are conditional, so nodes may race or crash.
+//! A wrong database responds normally, so it can only be detected by comparing ids. The database has a random id, which
+//! the live store records. The database in turn stores the id of its installation, which is derived from the
+//! installation secret. At first use, the database is written first and the live store second. Both writes are
+//! conditional, so it is safe for nodes to race or to crash in between.
 
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use belfry_domain::{KeyKind, derive_key};
 
 use crate::Result;
 
-/// Starts every valid value of `history.adopt`.
+/// The prefix of every valid value of `history.adopt`.
 pub const ADOPTION_CODE_PREFIX: &str = "adopt_";
 
 #[derive(Clone, Copy)]
@@ -51,8 +52,9 @@ impl Pairing {
         Self { vault, installation, adoption_code, is_after_restore: false }
     }
 
-    /// Only a node that starts after a restore may adopt another installation's database. Any other node would lack
-    /// the tombstones of its records, and send their requests again.
+    /// Sets whether this node starts after a restore from a backup. Only such a node may adopt another installation's
+    /// database. Any other node would lack the tombstones of that database's records, and would send duplicate requests
+    /// as new notifications.
     #[must_use]
     pub fn after_restore(self, is_after_restore: bool) -> Self {
         Self { is_after_restore, ..self }
@@ -84,12 +86,12 @@ impl Pairing {
         if !history.bind(&identity, &self.installation).await.map_err(to_outage)? {
             return Err(self.mismatch_error(Mismatch::OtherInstallation, paired.as_ref(), &identity));
         }
-        let wanted = PairedDatabase { id: identity.database.clone(), is_abandoned: false };
-        if paired.as_ref() == Some(&wanted) {
+        let new_pairing = PairedDatabase { id: identity.database.clone(), is_abandoned: false };
+        if paired.as_ref() == Some(&new_pairing) {
             return Ok(());
         }
-        match wanted.replace(&self.vault, paired.as_ref()).await? {
-            Some(stored) if stored == wanted => Ok(()),
+        match new_pairing.replace(&self.vault, paired.as_ref()).await? {
+            Some(stored) if stored == new_pairing => Ok(()),
             stored => Err(self.mismatch_error(Mismatch::OtherDatabase, stored.as_ref(), &identity)),
         }
     }
@@ -118,7 +120,8 @@ impl Pairing {
         Ok(())
     }
 
-    /// The code permits one change of one installation, so it is harmless if it stays in a configuration or is copied.
+    /// Returns the `history.adopt` value that allows switching to this database. The code is valid only for this switch
+    /// by this installation, so it is harmless if it stays in a configuration or is copied.
     fn expected_code(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> String {
         let previous_id = paired.map_or("", |paired| paired.id.as_str());
         let parts = ["history adoption", self.installation.as_str(), previous_id, identity.database.as_str()];
@@ -153,7 +156,7 @@ impl Pairing {
     }
 }
 
-/// A database that cannot even identify itself is unavailable, whatever the error.
+/// Treats any error from identifying or binding the database as an outage.
 fn to_outage(error: StoreError) -> StoreError {
     let (StoreError::Unavailable(reason) | StoreError::Corrupt(reason)) = error;
     HistoryFault::Outage.error(&reason)

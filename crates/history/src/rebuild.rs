@@ -11,7 +11,7 @@ use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::NotificationId;
 use futures::future::try_join_all;
 
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 use crate::{CombinedStore, Result};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -51,7 +51,8 @@ impl CombinedStore {
     /// Rebuilds one page, adds its size to `count` and returns the next cursor.
     async fn rebuild_page(&self, after: Option<&str>, count: &mut usize) -> Result<Option<String>> {
         self.probe_history().await?;
-        let page = self.call_history(Need::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
+        let page =
+            self.call_history(CallKind::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
         let batches: Vec<_> = page.tombstones.chunks(MAX_BATCH_ITEMS).map(|batch| self.rebuild_batch(batch)).collect();
         try_join_all(batches).await?;
         *count += page.tombstones.len();
@@ -60,16 +61,17 @@ impl CombinedStore {
 
     async fn rebuild_batch(&self, batch: &[RebuiltTombstone]) -> Result<()> {
         let results = self.live.rebuild_tombstones(batch.to_vec()).await?;
-        let erased: Vec<&RebuiltTombstone> = batch
+        let unwritten_markers: Vec<&RebuiltTombstone> = batch
             .iter()
             .zip(results)
             .filter(|(rebuilt, is_written)| rebuilt.moved_revision.is_none() && !is_written)
             .map(|(rebuilt, _)| rebuilt)
             .collect();
-        let ids: Vec<NotificationId> = erased.iter().map(|rebuilt| rebuilt.tombstone.id).collect();
+        let ids: Vec<NotificationId> = unwritten_markers.iter().map(|rebuilt| rebuilt.tombstone.id).collect();
         let mut versions = Vec::new();
-        for (rebuilt, state) in erased.into_iter().zip(self.live_states(&ids).await?) {
-            // A record with another window is a later notification with the same id.
+        for (rebuilt, state) in unwritten_markers.into_iter().zip(self.live_states(&ids).await?) {
+            // A record with a different deduplication window is a later notification that reuses the id, and must not
+            // be erased.
             if let LiveState::Record(record) = state
                 && record.notification.dedup_until == rebuilt.tombstone.dedup_until
             {
@@ -80,9 +82,10 @@ impl CombinedStore {
         self.rebuild_reused_ids(batch).await
     }
 
-    /// A row that exists despite an erasure marker is a later notification with the same id. The marker has just
-    /// removed its tombstone, or the erased record was in its way. The row of an interrupted erasure keeps the marker's
-    /// tombstone.
+    /// Rebuilds the moved tombstones of notifications that reuse an erased id, which have a history row despite the
+    /// erasure marker. Such a tombstone is missing if rebuilding the marker has just removed it, or if the erased
+    /// record still occupied the id. If the row is instead left over from an interrupted erasure, the marker's
+    /// tombstone stays.
     async fn rebuild_reused_ids(&self, batch: &[RebuiltTombstone]) -> Result<()> {
         let markers = batch.iter().filter(|rebuilt| rebuilt.moved_revision.is_none());
         let erased_ids: Vec<NotificationId> = markers.map(|rebuilt| rebuilt.tombstone.id).collect();

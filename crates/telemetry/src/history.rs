@@ -18,7 +18,7 @@ pub(super) struct HistoryMetrics {
     live_records: Gauge,
     moved_records: Counter,
     restored_records: Counter,
-    short_answers: Counter,
+    tombstone_answers: Counter,
     failures: Family<[(&'static str, &'static str); 1], Counter>,
     backlog: Gauge,
     /// The last failure that was logged since records last moved.
@@ -38,7 +38,7 @@ impl HistoryMetrics {
         let help = "Moved records that were put back in the live store to be changed";
         registry.register("history_restored_records", help, self.restored_records.clone());
         let help = "Duplicate requests answered from a tombstone because the history store did not respond";
-        registry.register("history_short_answers", help, self.short_answers.clone());
+        registry.register("history_short_answers", help, self.tombstone_answers.clone());
         let help = "Failed attempts to move or expire records, by operation";
         registry.register("history_failures", help, self.failures.clone());
     }
@@ -62,7 +62,7 @@ impl HistoryMetrics {
                 self.restored_records.inc_by(*count as u64);
             }
             HistoryEvent::AnsweredFromTombstone { count } => {
-                self.short_answers.inc_by(*count as u64);
+                self.tombstone_answers.inc_by(*count as u64);
             }
             HistoryEvent::Measured { live_records, has_backlog } => self.record_progress(*live_records, *has_backlog),
             HistoryEvent::Failed { operation, error: why } => {
@@ -86,9 +86,9 @@ impl HistoryMetrics {
 
     fn record_probe(&self, failure: Option<&str>) {
         let was_down = self.down.set(failure.is_some().into()) == 1;
-        let was_wrong = self.wrong_database.set(0) == 1;
+        let was_wrong_database = self.wrong_database.set(0) == 1;
         match failure {
-            Some(why) if !was_down || was_wrong => {
+            Some(why) if !was_down || was_wrong_database => {
                 error!(target: LOG_TARGET, fact = "history_unavailable", why, "the history store is unavailable; sending continues, and finished records stay in the live store");
             }
             None if was_down => {

@@ -2,8 +2,9 @@
 //! want by default at `info`, and events that need attention at `warn` or above.
 //!
 //! A variable passed to a log macro by name becomes a log field, so its name is part of the log format. `fact` is the
-//! event type, `why` the reason, `by` the actor, `verb` the store operation, `what` a detail or kind, and `broken_off`
-//! the number of aborted calls.
+//! event type, `why` the reason, `by` the actor, `verb` the store operation, `what` a detail or kind, `again` a
+//! resubscription, `kept` a hold that already existed, `steps` the number of lost writes, and `broken_off` the number
+//! of aborted calls.
 
 use std::time::Duration;
 

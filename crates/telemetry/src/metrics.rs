@@ -321,7 +321,7 @@ impl Metrics {
             StoreHealthEvent::WaitingForServers { .. } => {
                 self.families.store_up.set(0);
             }
-            // Already visible: the node reports that it is not ready.
+            // No metric needed: the node already reports that it is not ready.
             StoreHealthEvent::NodeClockSkewed { .. } => {}
             StoreHealthEvent::ClockSkew { skew_ms: ms } => {
                 self.families.clock_skew.set(*ms);

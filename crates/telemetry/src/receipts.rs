@@ -12,7 +12,7 @@ pub(super) fn log_event(provider: &str, event: ReceiptEvent) {
         ReceiptEvent::Received(fate) => {
             debug!(target: INTAKE_TARGET, fact = "mail_receipt", provider, fate = fate.name(), "an email receipt was received");
         }
-        // Only `debug`, because anyone can trigger it.
+        // Logged only at `debug`, because anyone can send an unverified receipt.
         ReceiptEvent::Rejected(MailReceiptError::Unverified) => {
             debug!(target: INTAKE_TARGET, fact = "mail_receipt", provider, fate = "unverified", "a callback could not be verified as coming from the provider");
         }

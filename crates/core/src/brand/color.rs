@@ -68,8 +68,8 @@ impl Color {
     }
 
     fn contrast(self, other: Self) -> f64 {
-        let (own, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
-        own.max(other) / own.min(other)
+        let (luminance, other_luminance) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        luminance.max(other_luminance) / luminance.min(other_luminance)
     }
 
     fn luminance(self) -> f64 {

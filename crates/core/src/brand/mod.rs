@@ -1,4 +1,4 @@
-//! Brands: the name, look and senders under which a tenant sends for one of its customers or products.
+//! Brands: the name, appearance and senders under which a tenant sends for one of its customers or products.
 //!
 //! A brand is not a security boundary: any key of the tenant can send with any of its brands.
 
@@ -58,7 +58,7 @@ impl Brand {
     #[must_use]
     pub fn email_sender(&self) -> Option<Mailbox> {
         let Mailbox { name, email } = self.from.clone()?;
-        // The characters that no display name in a request may have.
+        // Remove the characters that are not allowed in a request's display name.
         let brand_name = || self.name.replace(['"', '\\', '<', '>'], "").trim().to_owned();
         Some(Mailbox { name: Some(name.unwrap_or_else(brand_name)).filter(|name| !name.is_empty()), email })
     }

@@ -3,7 +3,7 @@
 use super::Brand;
 use crate::message::{Mailbox, mail};
 
-/// In a list of tenants, stands for all of them.
+/// The wildcard that matches every tenant in a list of tenants.
 pub const ALL_TENANTS: &str = "*";
 
 /// Whether `tenants` includes `tenant`, by name or as [`ALL_TENANTS`].

@@ -34,7 +34,7 @@ pub(super) type Revision = u64;
 type Revisions = BTreeMap<Key, Revision>;
 
 #[derive(Default)]
-struct KnownIndex {
+struct CachedIndex {
     /// The highest revisions seen in any copy, so that a copy that lost writes cannot hide an owner's documents.
     revisions: Revisions,
     /// The version stamp of each copy as it was last merged into `revisions`.
@@ -49,8 +49,8 @@ pub(super) struct ChangeIndex {
     copy_keys: [Key; COPY_COUNT],
     documents: Arc<dyn DocumentStore>,
     clock: Arc<dyn Clock>,
-    known: Mutex<KnownIndex>,
-    /// One per copy, so that this node's writes do not invalidate each other.
+    known: Mutex<CachedIndex>,
+    /// One write lock per copy, so that this node's writes do not invalidate each other.
     write_permits: [Semaphore; COPY_COUNT],
 }
 
@@ -94,7 +94,8 @@ impl ChangeIndex {
             let revision = revisions.entry(owner_key).or_default();
             *revision = (*revision + 1).max(now);
         };
-        // The first copy orders concurrent changes. The others receive the new revision from this node's memory.
+        // The compare-and-swap on the first copy serialises concurrent changes. The other copies receive the new
+        // revision from this node's memory.
         self.update_copy(0, increase).await?;
         try_join(self.update_copy(1, |_| ()), self.update_copy(2, |_| ())).await.map(drop)
     }
@@ -103,7 +104,8 @@ impl ChangeIndex {
         owner.document_key(self.kind, &["revision"])
     }
 
-    /// Returns whether the caller must read the index. Other callers do not wait for that while it is still valid.
+    /// Returns whether the caller must read the index. While the cached index is still valid, other callers use it
+    /// instead of waiting for that read.
     fn start_refresh(&self, now: MonotonicTime) -> bool {
         let mut known = self.lock();
         let is_due = known.refresh_at <= now;
@@ -118,7 +120,7 @@ impl ChangeIndex {
         let has_changed = stamps.iter().any(|(copy, stamp)| self.lock().stamps[*copy] != *stamp);
         if has_changed {
             for (copy, stored) in self.read_copies(DocumentPart::Whole).await? {
-                self.remember(copy, &stored);
+                self.merge_copy(copy, &stored);
             }
         }
         let mut known = self.lock();
@@ -127,43 +129,44 @@ impl ChangeIndex {
         Ok(())
     }
 
-    /// Returns the number and content of at least one copy. If reading them together is slow, perhaps because one
-    /// shard hangs, they are also read separately, and the first response is used.
+    /// Returns the copy number and content of each readable copy, at least one. If reading the copies together is slow,
+    /// perhaps because one shard hangs, they are also read separately, and the first response is used.
     async fn read_copies(&self, part: DocumentPart) -> Result<Vec<(usize, Vec<u8>)>> {
         let read = |copies: Range<usize>| async move {
             let results = self.documents.get_documents(self.copy_keys[copies.clone()].to_vec(), part).await;
-            let (found, failed): (Vec<_>, Vec<_>) =
+            let (successful_reads, failed_reads): (Vec<_>, Vec<_>) =
                 copies.zip(results).map(|(copy, result)| result.map(|stored| (copy, stored))).partition(Result::is_ok);
-            let results = if found.is_empty() { failed } else { found };
+            let results = if successful_reads.is_empty() { failed_reads } else { successful_reads };
             results.into_iter().collect::<Result<Vec<_>>>()
         };
         let read_separately = async {
             self.clock.sleep_until(self.clock.monotonic() + SLOW_READ).await;
             let reads: Vec<_> = (0..COPY_COUNT).map(|copy| read(copy..copy + 1).boxed()).collect();
-            select_ok(reads).await.map(|(found, _)| found)
+            select_ok(reads).await.map(|(successful_reads, _)| successful_reads)
         };
         select(read(0..COPY_COUNT).boxed(), read_separately.boxed()).await.factor_first().0
     }
 
-    /// Adds what this node knows to a copy, which also repairs it after lost writes, and applies `modify`.
+    /// Merges this node's known revisions into a copy, applies `modify` and stores the result. The merge also repairs a
+    /// copy that has lost writes.
     async fn update_copy(&self, copy: usize, modify: impl Fn(&mut Revisions) + Send) -> Result<()> {
         let (key, _permit) = (self.copy_keys[copy], self.write_permits[copy].acquire().await);
         for _ in 0..MAX_SWAP_ATTEMPTS {
             let stored = self.documents.get_documents(vec![key], DocumentPart::Whole).await.pop();
             let stored = stored.transpose()?.unwrap_or_default();
-            self.remember(copy, &stored);
+            self.merge_copy(copy, &stored);
             let mut revisions = self.lock().revisions.clone();
             modify(&mut revisions);
             let next = encode(&revisions);
             if self.documents.swap_document(key.into(), version_stamp(&stored), &next, None).await? {
-                self.remember(copy, &next);
+                self.merge_copy(copy, &next);
                 return Ok(());
             }
         }
         Err(contention_error())
     }
 
-    fn remember(&self, copy: usize, stored: &[u8]) {
+    fn merge_copy(&self, copy: usize, stored: &[u8]) {
         let (mut known, stamp) = (self.lock(), version_stamp(stored));
         // Copies are usually identical, and need to be merged only once.
         if !known.stamps.iter().any(|merged| merged == stamp) {
@@ -175,7 +178,7 @@ impl ChangeIndex {
         known.stamps[copy] = stamp.to_vec();
     }
 
-    fn lock(&self) -> MutexGuard<'_, KnownIndex> {
+    fn lock(&self) -> MutexGuard<'_, CachedIndex> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,8 +1,8 @@
 //! Named documents of one kind per owner, such as templates or brands, with a per-node cache.
 //!
 //! Every write also raises the owner's revision in a change index. A node reads that index at most once a second, and
-//! only when it is asked for a document, so an idle node makes no store calls. An owner without documents causes no
-//! other read and takes no memory.
+//! only when a document is requested, so an idle node makes no store calls. An owner without documents causes no other
+//! read and takes no memory.
 
 mod change_index;
 #[cfg(test)]
@@ -29,7 +29,7 @@ pub const MAX_STALENESS: Duration = Duration::from_secs(2);
 /// How long a document is trusted although its owner's revision is unchanged. This covers a writer that failed between
 /// writing the document and raising the revision.
 const DOCUMENT_TTL: Duration = Duration::from_secs(60);
-/// How long to wait for a read that has an alternative.
+/// How long to wait for a read before using a fallback: the cached document, or separate reads of the index's copies.
 const SLOW_READ: Duration = Duration::from_millis(200);
 
 struct CachedDocument<T> {
@@ -71,7 +71,7 @@ impl<T: Document + Sync> DocumentCache<T> {
         Ok(self.changes.revision(owner).await?.is_some())
     }
 
-    /// Returns a document, from memory if possible. A cached document outlasts an outage of its shard.
+    /// Returns a document, from memory if possible. A cached document stays available during an outage of its shard.
     pub async fn get(&self, owner: &Owner, name: &str) -> Result<Option<Arc<T>>> {
         let Some(revision) = self.changes.revision(owner).await? else { return Ok(None) };
         let unchanged_value = {
@@ -111,7 +111,8 @@ impl<T: Document + Sync> DocumentCache<T> {
         Ok(self.vault.documents.list_document_keys(self.list_key(owner), None, limit).await?.len())
     }
 
-    /// Creates, changes or deletes a document like [`Vault::update`], and tells all nodes.
+    /// Creates, changes or deletes a document like [`Vault::update`], and raises the owner's revision so that all nodes
+    /// see the change.
     pub async fn update<R: Send>(
         &self,
         owner: &Owner,
@@ -128,7 +129,8 @@ impl<T: Document + Sync> DocumentCache<T> {
         name: &str,
         modify: impl Fn(&mut Option<Whole>) -> R + Send,
     ) -> Result<R> {
-        // Nodes read no documents of an owner without a revision, so it must exist before the first document.
+        // Nodes read no documents of an owner without a revision, so the revision must be stored before the owner's
+        // first document.
         if self.changes.known_revision(owner).is_none() {
             self.changes.record_change(owner).await?;
         }
@@ -170,7 +172,8 @@ impl<T: Document + Sync> DocumentCache<T> {
 }
 
 impl<T> CacheState<T> {
-    /// Drops the older half of the documents of the owner with the most, so that one owner cannot displace the others.
+    /// Finds the owner with the most cached documents and evicts the older half of them, so that one owner cannot
+    /// displace the others.
     fn evict(&mut self) {
         let Some(largest) = self.owners.values_mut().max_by_key(|documents| documents.len()) else { return };
         let mut expiries: Vec<MonotonicTime> = largest.values().map(|cached| cached.expires_at).collect();

@@ -18,9 +18,9 @@ enum Fault {
     Hangs,
 }
 
-/// A store and a clock. Time passes only when a test says so, and every sleep ends at once.
+/// An in-memory store and a manual clock. Time passes only when a test advances it, and every sleep ends at once.
 #[derive(Default)]
-struct World {
+struct FakeStoreAndClock {
     documents: Mutex<BTreeMap<Key, Vec<u8>>>,
     faults: Mutex<BTreeMap<u8, Fault>>,
     read_count: AtomicUsize,
@@ -31,8 +31,8 @@ fn shard_of(key: Key) -> u8 {
     key.as_bytes()[1] % SHARD_COUNT
 }
 
-impl World {
-    async fn reach(&self, key: Key) -> Result<()> {
+impl FakeStoreAndClock {
+    async fn apply_shard_fault(&self, key: Key) -> Result<()> {
         let fault = self.faults.lock().unwrap().get(&shard_of(key)).copied();
         match fault {
             None => Ok(()),
@@ -41,7 +41,7 @@ impl World {
         }
     }
 
-    fn break_only(&self, shards: impl IntoIterator<Item = u8>, fault: Fault) {
+    fn set_faulty_shards(&self, shards: impl IntoIterator<Item = u8>, fault: Fault) {
         *self.faults.lock().unwrap() = shards.into_iter().map(|shard| (shard, fault)).collect();
     }
 
@@ -51,9 +51,9 @@ impl World {
 }
 
 #[async_trait]
-impl DocumentStore for World {
+impl DocumentStore for FakeStoreAndClock {
     async fn swap_document(&self, key: DocumentKey, expected: &[u8], next: &[u8], _: Option<Duration>) -> Result<bool> {
-        self.reach(key.key).await?;
+        self.apply_shard_fault(key.key).await?;
         let mut documents = self.documents.lock().unwrap();
         let stored = documents.entry(key.key).or_default();
         let is_expected = version_stamp(stored) == expected;
@@ -67,10 +67,10 @@ impl DocumentStore for World {
         self.read_count.fetch_add(1, Ordering::SeqCst);
         let mut results = Vec::new();
         for key in keys {
-            let reached = self.reach(key).await;
+            let fault_result = self.apply_shard_fault(key).await;
             let stored = self.documents.lock().unwrap().get(&key).cloned().unwrap_or_default();
             let stored = if part == DocumentPart::Stamp { version_stamp(&stored).to_vec() } else { stored };
-            results.push(reached.map(|()| stored));
+            results.push(fault_result.map(|()| stored));
         }
         results
     }
@@ -81,7 +81,7 @@ impl DocumentStore for World {
 }
 
 #[async_trait]
-impl Clock for World {
+impl Clock for FakeStoreAndClock {
     fn now(&self) -> UnixMs {
         UnixMs(0).plus(self.monotonic())
     }
@@ -102,8 +102,8 @@ impl Document for Note {
     }
 }
 
-fn node(world: &Arc<World>) -> DocumentCache<Note> {
-    DocumentCache::new("note", 8, Vault::new(world.clone(), world.clone(), "", &[7; 32]), world.clone())
+fn node(fake_store: &Arc<FakeStoreAndClock>) -> DocumentCache<Note> {
+    DocumentCache::new("note", 8, Vault::new(fake_store.clone(), fake_store.clone(), "", &[7; 32]), fake_store.clone())
 }
 
 fn owner(number: usize) -> Owner {
@@ -120,29 +120,29 @@ async fn get(node: &DocumentCache<Note>, owner: &Owner) -> Result<Option<u32>> {
 
 #[tokio::test]
 async fn owners_without_documents_share_one_read_a_second_and_take_no_memory() {
-    let world: Arc<World> = Arc::default();
-    let (writer, reader) = (node(&world), node(&world));
+    let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+    let (writer, reader) = (node(&fake_store), node(&fake_store));
     put(&writer, &owner(0), 1).await.unwrap();
     assert_eq!(get(&reader, &owner(1)).await, Ok(None));
-    world.read_count.store(0, Ordering::SeqCst);
-    world.advance(Duration::from_secs(1));
+    fake_store.read_count.store(0, Ordering::SeqCst);
+    fake_store.advance(Duration::from_secs(1));
     for number in 1..=10_000 {
         assert_eq!(get(&reader, &owner(number)).await, Ok(None));
     }
-    assert_eq!((world.read_count.load(Ordering::SeqCst), reader.lock().owners.len()), (1, 0));
+    assert_eq!((fake_store.read_count.load(Ordering::SeqCst), reader.lock().owners.len()), (1, 0));
 }
 
 #[tokio::test]
 async fn any_two_unavailable_shards_leave_unused_and_cached_documents_available() {
-    let world: Arc<World> = Arc::default();
-    let reader = node(&world);
-    put(&node(&world), &owner(0), 1).await.unwrap();
+    let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+    let reader = node(&fake_store);
+    put(&node(&fake_store), &owner(0), 1).await.unwrap();
     assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)));
     for fault in [Fault::Fails, Fault::Hangs] {
         for shards in (0..SHARD_COUNT).flat_map(|first| (0..first).map(move |second| [first, second])) {
-            world.break_only(shards, fault);
-            world.advance(DOCUMENT_TTL);
-            assert_eq!(get(&node(&world), &owner(1)).await, Ok(None), "a new node: {shards:?} {fault:?}");
+            fake_store.set_faulty_shards(shards, fault);
+            fake_store.advance(DOCUMENT_TTL);
+            assert_eq!(get(&node(&fake_store), &owner(1)).await, Ok(None), "a new node: {shards:?} {fault:?}");
             assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)), "{shards:?} {fault:?}");
         }
     }
@@ -150,16 +150,16 @@ async fn any_two_unavailable_shards_leave_unused_and_cached_documents_available(
 
 #[tokio::test]
 async fn a_node_fails_rather_than_return_a_replaced_document() {
-    let world: Arc<World> = Arc::default();
-    let (writer, reader) = (node(&world), node(&world));
+    let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+    let (writer, reader) = (node(&fake_store), node(&fake_store));
     let own_shard = shard_of(writer.list_key(&owner(0)));
     for (value, shards) in [(1, own_shard..own_shard + 1), (2, own_shard..own_shard + 1), (3, 0..SHARD_COUNT)] {
         put(&writer, &owner(0), value).await.unwrap();
         assert_eq!(get(&writer, &owner(0)).await, Ok(Some(value)));
-        world.advance(MAX_STALENESS);
-        world.break_only(shards, Fault::Fails);
+        fake_store.advance(MAX_STALENESS);
+        fake_store.set_faulty_shards(shards, Fault::Fails);
         assert!(get(&reader, &owner(0)).await.is_err(), "{value}");
-        world.break_only([], Fault::Fails);
+        fake_store.set_faulty_shards([], Fault::Fails);
         assert_eq!(get(&reader, &owner(0)).await, Ok(Some(value)));
     }
 }
@@ -167,14 +167,14 @@ async fn a_node_fails_rather_than_return_a_replaced_document() {
 #[tokio::test]
 async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
     for shard in [0, 1, 3] {
-        let world: Arc<World> = Arc::default();
-        let (writer, reader) = (node(&world), node(&world));
+        let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+        let (writer, reader) = (node(&fake_store), node(&fake_store));
         put(&writer, &owner(0), 1).await.unwrap();
         assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)));
-        world.break_only([shard], Fault::Fails);
+        fake_store.set_faulty_shards([shard], Fault::Fails);
         assert!(put(&writer, &owner(0), 2).await.is_err());
-        world.break_only([], Fault::Fails);
-        world.advance(DOCUMENT_TTL);
+        fake_store.set_faulty_shards([], Fault::Fails);
+        fake_store.advance(DOCUMENT_TTL);
         let stored = writer.read(&owner(0), "a").await.unwrap().map(|note| note.0);
         assert_eq!(get(&reader, &owner(0)).await, Ok(stored), "nodes converge after a failed change");
     }
@@ -182,20 +182,20 @@ async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
 
 #[tokio::test]
 async fn a_lost_copy_of_the_index_hides_nothing_and_is_repaired() {
-    let world: Arc<World> = Arc::default();
-    put(&node(&world), &owner(0), 1).await.unwrap();
-    world.documents.lock().unwrap().retain(|key, _| key.as_bytes()[..2] != [0, 0]);
-    let writer = node(&world);
+    let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+    put(&node(&fake_store), &owner(0), 1).await.unwrap();
+    fake_store.documents.lock().unwrap().retain(|key, _| key.as_bytes()[..2] != [0, 0]);
+    let writer = node(&fake_store);
     assert_eq!(get(&writer, &owner(0)).await, Ok(Some(1)));
     put(&writer, &owner(0), 2).await.unwrap();
-    world.break_only([1, 3], Fault::Fails);
-    assert_eq!(node(&world).is_used_by(&owner(0)).await, Ok(true));
+    fake_store.set_faulty_shards([1, 3], Fault::Fails);
+    assert_eq!(node(&fake_store).is_used_by(&owner(0)).await, Ok(true));
 }
 
 #[tokio::test]
 async fn the_cache_is_bounded_and_one_owner_cannot_displace_another() {
-    let world: Arc<World> = Arc::default();
-    let cache = node(&world);
+    let fake_store: Arc<FakeStoreAndClock> = Arc::default();
+    let cache = node(&fake_store);
     for number in 0..2 {
         put(&cache, &owner(number), 1).await.unwrap();
     }

@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_told_from_names_with_commas() {
+    fn address_lists_are_distinguished_from_names_with_commas() {
         for list in [
             "a@x.example, Two <b@x.example>",
             "a@x.example; Two <b@x.example>",

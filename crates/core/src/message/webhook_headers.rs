@@ -7,7 +7,7 @@ use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 pub const MAX_HEADERS: usize = 20;
-/// Long enough for a JSON Web Token.
+/// Maximum length of a header value; enough for a JSON Web Token.
 pub const MAX_VALUE_LEN: usize = 4096;
 const MAX_NAME_LEN: usize = 64;
 /// Values shorter than this are not redacted: they are not secret, and masking them would garble the response.

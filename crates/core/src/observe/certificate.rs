@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use belfry_domain::UnixMs;
 
-/// Leaves an operator enough time to get a new certificate.
+/// How long before expiry a certificate is reported as expiring; enough time for an operator to get a new one.
 const EXPIRY_WARNING_PERIOD: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

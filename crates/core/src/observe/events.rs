@@ -36,7 +36,7 @@ pub enum ProviderEvent {
     Deprioritized { is_deprioritized: bool },
     /// An event about receipts for email sent through the provider.
     Receipts(ReceiptEvent),
-    /// The provider could not be asked for receipts. It is asked again later.
+    /// Polling the provider for receipts failed. The poll is retried later.
     ReceiptPollFailed { reason: ReasonCode },
     /// The provider's send rate limit was removed.
     RateLimitRemoved,

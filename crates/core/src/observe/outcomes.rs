@@ -17,8 +17,8 @@ pub const NO_TEMPLATE: &str = "(none)";
 pub const OTHER_GROUPS: &str = "(other)";
 /// Maximum number of named groups in one dimension.
 pub const MAX_GROUPS: usize = 100;
-/// Maximum number of notifications per outcome whose template is looked up after one collection. Beyond it, the counts
-/// by template are estimated from these.
+/// Maximum number of notifications per outcome whose template is looked up after one collection. If there are more, the
+/// counts by template are extrapolated from this sample.
 pub const MAX_TEMPLATE_LOOKUPS: usize = 200;
 /// Upper bounds of the latency histogram's buckets, in milliseconds. The last bucket also counts everything slower.
 const LATENCY_BOUNDS_MS: [u64; 18] = [
@@ -82,7 +82,7 @@ impl OutcomeCounts {
         for (upper, count) in &self.latencies {
             if rank <= *count {
                 let lower = LATENCY_BOUNDS_MS.iter().copied().rfind(|bound| bound < upper).unwrap_or(0);
-                // Each of the bucket's messages is placed in the middle of an equal share of its width.
+                // Assume that the bucket's latencies are evenly spread: each is at the midpoint of an equal interval.
                 return Some(lower + ((upper - lower) * (2 * rank).saturating_sub(1)).checked_div(2 * count)?);
             }
             rank -= count;
@@ -105,7 +105,7 @@ impl OutcomeGroups {
         change(self.0.entry(name.to_owned()).or_default());
     }
 
-    /// Adds all of `other`'s groups, however many that makes.
+    /// Adds all of `other`'s groups, without limiting the number of groups.
     pub fn add_all(&mut self, other: &Self) {
         other.0.iter().for_each(|(name, counts)| self.0.entry(name.clone()).or_default().add_all(counts));
     }
@@ -163,8 +163,8 @@ pub struct OutcomeTally {
 pub struct OutcomeCounter(Mutex<OutcomeTally>);
 
 impl OutcomeCounter {
-    /// Counts a message that its provider accepted at `now`. The latency of the first send runs from acceptance or,
-    /// if later, from the requested send time. Later sends have none, because they wait for an operator.
+    /// Counts a message that its provider accepted at `now`. The latency of the first send runs from acceptance or, if
+    /// later, from the requested send time. Later sends record no latency, because they are started by an operator.
     pub fn record_sent(&self, delivery: &Delivery, notification: &Notification, now: UnixMs) {
         let start = notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
         let add_message = |counts: &mut OutcomeCounts| {
@@ -180,7 +180,7 @@ impl OutcomeCounter {
         tally.outcomes.templates.update(template, add_message);
     }
 
-    /// Counts a transition's event if it is a delivery, a bounce, a complaint or a failure.
+    /// Counts a transition's event if it ends the delivery as delivered, bounced or failed, or reports a complaint.
     pub fn record_transition(&self, delivery: &Delivery, event: &StepTelemetry) {
         let outcome = match event {
             StepTelemetry::Ended { state: StateName::Delivered, .. } => MessageOutcome::Delivered,

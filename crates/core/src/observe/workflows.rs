@@ -14,7 +14,7 @@ pub enum WorkflowEvent {
         trigger: TriggerId,
         empty_topic_count: usize,
     },
-    /// A step of a large trigger was kept small, to give way to urgent messages.
+    /// Background work on a large trigger was throttled to a smaller batch, so that urgent messages take priority.
     StepThrottled,
     RunStarted,
     /// A run ended. `outcome` is the name of its final state; a `failed` run can be redriven.

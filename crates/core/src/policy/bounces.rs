@@ -1,4 +1,5 @@
-//! Recognises SES events that do not mean what their type says. Receipts and reconciliation both use these rules.
+//! Recognises SES bounce and complaint events that are not real bounces or complaints. Receipts and reconciliation both
+//! use these rules.
 
 use serde_json::Value;
 

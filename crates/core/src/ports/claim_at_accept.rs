@@ -19,7 +19,8 @@ pub struct ClaimOffer {
     pub worker: Arc<str>,
     /// The nonce of every claim that is granted. Never reused, not even for a retry.
     pub nonce: u64,
-    /// The index of each offered delivery's notification in the batch, and its own index there. In ascending order.
+    /// The offered deliveries as (notification's index in the batch, delivery's index in the notification), in
+    /// ascending order.
     pub deliveries: Vec<(usize, usize)>,
 }
 
@@ -71,13 +72,18 @@ impl ClaimOffer {
         let mut claims = vec![None; self.deliveries.len()];
         for (notification_index, new_notification) in batch.into_iter().enumerate() {
             let NewNotification { notification, deliveries, inputs, .. } = new_notification;
-            let granted = deliveries.into_iter().enumerate().filter_map(|(delivery_index, delivery)| {
+            let granted_deliveries = deliveries.into_iter().enumerate().filter_map(|(delivery_index, delivery)| {
                 let position = self.position(notification_index, delivery_index)?;
                 Some((position, fences.get(position).copied().flatten()?, delivery))
             });
-            let (mut granted, mut shared) = (granted.peekable(), Some((notification, inputs)));
-            while let Some((position, fence, mut delivery)) = granted.next() {
-                let copy = if granted.peek().is_some() { shared.clone() } else { shared.take() };
+            let (mut granted_deliveries, mut notification_and_inputs) =
+                (granted_deliveries.peekable(), Some((notification, inputs)));
+            while let Some((position, fence, mut delivery)) = granted_deliveries.next() {
+                let copy = if granted_deliveries.peek().is_some() {
+                    notification_and_inputs.clone()
+                } else {
+                    notification_and_inputs.take()
+                };
                 let Some((notification, inputs)) = copy else { break };
                 (delivery.state, delivery.rev) = (State::Sending { fence }, delivery.rev + 1);
                 claims[position] = Some(Box::new(Claim {
@@ -96,12 +102,12 @@ impl ClaimOffer {
     }
 }
 
-/// The worker on the accepting node, as the accept path sees it.
+/// The accept path's interface to the worker on the same node.
 pub trait LocalWorker: Send + Sync + 'static {
     /// Accepts `batch` into `store`, offering to claim the deliveries that the worker can send now.
     ///
     /// # Errors
-    /// The worker can send none of them. The batch is returned, and has not been stored.
+    /// Returns the batch, unstored, if the worker can send none of its deliveries now.
     fn try_accept(
         self: Arc<Self>,
         store: &Arc<dyn DeliveryStore>,
@@ -129,7 +135,7 @@ impl Future for PendingAccept {
     type Output = AcceptReply;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<AcceptReply> {
-        // Taken out while it runs, so that an accept that panicked is not resumed on drop.
+        // The future is moved out of `self` while it is polled, so that an accept that panicked is not resumed on drop.
         let Some(mut accept) = self.accept.take() else { return Poll::Pending };
         let reply = accept.poll_unpin(context);
         if reply.is_pending() {

@@ -259,10 +259,11 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
     /// Like [`Self::accept`], but stores offered deliveries as already claimed, exactly as [`Self::claim`] would leave
     /// them. A claim is granted only if the notification is created by this call, the delivery qualifies
-    /// ([`NewNotification::may_claim_at_accept`]), no other delivery is due in its lane, and no hold or quiet period
-    /// after a failover is in effect. The other deliveries are queued.
+    /// ([`NewNotification::may_claim_at_accept`]), no other delivery is due in its lane, and claiming is not suspended
+    /// by a post-restore hold or by the quiet period after a store failover. The other deliveries are queued.
     ///
-    /// After an error, claims may exist that the worker has not heard of. It ends them by the offer's nonce.
+    /// After an error, the store may have granted claims without the worker knowing. The worker releases them using the
+    /// offer's nonce.
     async fn accept_and_claim(
         &self,
         batch: Vec<NewNotification>,
@@ -362,7 +363,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
 impl dyn DeliveryStore {
     /// Returns a view that has every unfinished record and may lack finished ones. Work that must continue while the
-    /// history store is down reads through it.
+    /// history store is down uses this view.
     #[must_use]
     pub fn without_history(&self) -> &dyn DeliveryStore {
         self.live_store().unwrap_or(self)

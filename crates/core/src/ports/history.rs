@@ -52,8 +52,8 @@ pub struct WholeRecord {
 #[derive(Clone, Copy, Debug)]
 pub struct MovableRequest {
     pub now: UnixMs,
-    /// How long a record must have been unchanged. A restore counts as a change; a duplicate request need not. With
-    /// zero, every finished record is ready at once, whatever `now` is.
+    /// How long a record must have been unchanged. A restore counts as a change; a store may or may not count a
+    /// duplicate request as one. With zero, every finished record is ready at once, whatever `now` is.
     pub move_after: Duration,
     /// Records that were returned and not replaced are returned again, to any node, after about this long.
     pub lease: Duration,
@@ -69,7 +69,7 @@ pub struct MovableBatch {
     pub has_more: bool,
 }
 
-/// A tombstone that says that the record is in the history store.
+/// A tombstone in the live store for a record that has moved to the history store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MovedTombstone {
     /// Its `dedup_until` is the later of the end of the deduplication window and the record's expiry. `accept`,
@@ -91,7 +91,7 @@ pub enum LiveState {
 
 #[derive(Clone, Debug)]
 pub struct RestoreRequest {
-    /// Its own revision may be higher than `moved_revision`.
+    /// The record to restore. Its revision may be higher than `moved_revision`.
     pub whole: WholeRecord,
     /// The revision that the moved tombstone must have.
     pub moved_revision: u64,
@@ -123,7 +123,7 @@ pub struct PositionedPage {
 
 /// The live store's side of moving records.
 ///
-/// Moving and restoring write no journal entries and leave collapse groups alone. A template version must stay stored
+/// Moving and restoring write no journal entries and do not change collapse groups. A template version must stay stored
 /// while moved content may refer to it.
 #[async_trait]
 pub trait LiveRecordStore: Send + Sync + 'static {
@@ -134,25 +134,28 @@ pub trait LiveRecordStore: Send + Sync + 'static {
     async fn take_movable(&self, request: MovableRequest) -> Result<MovableBatch, StoreError>;
 
     /// Replaces each record with the given tombstone if it still has that revision and no waiting or sending delivery.
-    /// Its content, duplicate log, index entries and its share of the unknown and parked counts go with it. Returns
-    /// whether the record was replaced by this call or already had this tombstone; `false` on an unreachable shard.
+    /// The record's content, duplicate log and index entries are deleted too, and it no longer adds to the unknown and
+    /// parked counts. Returns whether the record was replaced by this call or already had this tombstone; `false` on an
+    /// unreachable shard.
     async fn replace_with_moved(&self, batch: Vec<MovedTombstone>) -> Result<Vec<bool>, StoreError>;
 
     /// Replaces each moved tombstone that has the expected revision with the record, which every other call then treats
     /// as if it had never left: it is searchable at its old position, counted, due for its receipt timeout, and it
-    /// expires. Returns whether the live store now has the record, whoever put it there.
+    /// expires. Returns whether the live store now has the record, even if another caller restored it.
     async fn restore(&self, batch: Vec<RestoreRequest>) -> Result<Vec<bool>, StoreError>;
 
     /// Returns the state of each id. Fails if a shard is unreachable. An unreadable record is [`StoreError::Corrupt`].
     async fn look_up(&self, ids: Vec<NotificationId>) -> Result<Vec<LiveState>, StoreError>;
 
-    /// Replaces each id's moved tombstone, whatever its revision, with the given ordinary one, or just removes it if
-    /// that one's `dedup_until` has passed. Changes nothing else. Returns `false` where the live store has a record.
+    /// Replaces each id's moved tombstone, whatever its revision, with the given ordinary tombstone, or just removes it
+    /// if the given tombstone's `dedup_until` has passed. Changes nothing else. Returns `false` where the live store
+    /// has a record.
     async fn erase_moved(&self, batch: Vec<Tombstone>) -> Result<Vec<bool>, StoreError>;
 
-    /// Writes each tombstone where the id is absent, or has a moved tombstone with a lower revision. An ordinary one
-    /// replaces any moved one. Records and ordinary tombstones stay, but an expired tombstone of either kind counts as
-    /// absent, because its id may have been used again. Returns `false` where the live store has a record.
+    /// Writes each tombstone where the id is absent, or has a moved tombstone with a lower revision. An ordinary
+    /// tombstone replaces any moved tombstone. Existing records and ordinary tombstones are not replaced, but an
+    /// expired tombstone of either kind counts as absent, because its id may have been used again. Returns `false`
+    /// where the live store has a record.
     async fn rebuild_tombstones(&self, batch: Vec<RebuiltTombstone>) -> Result<Vec<bool>, StoreError>;
 
     /// Like [`DeliveryStore::search`](super::deliveries::DeliveryStore::search). The query has no `ids`.
@@ -190,7 +193,7 @@ impl HistoryRow {
         RowVersion { id: notification.id, created_at: notification.created_at, revision: self.revision }
     }
 
-    /// Returns the tombstone that stands for this row in the live store.
+    /// Returns the tombstone that represents this row in the live store.
     #[must_use]
     pub fn moved_tombstone(&self) -> MovedTombstone {
         let notification = &self.record.notification;
@@ -210,7 +213,7 @@ impl HistoryRow {
     }
 }
 
-/// A row with everything that belongs to it.
+/// A history row with its content and duplicate log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryEntry {
     pub row: HistoryRow,
@@ -279,12 +282,12 @@ pub struct TombstonePage {
     pub next_cursor: Option<String>,
 }
 
-/// Says which database a history store is, and whose.
+/// Identifies a history database and the installation that it belongs to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HistoryIdentity {
     /// Unique to the database. Replicas and backups keep it.
     pub database: String,
-    /// The id of the installation that uses it, once one does.
+    /// The id of the installation that uses the database; `None` until one is bound to it.
     pub installation: Option<String>,
 }
 
@@ -299,9 +302,9 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// same first, so a node can start while the store is down.
     async fn probe(&self) -> Result<HistoryIdentity, StoreError>;
 
-    /// Assigns the database to `installation`, unless its identity has changed to something else since it was `found`.
-    /// Returns whether it is now that installation's. If so, every call but a probe fails from then on if it reaches
-    /// another database, or if another installation has taken this one over.
+    /// Assigns the database to `installation`, unless its identity has changed since a probe returned `found`. Returns
+    /// whether the database now belongs to that installation. If so, every later call except a probe fails if it
+    /// reaches another database, or if another installation has taken this database over.
     async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError>;
 
     /// Stores any number of entries with distinct ids. A higher revision replaces the row with its content and
@@ -329,8 +332,9 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// Returns, for every owner, its row with the highest position that has an SMS delivery with this `address_hash`.
     async fn latest_sms_to(&self, address_hash: &str, now: UnixMs) -> Result<Vec<HistoryRow>, StoreError>;
 
-    /// Notes that the live store has these records again. A row that still has the given revision is left out of
-    /// [`Self::list_receipt_overdue`] and [`Self::attention_counts`] until its next upsert. Other calls still see it.
+    /// Marks rows whose records have been restored to the live store. A row that still has the given revision is left
+    /// out of [`Self::list_receipt_overdue`] and [`Self::attention_counts`] until its next upsert. Other calls still
+    /// see it.
     async fn mark_restored(&self, rows: &[RowVersion]) -> Result<(), StoreError>;
 
     /// Returns rows that have an accepted delivery without `ended_at` whose `receipt_until` is at or before `now`,
@@ -353,7 +357,8 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// Returns rows that have expired by `now`, for the archive. No call returns them again until `now + lease`.
     async fn lease_expired(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>, StoreError>;
 
-    /// Deletes the rows that still have the given revision, with everything that belongs to them. Leaves no marker.
+    /// Deletes the rows that still have the given revision, with their content and duplicate logs. Leaves no erasure
+    /// marker.
     async fn delete(&self, rows: &[RowVersion]) -> Result<(), StoreError>;
 
     /// Returns one page, of up to a few thousand, of the tombstones of all rows ([`HistoryRow::moved_tombstone`]) and

@@ -1,6 +1,7 @@
 //! The journal of state changes that each event sink has yet to receive. The store writes an entry atomically with the
-//! state: when a delivery is created, reaches an outcome, or is reopened. The first `seen` receipt of a send goes to
-//! a separate journal, which only the sinks that ask for it register, so that no other sink or version reads it.
+//! state: when a delivery is created, reaches an outcome, or is reopened. The first `seen` receipt of a send goes to a
+//! separate journal. Only sinks that subscribe to `seen` events register that journal, so other sinks and older Belfry
+//! versions never read it.
 
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ pub enum SinkEventKind {
 }
 
 impl SinkEventKind {
-    /// Returns the name of the sink's journal for this kind. The ends of runs are stored with the runs instead.
+    /// Returns the name of the sink's journal for this kind. `None` for run events, which are stored with the runs
+    /// instead.
     #[must_use]
     pub fn journal_name(self, sink: &str) -> Option<String> {
         match self {

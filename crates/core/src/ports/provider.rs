@@ -171,7 +171,7 @@ pub trait Provider: Send + Sync + 'static {
         None
     }
 
-    /// Returns why the provider would never call this address, judging by the address alone.
+    /// Returns why the provider would never call this address, based on the address alone.
     fn block_reason(&self, _address: &Address) -> Option<&'static str> {
         None
     }
@@ -228,7 +228,7 @@ pub trait Provider: Send + Sync + 'static {
         None
     }
 
-    /// Returns the source of receipts of a provider that has to be asked for them.
+    /// Returns the source of receipts of a provider that must be polled for them.
     fn receipt_poller(&self) -> Option<&dyn ReceiptPoller> {
         None
     }
@@ -239,7 +239,7 @@ pub trait Provider: Send + Sync + 'static {
     }
 }
 
-/// Requests receipts from a provider that does not post them.
+/// Polls for the receipts of a provider that sends no callbacks.
 #[async_trait]
 pub trait ReceiptPoller: Send + Sync {
     /// How long after a call its receipt is first requested.
@@ -252,7 +252,7 @@ pub trait ReceiptPoller: Send + Sync {
     /// passed the message on and will report nothing more. Must apply its own deadline.
     ///
     /// # Errors
-    /// Why the provider could not be asked.
+    /// Why the request to the provider failed.
     async fn fetch_receipts(&self, provider_refs: &[&str]) -> Result<Vec<DeliveryReport>, ReasonCode>;
 }
 

@@ -79,8 +79,8 @@ pub trait TopicStore: Send + Sync + 'static {
         changes: &SubscriberChanges,
     ) -> Result<SubscriberChangeCounts, StoreError>;
 
-    /// Unsubscribes everybody and returns how many they were. Takes effect at once and in bounded time, whatever the
-    /// topic's size; later purges free the storage.
+    /// Removes all subscribers and returns their number. Takes effect at once and in bounded time, whatever the topic's
+    /// size; later purges free the storage.
     async fn delete_topic(&self, owner: &Owner, topic: &str) -> Result<u64, StoreError>;
 
     /// Returns the number of subscribers, muted ones included; zero if the topic does not exist.

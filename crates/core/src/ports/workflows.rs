@@ -51,7 +51,7 @@ pub struct Due {
     pub at: UnixMs,
 }
 
-/// A record's place in one list.
+/// A record's position in one list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ListMembership {
     pub list: Key,
@@ -74,11 +74,13 @@ pub struct RecordWrite {
     pub expected_stamp: Vec<u8>,
     /// The new body, at most a few hundred kilobytes. Empty deletes the record.
     pub body: Vec<u8>,
-    /// Replaces the record's queue entry, whichever queue that is in. `None` removes it, and is what a deletion has.
+    /// Replaces the record's queue entry, whichever queue that is in. `None` removes the entry. A deletion always
+    /// passes `None`.
     pub due: Option<Due>,
-    /// Removed first; a missing entry is not an error. A deletion names all of the record's lists here.
+    /// List entries to remove, applied before `join_lists`. A missing entry is not an error. A deletion names all of
+    /// the record's lists here.
     pub leave_lists: Vec<ListMembership>,
-    /// Added second; an existing entry is not an error.
+    /// List entries to add. An existing entry is not an error.
     pub join_lists: Vec<ListMembership>,
 }
 
@@ -119,7 +121,8 @@ pub struct StoredRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeDueRequest {
     pub queue: WorkQueue,
-    /// At least one. A sharded store may return up to this many from each shard, but should aim for this many in all.
+    /// Maximum number of records; at least one. A sharded store may return up to this many from each shard, but should
+    /// aim for this many in total.
     pub limit: u16,
 }
 
@@ -138,15 +141,15 @@ pub struct ListQuery {
     pub is_in_one_partition: bool,
     /// The page starts after this entry, which need not exist.
     pub after: Option<ListEntry>,
-    /// At least one.
+    /// Maximum number of entries; at least one.
     pub limit: u16,
 }
 
 /// Every method fails with a [`StoreError`] and is safe to retry. Reads see all writes acknowledged before the call.
 #[async_trait]
 pub trait WorkflowStore: Send + Sync + 'static {
-    /// Applies independent transactions in order, and returns one result each. Durable on return, including what a
-    /// [`CommitResult::Conflict`] was compared with.
+    /// Applies independent transactions in order, and returns one result each. Durable on return, as is the stored
+    /// state that caused any [`CommitResult::Conflict`].
     ///
     /// A transaction is applied if every record has its expected stamp. Otherwise nothing changes, and the result is
     /// [`CommitResult::Done`] if every record already has the stamp of its new body, as after a lost reply.

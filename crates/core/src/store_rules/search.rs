@@ -35,8 +35,8 @@ impl SearchQuery {
     /// Whether a notification matches the filters that do not involve deliveries.
     #[must_use]
     pub fn matches_notification(&self, notification: &Notification) -> bool {
-        let is_match = |wanted: &Option<String>, actual: Option<&String>| {
-            wanted.as_ref().is_none_or(|wanted| Some(wanted) == actual)
+        let is_match = |expected: &Option<String>, actual: Option<&String>| {
+            expected.as_ref().is_none_or(|expected| Some(expected) == actual)
         };
         let template = notification.template.as_ref();
         is_match(&self.class, Some(&notification.class))
@@ -44,12 +44,12 @@ impl SearchQuery {
             && is_match(&self.reference, notification.reference.as_ref())
             && is_match(&self.requested_by, notification.requested_by.as_ref())
             && is_match(&self.event_id, notification.event_id.as_ref())
-            && self.trace_id.as_deref().is_none_or(|wanted| Some(wanted) == notification.trace_id())
+            && self.trace_id.as_deref().is_none_or(|expected| Some(expected) == notification.trace_id())
             && is_match(&self.group, notification.group.as_ref())
             && is_match(&self.workflow, notification.workflow.as_ref().map(|origin| &origin.name))
             && is_match(&self.template, template.map(|template| &template.name))
             && is_match(&self.template_version, template.map(|template| &template.version))
-            && self.recipient.as_ref().is_none_or(|wanted| Some(&wanted.name) == notification.recipient.as_ref())
+            && self.recipient.as_ref().is_none_or(|expected| Some(&expected.name) == notification.recipient.as_ref())
             && self.accepted_from.is_none_or(|from| notification.created_at >= from)
             && self.accepted_until.is_none_or(|until| notification.created_at < until)
             && self.ids.as_ref().is_none_or(|ids| ids.contains(&notification.id))

@@ -66,8 +66,8 @@ impl PagePlan {
         TopicPage { items: items.collect(), next_cursor }
     }
 
-    /// Merges scans by name and returns the page's rows and next cursor. `add` gets a name's value so far, the index of
-    /// a scan that has the name, and that scan's number.
+    /// Merges scans by name and returns the page's rows and next cursor. `add` receives a name's accumulated value, the
+    /// index of a scan that has the name, and that row's count or flag.
     fn merge<T: Default>(
         self,
         scans: Vec<Scan>,

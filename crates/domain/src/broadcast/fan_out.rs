@@ -1,4 +1,4 @@
-//! Fan-out progress: which node owns it, how many rows may go next, and the results.
+//! Fan-out progress: which node owns it, how many rows may be sent next, and the results.
 
 use super::{
     Broadcast, BroadcastCounts, BroadcastState, FanOutOwner, HaltReason, MAX_REPORTED_ROWS, RowCursor, RowProblem,

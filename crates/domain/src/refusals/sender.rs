@@ -20,7 +20,7 @@ pub struct SenderCircuit {
     phase: SenderPhase,
     trial_schedule: TrialSchedule,
     last_used_at: Duration,
-    /// The tenants whose high-priority messages wait too, because a report refused one of them.
+    /// The tenants whose high-priority messages wait too, because a delivery report refused one of those messages.
     held_tenants: BTreeSet<String>,
 }
 

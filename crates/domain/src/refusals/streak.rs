@@ -1,10 +1,10 @@
 //! Infers an account error from refusals that no table of codes recognises: the same refusal for many different
 //! recipients in a row, with no success in between.
 //!
-//! The inference can be wrong, because a bad list or one tenant's content looks the same. So the circuit holds only the
-//! traffic that has been refused, by tenant, class and sender. Any other message is sent, which doubles as a trial: if
-//! it is refused too it waits instead of failing, and if it is accepted the circuit closes. Each such group has its own
-//! trials, so that one tenant's bad list cannot take the turns of another tenant's message.
+//! The inference can be wrong, because a bad list or one tenant's content looks the same. So the circuit blocks only
+//! the traffic that has been refused, by tenant, class and sender. Any other message is sent, which doubles as a trial:
+//! if it is refused too it waits instead of failing, and if it is accepted the circuit closes. Each such group has its
+//! own trials, so that one tenant's bad list cannot use up the trials that another tenant's message needs.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use crate::outcome::Reason;
 use crate::rejection_spike::fnv1a;
 
 const FIRST_TRIAL_INTERVAL: Duration = Duration::from_secs(1);
-/// Short, because a trial fails no message and several may be needed to find a good recipient among bad ones.
+/// Maximum interval between trial calls. It is short because a refused trial does not fail its message, and several may
+/// be needed to find a good recipient among bad ones.
 const MAX_TRIAL_INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum number of recipients, and of groups, that are remembered.
 const MAX_TRACKED: usize = 256;
@@ -65,7 +66,7 @@ pub struct RefusalStreak {
     /// The groups that were refused and their trials, oldest first.
     groups: VecDeque<(u64, TrialSchedule)>,
     is_open: bool,
-    /// When a call was last refused or held.
+    /// When a call was last refused, or blocked by the circuit.
     last_used_at: Duration,
 }
 

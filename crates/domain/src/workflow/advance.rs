@@ -8,7 +8,7 @@ use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow, 
 use crate::key::{BatchId, Key, KeyKind, NotificationId, RunId, derive_key};
 use crate::time::UnixMs;
 
-/// What the caller has read about a run. Not `Debug`, because it names the recipient.
+/// The context of a run, as loaded by the caller. Not `Debug`, because it names the recipient.
 #[derive(Clone, Copy)]
 pub struct RunFacts<'a> {
     pub tenant: &'a str,
@@ -24,16 +24,16 @@ pub struct RunFacts<'a> {
 /// What the caller must do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextAction<'w> {
-    /// Store the run, then ask again. A condition was decided by facts that can change, and after a crash it must not
-    /// be decided differently once a step has had its effect.
+    /// Store the run, then call [`next_action`] again. A condition depended on data that can change, so its result is
+    /// stored before the step takes effect. Otherwise it could be evaluated differently after a crash.
     Save,
     /// Accept the notification, then apply [`ActionResult::Accepted`], `NoAddress` or `Failed`.
     Send(SendNotification<'w>),
-    /// Reserve, then apply [`ActionResult::Reserved`] or `Throttled`.
+    /// Reserve capacity under the throttle, then apply [`ActionResult::Reserved`] or `Throttled`.
     Throttle(ReserveThrottle),
     /// Join the group's open batch or open one, then apply [`ActionResult::Joined`].
     JoinBatch(JoinBatch),
-    /// Store the run and ask again at that time.
+    /// Store the run and call [`next_action`] again at `until`.
     Sleep { until: UnixMs },
     /// Nothing happens until the batch closes.
     AwaitBatch(BatchId),
@@ -48,7 +48,7 @@ pub struct SendNotification<'w> {
     pub send: &'w SendStep,
 }
 
-/// A reservation in a cap ledger. Repeating it counts once.
+/// The reservation that a `throttle` step makes in a cap ledger. It is idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReserveThrottle {
     pub step: u8,
@@ -63,7 +63,7 @@ pub struct JoinBatch {
     pub step: u8,
     /// Runs with the same group key are batched together.
     pub group: Key,
-    /// The batch's id and closing time if the group has no open batch.
+    /// The id of the batch to open if the group has no open batch. `closes_at` is that batch's closing time.
     pub new_batch: BatchId,
     pub closes_at: UnixMs,
     /// The batch closes as soon as it has this many items.
@@ -86,7 +86,7 @@ pub enum ActionResult {
 }
 
 impl RunState {
-    /// Records the result of the action that [`next_action`] returned. It is ignored if the run awaits none.
+    /// Records the result of the action that [`next_action`] returned. Does nothing if no action is pending.
     pub fn apply(&mut self, result: ActionResult, now: UnixMs) {
         if self.status != RunStatus::Decided {
             return;
@@ -102,8 +102,9 @@ impl RunState {
     }
 }
 
-/// Takes `run` through the steps that need no I/O, and returns what the caller must do next. The caller first records
-/// the progress of earlier sends if [`Workflow::reads_progress`], and cancels the run if a cancellation covers it.
+/// Advances `run` through the steps that need no I/O, and returns what the caller must do next. The caller first
+/// records the progress of earlier sends if [`Workflow::reads_progress`], and cancels the run if a cancellation covers
+/// it.
 #[must_use]
 pub fn next_action<'w>(
     workflow: &'w Workflow,
@@ -151,8 +152,8 @@ fn start_step<'w>(
     now: UnixMs,
 ) -> Result<Option<NextAction<'w>>, EvaluationError> {
     if let (RunStatus::Ready, Some(condition)) = (run.status, &step.condition) {
-        let (holds, cause) = evaluate(condition, workflow, run, facts.evaluator)?;
-        if !holds {
+        let (is_true, cause) = evaluate(condition, workflow, run, facts.evaluator)?;
+        if !is_true {
             run.record(StepOutcome::Skipped(cause), now);
             return Ok(None);
         }
@@ -184,7 +185,8 @@ fn start_step<'w>(
     Ok(None)
 }
 
-/// The ledger's key leaves out the version, so that editing a workflow does not reset its throttles.
+/// Builds the reservation for a `throttle` step. The ledger's key omits the workflow's version, so that editing a
+/// workflow does not reset its throttles.
 fn reserve_throttle(
     workflow: &Workflow,
     step: &Step,
@@ -221,8 +223,8 @@ fn join_batch(
     })
 }
 
-fn group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, more: &[&str]) -> Key {
-    let common = [facts.tenant, facts.environment, workflow.name.as_str(), step.name.as_str(), facts.recipient];
-    let parts: Vec<&[u8]> = common.iter().chain(more).map(|part| part.as_bytes()).collect();
+fn group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, extra_parts: &[&str]) -> Key {
+    let common_parts = [facts.tenant, facts.environment, workflow.name.as_str(), step.name.as_str(), facts.recipient];
+    let parts: Vec<&[u8]> = common_parts.iter().chain(extra_parts).map(|part| part.as_bytes()).collect();
     derive_key(KeyKind::RunGroup, &parts)
 }

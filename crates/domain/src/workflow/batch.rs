@@ -1,7 +1,7 @@
 //! What happens to a batch's items when it closes.
 //!
-//! The caller decides each item, stores the decisions, and only then starts the run that continues the batch. After a
-//! crash it uses the stored decisions, because `drop_if` may have a different result by then.
+//! The caller makes a decision for each item, stores the decisions, and only then starts the run that continues the
+//! batch. After a crash it uses the stored decisions, because `drop_if` may have a different result by then.
 
 use super::evaluator::{Evaluator, evaluate};
 use super::run::{Cause, RunEnd, RunError, RunState, RunStatus};
@@ -19,8 +19,8 @@ pub enum ItemDecision {
     Failed(RunError),
 }
 
-/// Decides an item of the batch of step `batch_step`. `evaluator` has that item's own data, and `item` has the latest
-/// progress of its sends.
+/// Decides whether an item stays in the closing batch of step `batch_step`. `evaluator` has that item's own data, and
+/// `item` has the latest progress of its sends.
 #[must_use]
 pub fn decide_item(workflow: &Workflow, batch_step: u8, item: &RunState, evaluator: &dyn Evaluator) -> ItemDecision {
     match item.end() {
@@ -45,7 +45,8 @@ pub fn decide_item(workflow: &Workflow, batch_step: u8, item: &RunState, evaluat
 }
 
 impl RunState {
-    /// Ends an item of a closed batch, and returns whether it was still waiting for that.
+    /// Ends this run, an item of a closed batch, according to `decision`. Returns whether it was still waiting in the
+    /// batch.
     pub fn leave_batch(&mut self, decision: ItemDecision, now: UnixMs) -> bool {
         let is_waiting = matches!(self.status, RunStatus::Batched { .. });
         if is_waiting {

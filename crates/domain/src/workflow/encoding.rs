@@ -5,12 +5,12 @@ use super::run::{Cause, RunEnd, RunError, RunState, RunStatus, SendFact, SendPro
 use crate::key::{BatchId, Key};
 use crate::time::UnixMs;
 
-const FORMAT: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 impl RunState {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer { bytes: vec![FORMAT, self.first_step], origin: UnixMs(0) };
+        let mut writer = Writer { bytes: vec![FORMAT_VERSION, self.first_step], origin: UnixMs(0) };
         writer.time(self.started_at);
         writer.origin = self.started_at;
         writer.number(u64::from(self.redrives));
@@ -25,7 +25,7 @@ impl RunState {
     /// Returns `None` if the bytes are damaged or in a format of a later version.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let mut reader = Reader { bytes: bytes.strip_prefix(&[FORMAT])?, origin: UnixMs(0) };
+        let mut reader = Reader { bytes: bytes.strip_prefix(&[FORMAT_VERSION])?, origin: UnixMs(0) };
         let first_step = reader.byte()?;
         let started_at = reader.time()?;
         reader.origin = started_at;
@@ -41,6 +41,7 @@ impl RunState {
 
 struct Writer {
     bytes: Vec<u8>,
+    /// The instant that encoded times are relative to.
     origin: UnixMs,
 }
 
@@ -58,7 +59,8 @@ impl Writer {
         self.bytes.push(number.to_le_bytes()[0]);
     }
 
-    /// Zigzag-encoded, because clocks differ and a time from the data may be in the past.
+    /// Writes a time as an offset from `origin`. The offset is zigzag-encoded because it can be negative: clocks
+    /// differ, and a time from the data may be in the past.
     fn time(&mut self, time: UnixMs) {
         let offset = time.0.wrapping_sub(self.origin.0);
         self.number(((offset << 1) ^ (offset >> 63)) as u64);
@@ -102,8 +104,8 @@ impl Writer {
             StepOutcome::Skipped(cause) => self.tag(0).cause(cause),
             StepOutcome::Accepted(progress) => {
                 let times = SendFact::ALL.map(|fact| progress.time_of(fact));
-                let present = times.iter().rev().fold(0_u8, |bits, time| (bits << 1) | u8::from(time.is_some()));
-                self.bytes.extend([1, present]);
+                let presence_bits = times.iter().rev().fold(0_u8, |bits, time| (bits << 1) | u8::from(time.is_some()));
+                self.bytes.extend([1, presence_bits]);
                 for time in times.into_iter().flatten() {
                     self.time(time);
                 }
@@ -123,6 +125,7 @@ impl Writer {
 
 struct Reader<'a> {
     bytes: &'a [u8],
+    /// The instant that encoded times are relative to.
     origin: UnixMs,
 }
 
@@ -157,7 +160,7 @@ impl Reader<'_> {
         Some(BatchId(Key::from_bytes(*key)))
     }
 
-    /// The outer `None` means that the bytes are damaged.
+    /// Reads an optional cause. The outer `None` means that the bytes are damaged.
     fn cause(&mut self) -> Option<Option<Cause>> {
         let Some(number) = self.number()?.checked_sub(1) else { return Some(None) };
         Some(Some(Cause { step: u8::try_from(number / 4).ok()?, fact: SendFact::ALL[(number % 4) as usize] }))
@@ -202,10 +205,10 @@ impl Reader<'_> {
     }
 
     fn progress(&mut self) -> Option<SendProgress> {
-        let present = self.byte()?;
+        let presence_bits = self.byte()?;
         let mut times = [None; 4];
         for (bit, time) in times.iter_mut().enumerate() {
-            if present & (1 << bit) != 0 {
+            if presence_bits & (1 << bit) != 0 {
                 *time = Some(self.time()?);
             }
         }

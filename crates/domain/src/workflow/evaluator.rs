@@ -8,7 +8,7 @@ use super::validation::MAX_KEY_LENGTH;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepFacts<'a> {
     pub name: &'a str,
-    /// In the order of [`SendFact::ALL`].
+    /// Whether each fact is true, in the order of [`SendFact::ALL`].
     pub values: [bool; 4],
 }
 
@@ -25,7 +25,7 @@ pub trait Evaluator {
     /// Evaluates a condition.
     ///
     /// # Errors
-    /// It uses a missing value or one of the wrong type, or takes too many operations.
+    /// The expression uses a missing value or one of the wrong type, or takes too many operations.
     fn condition(&self, expression: &str, steps: &[StepFacts<'_>]) -> Result<bool, EvaluationError>;
 
     /// Renders a template such as `{{ data.document }}`.
@@ -35,15 +35,15 @@ pub trait Evaluator {
     fn text(&self, template: &str) -> Result<String, EvaluationError>;
 }
 
-/// Evaluates a condition for `run`. Also returns the fact about an earlier send that decided the result, if any: one
-/// without which the result would have been the opposite.
+/// Evaluates a condition for `run`. Also returns the fact about an earlier send that decided the result, if any. A fact
+/// is decisive if the result would have been the opposite without it.
 pub(super) fn evaluate(
     condition: &str,
     workflow: &Workflow,
     run: &RunState,
     evaluator: &dyn Evaluator,
 ) -> Result<(bool, Option<Cause>), EvaluationError> {
-    let (indexes, mut facts): (Vec<u8>, Vec<StepFacts<'_>>) = workflow
+    let (step_indexes, mut facts): (Vec<u8>, Vec<StepFacts<'_>>) = workflow
         .sends()
         .filter_map(|(index, _)| {
             let name = workflow.step(index)?.name.as_str();
@@ -59,13 +59,13 @@ pub(super) fn evaluate(
         .collect();
     // First try removing each fact alone. If that never changes the result, remove the facts cumulatively and report
     // the one that changes it.
-    for restore in [true, false] {
+    for should_restore_fact in [true, false] {
         for &(position, fact) in &candidates {
             facts[position].values[fact as usize] = false;
             if evaluator.condition(condition, &facts) == Ok(!result) {
-                return Ok((result, Some(Cause { step: indexes[position], fact })));
+                return Ok((result, Some(Cause { step: step_indexes[position], fact })));
             }
-            facts[position].values[fact as usize] = restore;
+            facts[position].values[fact as usize] = should_restore_fact;
         }
     }
     Ok((result, None))

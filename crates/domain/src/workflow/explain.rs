@@ -37,8 +37,8 @@ pub fn explain_run(
             let step = workflow.step(index)?;
             let record = run.records.get(usize::from(index - run.first_step));
             let (outcome, text) = match record {
-                Some(record) => explainer.recorded(index, step, record.outcome, record.at),
-                None => explainer.unrecorded(index, step),
+                Some(record) => explainer.explain_recorded_step(index, step, record.outcome, record.at),
+                None => explainer.explain_unrecorded_step(index, step),
             };
             Some(StepExplanation {
                 step: index,
@@ -83,17 +83,17 @@ impl Explainer<'_> {
         (self.format_time)(at)
     }
 
-    fn recorded(&self, index: u8, step: &Step, outcome: StepOutcome, at: UnixMs) -> Explanation {
+    fn explain_recorded_step(&self, index: u8, step: &Step, outcome: StepOutcome, at: UnixMs) -> Explanation {
         let text = match (outcome, &step.kind) {
-            (StepOutcome::Delayed { until }, _) => return self.delay(index, at, until),
-            (StepOutcome::Joined { batch, closes_at }, _) => return self.batch(step, batch, closes_at),
+            (StepOutcome::Delayed { until }, _) => return self.explain_delay(index, at, until),
+            (StepOutcome::Joined { batch, closes_at }, _) => return self.explain_batch(step, batch, closes_at),
             (StepOutcome::Skipped(cause), _) => {
-                format!("skipped: {}", self.reason(cause, step.condition.as_deref(), "false"))
+                format!("skipped: {}", self.describe_condition_result(cause, step.condition.as_deref(), "false"))
             }
-            (StepOutcome::Accepted(progress), _) => self.send(index, progress, at),
+            (StepOutcome::Accepted(progress), _) => self.describe_send(index, progress, at),
             (StepOutcome::NoAddress, _) => "not sent: the recipient has no address for it".to_owned(),
             (StepOutcome::Stopped(cause), _) => {
-                format!("ended the run: {}", self.reason(cause, step.conditions().last(), "true"))
+                format!("ended the run: {}", self.describe_condition_result(cause, step.conditions().last(), "true"))
             }
             (StepOutcome::Throttled, StepKind::Throttle(throttle)) => format!(
                 "ended the run: the limit of {} in {} was reached",
@@ -108,10 +108,10 @@ impl Explainer<'_> {
         (outcome.name(), text)
     }
 
-    fn unrecorded(&self, index: u8, step: &Step) -> Explanation {
+    fn explain_unrecorded_step(&self, index: u8, step: &Step) -> Explanation {
         let is_next = index == self.run.next_step() && self.run.batch().is_none();
         match self.run.status {
-            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next => self.failure(step, error, at),
+            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next => self.explain_failure(step, error, at),
             RunStatus::Ended { end: RunEnd::Cancelled, at } => {
                 ("not_reached", format!("not reached: the run was cancelled at {}", self.time(at)))
             }
@@ -121,33 +121,33 @@ impl Explainer<'_> {
     }
 
     /// Describes an error. If an expression caused it, also quotes the step's expressions.
-    fn failure(&self, step: &Step, error: RunError, at: UnixMs) -> Explanation {
+    fn explain_failure(&self, step: &Step, error: RunError, at: UnixMs) -> Explanation {
         let text = format!("failed at {}: {}", self.time(at), error.description());
         let expressions = step.conditions().chain(step.text_template().map(|(_, template)| template));
-        let quoted: Vec<String> = expressions.map(|expression| format!("`{expression}`")).collect();
+        let quoted_expressions: Vec<String> = expressions.map(|expression| format!("`{expression}`")).collect();
         let is_in_expression =
             matches!(error, RunError::MissingValue | RunError::InvalidValue | RunError::TooExpensive);
-        if is_in_expression && !quoted.is_empty() {
-            return ("failed", format!("{text} (in {})", quoted.join(" or ")));
+        if is_in_expression && !quoted_expressions.is_empty() {
+            return ("failed", format!("{text} (in {})", quoted_expressions.join(" or ")));
         }
         ("failed", text)
     }
 
-    fn send(&self, index: u8, progress: SendProgress, accepted_at: UnixMs) -> String {
+    fn describe_send(&self, index: u8, progress: SendProgress, accepted_at: UnixMs) -> String {
         let mut parts = vec![match progress.sent_at {
             Some(at) => format!("sent at {}", self.time(at)),
             None => format!("accepted at {}", self.time(accepted_at)),
         }];
-        // The time of delivery is unknown if it is only implied.
+        // Omit a delivery time that was only inferred from the time at which the message was seen.
         if let Some(at) = progress.delivered_at.filter(|at| progress.seen_at != Some(*at)) {
             parts.push(format!("delivered at {}", self.time(at)));
         }
-        parts.extend(progress.seen_at.map(|at| format!("seen{} at {}", self.place(index), self.time(at))));
+        parts.extend(progress.seen_at.map(|at| format!("seen{} at {}", self.seen_location(index), self.time(at))));
         parts.extend(progress.failed_at.map(|at| format!("ended undelivered at {}", self.time(at))));
         parts.join(", ")
     }
 
-    fn delay(&self, index: u8, at: UnixMs, until: UnixMs) -> Explanation {
+    fn explain_delay(&self, index: u8, at: UnixMs, until: UnixMs) -> Explanation {
         let is_last = index.saturating_add(1) == self.run.next_step();
         match self.run.status {
             RunStatus::Sleeping { .. } if is_last => ("waiting", format!("waits until {}", self.time(until))),
@@ -159,37 +159,41 @@ impl Explainer<'_> {
         }
     }
 
-    fn batch(&self, step: &Step, batch: BatchId, closes_at: UnixMs) -> Explanation {
+    fn explain_batch(&self, step: &Step, batch: BatchId, closes_at: UnixMs) -> Explanation {
         match self.run.status {
             RunStatus::Ended { end: RunEnd::Merged, at } => (
                 "merged",
                 format!("merged into a batch at {}, which continues as {}", self.time(at), RunId::from_batch(batch)),
             ),
-            RunStatus::Ended { end: RunEnd::Dropped(cause), .. } => {
-                ("dropped", format!("dropped from the batch: {}", self.reason(cause, step.conditions().last(), "true")))
-            }
-            RunStatus::Ended { end: RunEnd::Failed(error), at } => self.failure(step, error, at),
+            RunStatus::Ended { end: RunEnd::Dropped(cause), .. } => (
+                "dropped",
+                format!(
+                    "dropped from the batch: {}",
+                    self.describe_condition_result(cause, step.conditions().last(), "true")
+                ),
+            ),
+            RunStatus::Ended { end: RunEnd::Failed(error), at } => self.explain_failure(step, error, at),
             RunStatus::Ended { at, .. } => ("cancelled", format!("left the batch: cancelled at {}", self.time(at))),
             _ => ("waiting", format!("waits in a batch that closes at {}", self.time(closes_at))),
         }
     }
 
-    /// Says why a condition had its result: by the fact that decided it, or else by quoting it.
-    fn reason(&self, cause: Option<Cause>, condition: Option<&str>, result: &str) -> String {
-        let by_fact = cause.and_then(|Cause { step, fact }| {
+    /// Explains a condition's result by naming the fact that decided it, or else by quoting the condition.
+    fn describe_condition_result(&self, cause: Option<Cause>, condition: Option<&str>, result: &str) -> String {
+        let cause_text = cause.and_then(|Cause { step, fact }| {
             let at = self.time(self.run.progress(step)?.time_of(fact)?);
             let name = &self.workflow.step(step)?.name;
-            Some(match (fact, self.place(step)) {
+            Some(match (fact, self.seen_location(step)) {
                 (SendFact::Failed, _) => format!("{name} failed at {at}"),
                 (SendFact::Seen, place) if !place.is_empty() => format!("seen{place} at {at}"),
                 _ => format!("{name} was {} at {at}", fact.name()),
             })
         });
-        by_fact.unwrap_or_else(|| format!("`{}` was {result}", condition.unwrap_or_default()))
+        cause_text.unwrap_or_else(|| format!("`{}` was {result}", condition.unwrap_or_default()))
     }
 
-    /// Where the notification of a step is seen, if its channels tell.
-    fn place(&self, index: u8) -> &'static str {
+    /// Returns " in the app" if the step sends only to the inbox, and otherwise an empty string.
+    fn seen_location(&self, index: u8) -> &'static str {
         match self.workflow.step(index).map(|step| &step.kind) {
             Some(StepKind::Send(send)) if send.channels == ["inbox"] => " in the app",
             _ => "",

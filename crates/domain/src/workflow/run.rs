@@ -29,7 +29,7 @@ pub enum RunStatus {
     Sleeping {
         until: UnixMs,
     },
-    /// The run is an item of an open batch, and ends when that closes.
+    /// The run is an item of an open batch, and ends when the batch closes.
     Batched {
         batch: BatchId,
     },
@@ -48,7 +48,7 @@ pub enum RunEnd {
     Stopped,
     Throttled,
     Cancelled,
-    /// Its batch continues as the run [`RunId::from_batch`](super::RunId::from_batch).
+    /// The run was merged into its batch, which continues as the run [`RunId::from_batch`](super::RunId::from_batch).
     Merged,
     /// The batch's `drop_if` condition was true for this run.
     Dropped(Option<Cause>),
@@ -105,7 +105,7 @@ pub enum StepOutcome {
     Stopped(Option<Cause>),
 }
 
-/// Something that can happen to a step's notification. Stored by position.
+/// A milestone of a step's notification that conditions can test. Stored by position, so never reorder the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendFact {
     Sent,
@@ -181,19 +181,20 @@ impl SendProgress {
     /// Reads the progress from all deliveries of a notification.
     #[must_use]
     pub fn from_deliveries(deliveries: &[Delivery]) -> Self {
-        let own = || deliveries.iter().filter(|delivery| !delivery.is_cc_or_bcc());
+        let recipient_deliveries = || deliveries.iter().filter(|delivery| !delivery.is_cc_or_bcc());
         let receipt_at = |kind: ReceiptKind| {
-            let entries = own().flat_map(|delivery| &delivery.timeline.entries);
+            let entries = recipient_deliveries().flat_map(|delivery| &delivery.timeline.entries);
             entries.filter(|entry| entry.event == TimelineEvent::Receipt { kind }).map(|entry| entry.at).min()
         };
-        let sent = own().filter(|delivery| matches!(delivery.state, State::Accepted | State::Delivered));
-        let delivered = own().filter(|delivery| delivery.state == State::Delivered);
-        let has_failed = own().all(Delivery::definitely_failed);
+        let sent =
+            recipient_deliveries().filter(|delivery| matches!(delivery.state, State::Accepted | State::Delivered));
+        let delivered = recipient_deliveries().filter(|delivery| delivery.state == State::Delivered);
+        let has_failed = recipient_deliveries().all(Delivery::definitely_failed);
         Self::default().merged_with(Self {
             sent_at: sent.filter_map(|delivery| last_call_at(delivery).or(last_event_at(delivery))).min(),
             delivered_at: receipt_at(ReceiptKind::Delivered).or_else(|| delivered.filter_map(last_event_at).min()),
             seen_at: receipt_at(ReceiptKind::Seen),
-            failed_at: own().filter_map(last_event_at).max().filter(|_| has_failed),
+            failed_at: recipient_deliveries().filter_map(last_event_at).max().filter(|_| has_failed),
         })
     }
 
@@ -214,8 +215,8 @@ impl SendProgress {
         }
     }
 
-    /// Combines two reports, in either order. Each fact keeps its earliest time. A failure is forgotten if the message
-    /// was sent later, as after a redrive, or was seen.
+    /// Merges two progress values; the order does not matter. Each fact keeps its earliest time. A failure is forgotten
+    /// if the message was sent later, as after a redrive, or was seen.
     #[must_use]
     pub fn merged_with(self, other: Self) -> Self {
         let earliest = |times: &[Option<UnixMs>]| times.iter().flatten().min().copied();
@@ -280,7 +281,7 @@ impl RunState {
         }
     }
 
-    /// Returns the batch that the run joined, also after it has ended.
+    /// Returns the batch that the run joined, even after the run has ended.
     #[must_use]
     pub fn batch(&self) -> Option<BatchId> {
         match self.records.last()?.outcome {
@@ -307,8 +308,8 @@ impl RunState {
         })
     }
 
-    /// Adds what has happened to the notification of step `index`, also after the run has ended. Returns whether
-    /// anything changed.
+    /// Records the progress of the notification of step `index`, even after the run has ended. Returns whether anything
+    /// changed.
     pub fn record_progress(&mut self, index: u8, progress: SendProgress) -> bool {
         let record =
             index.checked_sub(self.first_step).and_then(|position| self.records.get_mut(usize::from(position)));
@@ -317,8 +318,8 @@ impl RunState {
         std::mem::replace(known, merged) != merged
     }
 
-    /// Cancels the run, and returns whether it had not ended. A failed run is cancelled too, so that a redrive cannot
-    /// send what was cancelled.
+    /// Cancels the run unless it has ended, and returns whether it did. A failed run is cancelled too, so that a
+    /// redrive cannot send what was cancelled.
     pub fn cancel(&mut self, now: UnixMs) -> bool {
         let is_cancellable = matches!(self.end(), None | Some(RunEnd::Failed(_)));
         if is_cancellable {
@@ -341,7 +342,7 @@ impl RunState {
         }
         self.status = match self.records.last().map(|record| record.outcome) {
             Some(StepOutcome::Delayed { until }) if until > now => RunStatus::Sleeping { until },
-            // Its batch has closed without it, so it joins another.
+            // The run's batch has closed without it, so the run joins another batch.
             Some(StepOutcome::Joined { .. }) => {
                 self.records.pop();
                 RunStatus::Decided

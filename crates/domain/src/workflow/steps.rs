@@ -41,7 +41,7 @@ pub struct SendStep {
     /// The step's own class, or else the workflow's.
     pub class: String,
     pub template: String,
-    /// Channel names as in a notification, so `push` is one. Empty means that the class's channels apply.
+    /// Channel names as in a notification request, including `push`. Empty means that the class's channels apply.
     pub channels: Vec<String>,
     /// Whether a `batch` step comes earlier, so that the template gets `items` and `count`. If that step was skipped,
     /// the run is the only item.
@@ -106,12 +106,12 @@ impl Workflow {
 impl Step {
     /// Returns the step's `if`, and its `stop_if` or `drop_if`.
     pub fn conditions(&self) -> impl Iterator<Item = &str> {
-        let own = match &self.kind {
+        let kind_condition = match &self.kind {
             StepKind::StopIf(condition) => Some(condition.as_str()),
             StepKind::Batch(batch) => batch.drop_if.as_deref(),
             _ => None,
         };
-        self.condition.as_deref().into_iter().chain(own)
+        self.condition.as_deref().into_iter().chain(kind_condition)
     }
 
     /// Returns the step's `key` or `until`, with the path of that field within the step.

@@ -18,7 +18,7 @@ use crate::zone::{LocalTime, Zone};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delay {
     For(Duration),
-    /// The first match in the recipient's zone once `after` has passed.
+    /// The first cron match in the recipient's zone once `after` has passed.
     LocalTime {
         after: Duration,
         cron: Cron,
@@ -36,7 +36,7 @@ pub enum Delay {
 pub enum Window {
     /// A fixed duration, counted from the batch's first item.
     Fixed(Duration),
-    /// Until the next match in the recipient's zone.
+    /// Until the next cron match in the recipient's zone.
     LocalTime(Cron),
 }
 
@@ -50,7 +50,7 @@ impl Delay {
     ) -> Result<UnixMs, EvaluationError> {
         match self {
             Self::For(duration) => Ok(now.plus(*duration)),
-            // A match at the very end of the duration counts.
+            // Search from 1 ms earlier, so that a cron match exactly at the end of the duration counts.
             Self::LocalTime { after, cron } => next_match(cron, zone, now.plus(*after).minus(Duration::from_millis(1))),
             Self::Until { time, before, after } => {
                 let Some(time) = parse_time(evaluator.text(time)?.trim(), zone) else {

@@ -48,30 +48,31 @@ pub fn check_trigger<'w>(
     let mut sends = Vec::new();
     for (index, step) in (0_u8..).zip(&workflow.steps) {
         let applies = match &step.condition {
-            Some(condition) => check.known_result(condition).map_err(in_field(step, "if"))?,
+            Some(condition) => check.result_if_known(condition).map_err(to_data_error(step, "if"))?,
             None => Some(true),
         };
         if applies == Some(false) {
             continue;
         }
-        if let Some((field, template)) = step.text_template().filter(|(_, template)| !check.needs_items(template)) {
+        if let Some((field, template)) = step.text_template().filter(|(_, template)| !check.uses_batch_items(template))
+        {
             let result = match &step.kind {
                 StepKind::Delay(delay) => delay.ends_at(&workflow.fallback_zone, evaluator, now).map(drop),
                 _ => render_key(Some(template), evaluator).map(drop),
             };
-            result.map_err(in_field(step, field))?;
+            result.map_err(to_data_error(step, field))?;
         }
         match &step.kind {
             StepKind::Send(send) => sends.push(PossibleSend { step: index, name: &step.name, send }),
             StepKind::StopIf(condition) => {
-                let stops = check.known_result(condition).map_err(in_field(step, "stop_if"))?;
+                let stops = check.result_if_known(condition).map_err(to_data_error(step, "stop_if"))?;
                 if applies == Some(true) && stops == Some(true) {
                     break;
                 }
             }
             StepKind::Batch(batch) => {
                 if let Some(drop_if) = &batch.drop_if {
-                    check.known_result(drop_if).map_err(in_field(step, "batch/drop_if"))?;
+                    check.result_if_known(drop_if).map_err(to_data_error(step, "batch/drop_if"))?;
                 }
                 check.follows_batch = true;
             }
@@ -90,21 +91,21 @@ struct TriggerCheck<'a> {
 }
 
 impl TriggerCheck<'_> {
-    fn needs_items(&self, expression: &str) -> bool {
+    fn uses_batch_items(&self, expression: &str) -> bool {
         self.follows_batch && (mentions(expression, "items") || mentions(expression, "count"))
     }
 
-    /// Returns the condition's result if the trigger's data decides it for every run.
-    fn known_result(&self, condition: &str) -> Result<Option<bool>, EvaluationError> {
-        if mentions(condition, "recipient") || self.needs_items(condition) {
+    /// Returns the condition's result if the trigger's data alone determines it for every run.
+    fn result_if_known(&self, condition: &str) -> Result<Option<bool>, EvaluationError> {
+        if mentions(condition, "recipient") || self.uses_batch_items(condition) {
             return Ok(None);
         }
-        let (holds, _) = evaluate(condition, self.workflow, &self.run, self.evaluator)?;
-        // After a batch, a later item's data decides.
-        Ok((!can_change(condition) && !self.follows_batch).then_some(holds))
+        let (is_true, _) = evaluate(condition, self.workflow, &self.run, self.evaluator)?;
+        // After a batch step the result is unknown, because it may depend on the data of a later item.
+        Ok((!can_change(condition) && !self.follows_batch).then_some(is_true))
     }
 }
 
-fn in_field(step: &Step, field: &'static str) -> impl FnOnce(EvaluationError) -> DataError {
+fn to_data_error(step: &Step, field: &'static str) -> impl FnOnce(EvaluationError) -> DataError {
     move |error| DataError { step: step.name.clone(), field, problem: error.problem }
 }

@@ -1,5 +1,5 @@
-//! Turns a definition into a workflow, or says what is wrong with it. Expressions, classes and templates are checked by
-//! the crates that know them.
+//! Turns a definition into a workflow, or reports its errors. Expressions, classes and templates are checked by the
+//! crates that know them.
 
 use std::fmt;
 use std::time::Duration;
@@ -31,7 +31,7 @@ const MAX_DESCRIPTION_LENGTH: usize = 500;
 /// A validation error in a workflow definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DefinitionError {
-    /// The index and name of the step, unless the mistake is outside the steps.
+    /// The index and name of the step, unless the error is outside the steps.
     pub step: Option<(usize, String)>,
     /// The field's path within the step or the definition, such as `batch/window`. Empty for the whole step.
     pub field: &'static str,
@@ -94,7 +94,7 @@ impl Workflow {
     /// Validates a definition's structure.
     ///
     /// # Errors
-    /// The mistakes outside the steps, and the first mistake of each step.
+    /// The errors outside the steps, and the first error of each step.
     pub fn new(name: &str, definition: Definition) -> Result<Self, Vec<DefinitionError>> {
         let mut errors: Vec<DefinitionError> = Vec::new();
         let mut add_error = |field, problem: String| errors.push(DefinitionError::outside_steps(field, problem));
@@ -269,7 +269,8 @@ fn read_expression(field: &'static str, text: Option<&str>) -> Result<Option<Str
     text.map(|text| check_length(field, text, MAX_EXPRESSION_LENGTH).map(|()| text.to_owned())).transpose()
 }
 
-/// A template without braces is refused: `data.document` would be the same text for every run.
+/// Validates a template field. A template without braces is rejected: `data.document` would be the same text for every
+/// run.
 fn read_template(field: &'static str, text: Option<&str>) -> Result<Option<String>, FieldError> {
     if text.is_some_and(|text| !text.contains("{{")) {
         return Err((field, "must contain an expression in braces, such as \"{{ data.id }}\"".to_owned()));

@@ -23,8 +23,8 @@ const fn receipt_rank(state: StateName) -> u8 {
     }
 }
 
-/// Applies `event`, holding it back if it is too early. After a successful step, replays the held events, as the
-/// service does with early receipts.
+/// Applies `event`, queueing it if it is too early. After a successful step, replays the queued events, as the service
+/// does with early receipts.
 fn apply_event(delivery: &mut Delivery, event: DeliveryEvent, early_receipts: &mut Vec<DeliveryEvent>) {
     let rank_before = receipt_rank(delivery.state.name());
     match step(delivery, &class(SendOrder::SendThenRecord), event.clone(), step_context(true)) {

@@ -257,7 +257,7 @@ fn a_call_refused_for_its_sender_waits_without_using_an_attempt() {
 }
 
 #[test]
-fn a_poll_postpones_or_ends_the_wait_only_for_the_message_that_was_asked_about() {
+fn a_poll_result_applies_only_to_the_polled_message() {
     let mut scenario = DeliveryScenario::claimed(SendOrder::SendThenRecord);
     let outcome = Outcome::Accepted { provider_ref: Some("t1".into()), reason: Reason::new(ReasonCode::Ok) };
     scenario.apply(DeliveryEvent::Called { claim: claim_ref(FENCE), outcome, duration: CALL_DURATION }).unwrap();

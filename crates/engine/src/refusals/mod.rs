@@ -1,4 +1,4 @@
-//! Holds the messages of a refused sender, and those affected by a streak of unrecognised refusals. The rules are in
+//! Defers the messages of a refused sender, and those affected by a streak of unrecognised refusals. The rules are in
 //! [`belfry_domain::refusals`].
 
 mod tracker;
@@ -29,7 +29,8 @@ impl Attempt<'_> {
         }
     }
 
-    /// Checks that no refusal holds the message, or lets it through as a trial.
+    /// Checks that no open sender circuit or refusal streak blocks the message. An open circuit may allow it as a
+    /// trial.
     ///
     /// # Errors
     /// The event to settle instead: a deferral, with a failover if another provider can take the message.

@@ -123,7 +123,8 @@ impl RefusalTracker {
         let verdict = streak.record_refusal(call.streak_call, reason, now);
         if verdict == StreakVerdict::Opened {
             self.emit_opened(call.provider, call.account.clone(), CircuitOpenReason::RepeatedRefusals, reason.code);
-            // The circuit may close before its alert fires, and the messages that have failed still need a redrive.
+            // Also report a misconfiguration, because the circuit may close before its alert fires, and the messages
+            // that have already failed still need a redrive.
             if call.account.belongs_to_operator() {
                 self.emit_misconfigured(call.provider, ReasonCode::AccountRefused);
             }

@@ -11,11 +11,15 @@ use futures::FutureExt as _;
 
 use super::CombinedStore;
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 
 impl CombinedStore {
     /// Runs a call to the history store. A call that comes before the first successful probe checks the pairing itself.
-    pub(crate) async fn call_history<T>(&self, need: Need, call: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(crate) async fn call_history<T>(
+        &self,
+        call_kind: CallKind,
+        call: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
         let guarded_call = async move {
             if !self.is_paired.load(Ordering::Acquire) {
                 // Boxed, so that this rare step does not enlarge the future of every call.
@@ -26,7 +30,7 @@ impl CombinedStore {
                 error @ StoreError::Corrupt(_) => error,
             })
         };
-        self.breaker.call(need, guarded_call).await
+        self.breaker.call(call_kind, guarded_call).await
     }
 
     async fn pair(&self, paired: Option<PairedDatabase>) -> Result<()> {
@@ -35,7 +39,7 @@ impl CombinedStore {
         result
     }
 
-    /// Checks the history store once. Calls to it fail at once from a failed probe until a successful one.
+    /// Checks the history store once. After a failed probe, calls to it fail immediately until a probe succeeds.
     ///
     /// # Errors
     /// A store is unavailable, the schema cannot be migrated, or the history store is the wrong database.
@@ -54,7 +58,7 @@ impl CombinedStore {
                     self.report(HistoryEvent::WrongDatabase { reason: reason.to_owned() });
                 }
                 Err(Some((_, reason))) => self.report(HistoryEvent::Probed { error: Some(reason.to_owned()) }),
-                // An unavailable live store is reported by its other users.
+                // The live store is unavailable, which other components report.
                 Err(None) => {}
             }
             self.breaker.wait_for_next_probe(result.is_err()).await;

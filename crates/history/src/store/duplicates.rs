@@ -1,5 +1,5 @@
 //! Answers duplicate requests for moved records. The tombstone has already decided that a request is a duplicate; the
-//! history store only supplies the original answer, and is given little time to do so.
+//! history store only supplies the original response, under a short timeout.
 
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::deliveries::{AcceptResult, MAX_BATCH_ITEMS, NewNotification};
@@ -8,9 +8,9 @@ use belfry_core::ports::support::DuplicateRequest;
 use belfry_domain::NotificationId;
 
 use super::CombinedStore;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 
-/// Returns what must be recorded about each request if it turns out to be a duplicate.
+/// Returns, for each request, the details to record if it turns out to be a duplicate.
 pub(super) fn summarize(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
     let summarize_one = |new: &NewNotification| MovedDuplicate {
         id: new.notification.id,
@@ -41,7 +41,8 @@ impl CombinedStore {
         }
         for batch in moved.chunks(MAX_BATCH_ITEMS) {
             let duplicates: Vec<MovedDuplicate> = batch.iter().map(|(index, _)| requests[*index].clone()).collect();
-            let Ok(rows) = self.call_history(Need::Optional, self.history.record_duplicates(&duplicates)).await else {
+            let Ok(rows) = self.call_history(CallKind::Optional, self.history.record_duplicates(&duplicates)).await
+            else {
                 self.report(HistoryEvent::AnsweredFromTombstone { count: batch.len() });
                 continue;
             };

@@ -1,8 +1,8 @@
 //! Erases records from both stores.
 //!
-//! An interrupted erasure is resumed by searching, so something that a search finds must stay until no copy can come
-//! back. First the history store gets a marker, which no upsert passes. Then the live store's record or moved tombstone
-//! becomes an ordinary tombstone, which no restore accepts. Only then is the row deleted.
+//! An interrupted erasure is resumed by searching, so a record must stay searchable until no copy of it can be written
+//! again. First the history store gets an erasure marker, which blocks upserts. Then the live store's record or moved
+//! tombstone becomes an ordinary tombstone, which blocks restores. Only then is the history row deleted.
 
 use std::collections::HashSet;
 
@@ -14,7 +14,7 @@ use belfry_domain::{NotificationId, State};
 
 use super::CombinedStore;
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 use crate::expiry::erasure_marker;
 
 fn is_finished(record: &NotificationRecord) -> bool {
@@ -25,13 +25,13 @@ fn is_finished(record: &NotificationRecord) -> bool {
 }
 
 impl CombinedStore {
-    /// Returns, in order, whether each record is now gone.
+    /// Erases the records and returns, in order, whether each record is now gone.
     pub(super) async fn erase_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {
         let ids: Vec<NotificationId> = batch.iter().map(|version| version.id).collect();
         let states = self.live_states(&ids).await?;
         let rows = self.rows_by_id(&ids).await?;
         let now = self.clock.now();
-        let (mut kept_ids, mut versions) = (HashSet::new(), Vec::new());
+        let (mut skipped_ids, mut versions) = (HashSet::new(), Vec::new());
         let mut markers: Vec<ErasureMarker> = Vec::new();
         for (version, state) in batch.iter().zip(&states) {
             let record = match (state, rows.get(&version.id)) {
@@ -44,36 +44,37 @@ impl CombinedStore {
                 markers.push(erasure_marker(record, now));
                 versions.push(*version);
             } else {
-                kept_ids.insert(version.id);
+                skipped_ids.insert(version.id);
             }
         }
         if !markers.is_empty() {
-            kept_ids.extend(self.erase_everywhere(markers, versions).await?);
+            skipped_ids.extend(self.erase_everywhere(markers, versions).await?);
         }
-        Ok(ids.iter().map(|id| !kept_ids.contains(id)).collect())
+        Ok(ids.iter().map(|id| !skipped_ids.contains(id)).collect())
     }
 
-    /// Returns the ids of the records that stay, because they changed or were restored meanwhile.
+    /// Erases the records from both stores. Returns the ids of those that were not erased, because they changed or were
+    /// restored meanwhile.
     async fn erase_everywhere(
         &self,
         markers: Vec<ErasureMarker>,
         versions: Vec<RecordVersion>,
     ) -> Result<Vec<NotificationId>> {
-        self.call_history(Need::Required, self.history.block(&markers)).await?;
+        self.call_history(CallKind::Required, self.history.block(&markers)).await?;
         self.live.tombstone_records(versions).await?;
-        // This covers the moved records, and reports those that the previous call has kept.
+        // `erase_moved` erases the moved records, and returns false for live records that `tombstone_records` skipped.
         let tombstones: Vec<Tombstone> = markers.iter().map(|marker| marker.tombstone.clone()).collect();
         let results = self.live.erase_moved(tombstones).await?;
-        let (mut gone_markers, mut kept_ids) = (Vec::new(), Vec::new());
-        for (marker, is_gone) in markers.into_iter().zip(results) {
-            if is_gone {
-                gone_markers.push(marker);
+        let (mut erased_markers, mut skipped_ids) = (Vec::new(), Vec::new());
+        for (marker, is_erased) in markers.into_iter().zip(results) {
+            if is_erased {
+                erased_markers.push(marker);
             } else {
-                kept_ids.push(marker.tombstone.id);
+                skipped_ids.push(marker.tombstone.id);
             }
         }
-        self.call_history(Need::Required, self.history.erase(&gone_markers)).await?;
-        Ok(kept_ids)
+        self.call_history(CallKind::Required, self.history.erase(&erased_markers)).await?;
+        Ok(skipped_ids)
     }
 
     /// Deletes the live copies of records that the history store has an erasure marker for, if they are finished.

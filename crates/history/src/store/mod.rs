@@ -114,7 +114,7 @@ impl CombinedStore {
         if self.has_archive { UnixMs(0) } else { self.clock.now() }
     }
 
-    /// Whether the row has not expired, and is the record that a moved tombstone stands for.
+    /// Whether the row has not expired, and is the record that the moved tombstone in `state` represents.
     fn is_moved_record(&self, row: &HistoryRow, state: &LiveState) -> bool {
         let fingerprint = row.record.notification.fingerprint.short_hash();
         matches!(state, LiveState::Moved(moved) if moved.tombstone.fingerprint == fingerprint)

@@ -1,4 +1,5 @@
-//! Reads of records that may have moved. The history store is asked only about what the live store does not have.
+//! Reads of records that may have moved. The history store is queried only for records that the live store does not
+//! have.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::PoisonError;
@@ -10,15 +11,15 @@ use belfry_domain::{Delivery, DeliveryId, NotificationId, State, UnixMs};
 
 use super::{CombinedStore, moved_ids};
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 
 impl CombinedStore {
     /// Returns the history store's rows for any number of ids, whether or not they are current.
     pub(crate) async fn rows_by_id(&self, ids: &[NotificationId]) -> Result<HashMap<NotificationId, HistoryRow>> {
         let mut rows = HashMap::new();
         for batch in ids.chunks(MAX_BATCH_ITEMS) {
-            let found = self.call_history(Need::Required, self.history.get(batch)).await?;
-            rows.extend(found.into_iter().flatten().map(|row| (row.record.notification.id, row)));
+            let row_results = self.call_history(CallKind::Required, self.history.get(batch)).await?;
+            rows.extend(row_results.into_iter().flatten().map(|row| (row.record.notification.id, row)));
         }
         Ok(rows)
     }
@@ -38,13 +39,13 @@ impl CombinedStore {
     pub(super) async fn records_by_delivery(
         &self,
         ids: &[DeliveryId],
-        need: Need,
+        call_kind: CallKind,
     ) -> Result<HashMap<DeliveryId, NotificationRecord>> {
         let mut records = HashMap::new();
         for batch in ids.chunks(MAX_BATCH_ITEMS) {
-            let found = self.call_history(need, self.history.get_by_delivery(batch)).await?;
+            let row_results = self.call_history(call_kind, self.history.get_by_delivery(batch)).await?;
             let (found_ids, rows): (Vec<DeliveryId>, Vec<HistoryRow>) =
-                batch.iter().zip(found).filter_map(|(id, row)| Some((*id, row?))).unzip();
+                batch.iter().zip(row_results).filter_map(|(id, row)| Some((*id, row?))).unzip();
             for (id, (row, state)) in found_ids.into_iter().zip(self.with_live_states(rows).await?) {
                 let record = match state {
                     LiveState::Record(record) => *record,
@@ -63,9 +64,9 @@ impl CombinedStore {
     pub(super) async fn moved_deliveries(
         &self,
         ids: &[DeliveryId],
-        need: Need,
+        call_kind: CallKind,
     ) -> Result<HashMap<DeliveryId, Delivery>> {
-        let records = self.records_by_delivery(ids, need).await?;
+        let records = self.records_by_delivery(ids, call_kind).await?;
         let find_delivery = |(id, record): (DeliveryId, NotificationRecord)| {
             Some((id, record.deliveries.into_iter().find(|delivery| delivery.id == id)?))
         };
@@ -76,7 +77,7 @@ impl CombinedStore {
         let mut deliveries = self.live.load(ids.clone()).await?;
         let found_ids: BTreeSet<DeliveryId> = deliveries.iter().map(|delivery| delivery.id).collect();
         let missing_ids: Vec<DeliveryId> = ids.into_iter().filter(|id| !found_ids.contains(id)).collect();
-        let mut moved = self.moved_deliveries(&missing_ids, Need::Required).await?;
+        let mut moved = self.moved_deliveries(&missing_ids, CallKind::Required).await?;
         deliveries.extend(missing_ids.iter().filter_map(|id| moved.remove(id)));
         Ok(deliveries)
     }
@@ -84,7 +85,7 @@ impl CombinedStore {
     /// Returns the entry of a record that has moved, without content that has expired.
     pub(super) async fn moved_entry(&self, id: NotificationId) -> Result<Option<HistoryEntry>> {
         let Some(state @ LiveState::Moved(_)) = self.live_states(&[id]).await?.pop() else { return Ok(None) };
-        let entry = self.call_history(Need::Required, self.history.get_entries(&[id])).await?.pop().flatten();
+        let entry = self.call_history(CallKind::Required, self.history.get_entries(&[id])).await?.pop().flatten();
         Ok(entry.filter(|entry| self.is_moved_record(&entry.row, &state)).map(|entry| self.drop_expired_content(entry)))
     }
 
@@ -95,9 +96,10 @@ impl CombinedStore {
         entry
     }
 
-    /// Returns the overdue deliveries of moved records. Whoever then writes to one restores its record.
+    /// Returns the deliveries of moved records whose receipt is overdue. A later write to such a delivery restores its
+    /// record.
     pub(super) async fn moved_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
-        let rows = self.call_history(Need::Optional, self.history.list_receipt_overdue(now, limit)).await?;
+        let rows = self.call_history(CallKind::Optional, self.history.list_receipt_overdue(now, limit)).await?;
         let (mut deliveries, mut outdated_rows) = (Vec::new(), Vec::new());
         for (row, state) in self.with_live_states(rows).await? {
             match state {
@@ -106,19 +108,21 @@ impl CombinedStore {
                 LiveState::Moved(moved) if moved.revision <= row.revision && row.expires_at > self.expiry_cutoff() => {
                     deliveries.extend(row.record.deliveries.into_iter().filter(|delivery| is_overdue(delivery, now)));
                 }
-                // No write would ever change this row, so it would stay at the head of the list.
+                // The row is outdated and no write would ever change it. Mark it as restored, or it would stay at the
+                // head of the overdue list.
                 _ => outdated_rows.push(row.version()),
             }
         }
         if !outdated_rows.is_empty() {
-            self.call_history(Need::Optional, self.history.mark_restored(&outdated_rows)).await?;
+            self.call_history(CallKind::Optional, self.history.mark_restored(&outdated_rows)).await?;
         }
         Ok(deliveries)
     }
 
     /// Adds the unknown and parked deliveries of moved records.
     pub(super) async fn add_moved_counts(&self, depths: &mut QueueDepths) {
-        let fresh_counts = self.call_history(Need::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
+        let fresh_counts =
+            self.call_history(CallKind::Optional, self.history.attention_counts(self.expiry_cutoff())).await;
         let mut counts = self.last_counts.lock().unwrap_or_else(PoisonError::into_inner);
         *counts = fresh_counts.unwrap_or(*counts);
         depths.unknown_count += counts.unknown_count;

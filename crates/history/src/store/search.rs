@@ -12,7 +12,7 @@ use belfry_domain::{Delivery, NotificationId, UnixMs};
 
 use super::CombinedStore;
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 use crate::expiry::erasure_marker;
 
 /// Whether a record in this state is always in the live store.
@@ -33,10 +33,10 @@ impl CombinedStore {
         }
         // The live store is searched first: a record that leaves it meanwhile is already in the history store.
         let live_page = self.live.search_with_positions(query.clone()).await?;
-        let history_page = self.call_history(Need::Required, self.history.search(&query, cutoff)).await?;
-        // Below the higher cursor, one of the stores has not been searched yet.
-        let floor = live_page.next_cursor.max(history_page.next_cursor);
-        let is_in_page = |position: u64| floor.is_none_or(|floor| position >= floor);
+        let history_page = self.call_history(CallKind::Required, self.history.search(&query, cutoff)).await?;
+        // The page ends at the higher of the two cursors, because one store has not been searched below that position.
+        let min_position = live_page.next_cursor.max(history_page.next_cursor);
+        let is_in_page = |position: u64| min_position.is_none_or(|min_position| position >= min_position);
         let mut matches = live_page.records;
         let live_ids: HashSet<NotificationId> = matches.iter().map(|(_, record)| record.notification.id).collect();
         matches.retain(|(position, _)| is_in_page(*position));
@@ -45,7 +45,7 @@ impl CombinedStore {
         matches.extend(self.current_records(rows).await?.into_iter().filter(|(_, record)| query.matches(record)));
         matches.sort_by_key(|(position, _)| Reverse(*position));
         let limit = usize::from(query.limit.clamp(1, 100));
-        let next_cursor = if matches.len() > limit { Some(matches[limit - 1].0) } else { floor };
+        let next_cursor = if matches.len() > limit { Some(matches[limit - 1].0) } else { min_position };
         Ok(SearchPage { records: matches.into_iter().take(limit).map(|(_, record)| record).collect(), next_cursor })
     }
 
@@ -79,16 +79,17 @@ impl CombinedStore {
                 None => {}
             }
         }
-        // With an archive, these count as unexpired and are left to the archiver.
+        // Replaced rows are deleted once they have expired. With an archive, they count as unexpired and are left to
+        // the archiver.
         let cutoff = self.expiry_cutoff();
         let deleted_rows: Vec<_> =
             replaced_rows.iter().filter(|row| row.expires_at <= cutoff).map(HistoryRow::version).collect();
-        // An erasure finds records by searching, so a row that no search shows must not stay.
+        // Delete the rows that this search hides: an erasure finds records by searching, so it would miss them.
         if !markers.is_empty() {
-            self.call_history(Need::Required, self.history.erase(&markers)).await?;
+            self.call_history(CallKind::Required, self.history.erase(&markers)).await?;
         }
         if !deleted_rows.is_empty() {
-            self.call_history(Need::Required, self.history.delete(&deleted_rows)).await?;
+            self.call_history(CallKind::Required, self.history.delete(&deleted_rows)).await?;
         }
         Ok(records)
     }
@@ -96,7 +97,7 @@ impl CombinedStore {
     pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
         let mut latest = self.live.latest_sms_to(address_hash).await?;
         let call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
-        let rows = self.call_history(Need::Required, call).await?;
+        let rows = self.call_history(CallKind::Required, call).await?;
         for (_, record) in self.current_records(rows).await? {
             let Some((owner, delivery)) = find_sms_to(record, address_hash) else { continue };
             match latest.iter_mut().find(|(known_owner, _)| *known_owner == owner) {

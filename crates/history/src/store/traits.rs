@@ -23,7 +23,7 @@ use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
 
 use super::{CombinedStore, duplicates};
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 
 #[async_trait]
 impl DeliveryStore for CombinedStore {
@@ -123,7 +123,7 @@ impl DeliveryStore for CombinedStore {
         if let Some(record) = self.live.read_by_delivery(owner, id).await? {
             return Ok(Some(record));
         }
-        Ok(self.records_by_delivery(&[id], Need::Required).await?.remove(&id).filter(|record| owner.owns(record)))
+        Ok(self.records_by_delivery(&[id], CallKind::Required).await?.remove(&id).filter(|record| owner.owns(record)))
     }
 
     async fn get_inputs(&self, id: NotificationId) -> Result<Option<String>> {
@@ -236,14 +236,15 @@ impl JournalStore for CombinedStore {
         self.live.register_sinks(sinks, forget_after).await
     }
 
-    /// Fails if an entry's record may have moved and cannot be read, because an entry without a record is dropped.
+    /// Fails if an entry's record may have moved and cannot be read, because the caller would drop an entry that has no
+    /// record.
     async fn fetch_changes(&self, sink: &str, node: &str) -> Result<JournalBatch> {
         let mut batch = self.live.fetch_changes(sink, node).await?;
         let mut missing_ids: Vec<DeliveryId> =
             batch.entries.iter().filter(|(_, record)| record.is_none()).map(|(entry, _)| entry.delivery).collect();
         missing_ids.sort_unstable();
         missing_ids.dedup();
-        let records = self.records_by_delivery(&missing_ids, Need::Required).await?;
+        let records = self.records_by_delivery(&missing_ids, CallKind::Required).await?;
         for (entry, record) in batch.entries.iter_mut().filter(|(_, record)| record.is_none()) {
             *record = records.get(&entry.delivery).cloned();
         }

@@ -12,11 +12,12 @@ use belfry_domain::{Delivery, DeliveryId, NotificationId};
 
 use super::{CombinedStore, RecordHashes, moved_ids};
 use crate::Result;
-use crate::breaker::Need;
+use crate::breaker::CallKind;
 
-/// A restored record can move again before the write reaches it, if `move_after` is very short.
+/// Maximum number of restores per write. A restored record can move again before the write reaches it, if `move_after`
+/// is very short.
 const MAX_RESTORE_ATTEMPTS: usize = 4;
-/// Records are restored with their attachments, so few are held in memory at a time.
+/// Number of records restored at a time. It is small because they are loaded with their attachments.
 const RESTORE_BATCH_SIZE: usize = 16;
 
 impl CombinedStore {
@@ -26,8 +27,8 @@ impl CombinedStore {
         let mut restored_rows = Vec::new();
         pending.retain(|index| results[*index] == WriteResult::NotFound);
         for _ in 0..MAX_RESTORE_ATTEMPTS {
-            let wanted: Vec<&Delivery> = pending.iter().map(|index| &batch[*index]).collect();
-            let existing_ids = match self.restore_records(&wanted, &mut restored_rows).await {
+            let pending_deliveries: Vec<&Delivery> = pending.iter().map(|index| &batch[*index]).collect();
+            let existing_ids = match self.restore_records(&pending_deliveries, &mut restored_rows).await {
                 Ok(existing_ids) => existing_ids,
                 // Other items have been written, and their results must not be lost.
                 Err(_) if pending.len() < batch.len() => break,
@@ -39,7 +40,8 @@ impl CombinedStore {
             }
             let retry_results = self.live.apply(pending.iter().map(|index| batch[*index].clone()).collect()).await?;
             for (index, result) in pending.iter().zip(retry_results) {
-                // A restored record no longer knows its last write, so a retry of that write is recognised here.
+                // The live store cannot recognise a retry of a record's last write after a restore, so that is done
+                // here.
                 let is_retry = matches!(&result, WriteResult::Conflict(stored) if **stored == batch[*index]);
                 results[*index] = if is_retry { WriteResult::Done } else { result };
             }
@@ -48,13 +50,14 @@ impl CombinedStore {
         for index in pending {
             results[index] = WriteResult::Unavailable;
         }
-        // Only a changed record is certain to replace its row when it moves again, which clears the mark.
+        // Mark a row as restored only if its record was changed. Only then is the next move certain to replace the row,
+        // which clears the mark.
         restored_rows.retain(|row| {
             batch.iter().zip(&results).any(|(next, result)| next.notification == row.id && *result == WriteResult::Done)
         });
         if !restored_rows.is_empty() {
             // If this fails, an unknown or parked delivery is counted for a little longer.
-            self.call_history(Need::Optional, self.history.mark_restored(&restored_rows)).await.ok();
+            self.call_history(CallKind::Optional, self.history.mark_restored(&restored_rows)).await.ok();
         }
         Ok(results)
     }
@@ -78,7 +81,7 @@ impl CombinedStore {
             }
         }
         for batch in moved_ids.chunks(RESTORE_BATCH_SIZE) {
-            let entries = self.call_history(Need::Required, self.history.get_entries(batch)).await?;
+            let entries = self.call_history(CallKind::Required, self.history.get_entries(batch)).await?;
             let (mut versions, mut requests) = (Vec::new(), Vec::new());
             for entry in entries.into_iter().flatten() {
                 let version = entry.row.version();
@@ -96,8 +99,9 @@ impl CombinedStore {
         Ok(existing_ids)
     }
 
-    /// The row may be ahead of the tombstone if the live store has lost writes. It must not be behind: a delivery that
-    /// has been sent since could then be sent again.
+    /// Builds the request that restores a record. The row's revision may be higher than the tombstone's if the live
+    /// store has lost writes. A lower revision is an error: restoring it could resend a delivery that has been sent
+    /// since.
     fn restore_request(&self, entry: HistoryEntry, moved_revision: u64) -> Result<RestoreRequest> {
         let HistoryEntry { row, content, duplicates, .. } = self.drop_expired_content(entry);
         if row.revision < moved_revision {
@@ -109,8 +113,8 @@ impl CombinedStore {
         Ok(RestoreRequest { whole, moved_revision, recipient_hash, collapse_groups })
     }
 
-    /// Corrects the results of writes under a claim whose record has moved since, and so holds no claim. `ids` and
-    /// `writes` are in the order of `results`; `writes` may be empty.
+    /// Corrects the `NotFound` results of writes under a claim whose record has since moved to the history store, which
+    /// means that the claim has ended. `ids` and `writes` are in the order of `results`; `writes` may be empty.
     pub(super) async fn correct_claim_results(
         &self,
         results: &mut [WriteResult],
@@ -119,13 +123,13 @@ impl CombinedStore {
     ) {
         let missing: Vec<usize> = (0..results.len()).filter(|index| results[*index] == WriteResult::NotFound).collect();
         let missing_ids: Vec<DeliveryId> = missing.iter().map(|index| ids[*index]).collect();
-        let moved = self.moved_deliveries(&missing_ids, Need::Optional).await;
+        let moved = self.moved_deliveries(&missing_ids, CallKind::Optional).await;
         for index in missing {
             results[index] = match moved.as_ref().map(|moved| moved.get(&ids[index])) {
                 Ok(None) => WriteResult::NotFound,
-                // This is a retry after a lost reply.
+                // The write is already stored, so this is a retry after a lost reply.
                 Ok(stored) if stored == writes.get(index).map(|next| &**next) => WriteResult::Done,
-                // The worker then reports its outcome as a late result, which restores the record.
+                // On `Stale`, the worker records its outcome without a claim, which restores the record.
                 Ok(Some(_)) | Err(_) => WriteResult::Stale,
             };
         }

@@ -13,7 +13,7 @@ fn ids_and_versions_never_change() {
 }
 
 #[test]
-fn mistakes_name_the_step_and_the_field() {
+fn validation_errors_name_the_step_and_the_field() {
     for (fields, expected) in [
         (json!({}), "must have exactly one of"),
         (json!({"delay": "1m", "stop_if": "true"}), "must have exactly one of"),
@@ -36,13 +36,13 @@ fn mistakes_name_the_step_and_the_field() {
 }
 
 #[test]
-fn mistakes_across_steps_are_refused() {
+fn invalid_combinations_of_steps_are_rejected() {
     let batch = |name: &str| json!({"name": name, "batch": {"window": "1m"}});
     assert!(try_workflow(&[send("a"), send("a")]).unwrap_err()[0].contains("the same name"));
     assert!(try_workflow(&[batch("a")]).unwrap_err()[0].contains("must have a `send` step"));
     assert!(try_workflow(&[batch("a"), batch("b"), send("c")]).unwrap_err()[0].contains("batched at most once"));
-    let many: Vec<Value> = (0..21).map(|number| send(&format!("s{number}"))).collect();
-    assert!(try_workflow(&many).unwrap_err()[0].contains("1 to 20 steps"));
+    let too_many_steps: Vec<Value> = (0..21).map(|number| send(&format!("s{number}"))).collect();
+    assert!(try_workflow(&too_many_steps).unwrap_err()[0].contains("1 to 20 steps"));
 }
 
 #[test]

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 const START: UnixMs = UnixMs(1_767_603_600_000);
 
-/// Knows the conditions `true`, `false`, `steps.NAME.seen` and `not …`. A template `{{TEXT}}` gives TEXT. Everything
-/// else is a missing value.
+/// Supports the conditions `true`, `false`, `steps.NAME.seen` and `not …`. A template `{{TEXT}}` renders as TEXT.
+/// Everything else is a missing value.
 struct FakeEvaluator;
 
 fn missing() -> EvaluationError {

@@ -14,8 +14,8 @@ fn seen(at: UnixMs) -> SendProgress {
 }
 
 fn sentences(workflow: &Workflow, run: &RunState) -> Vec<String> {
-    let clock = |at: UnixMs| format!("10:{:02}", at.since(START).as_secs() / 60);
-    explain_run(workflow, run, &clock).into_iter().map(|step| step.sentence).collect()
+    let format_time = |at: UnixMs| format!("10:{:02}", at.since(START).as_secs() / 60);
+    explain_run(workflow, run, &format_time).into_iter().map(|step| step.sentence).collect()
 }
 
 /// Performs every action successfully until the run waits or ends, and stores the run after each.
@@ -35,7 +35,7 @@ fn advance(workflow: &Workflow, run: &mut RunState, now: UnixMs) {
     }
 }
 
-fn join_of(workflow: &Workflow, run: &mut RunState, facts: &RunFacts<'_>) -> JoinBatch {
+fn expect_join_batch(workflow: &Workflow, run: &mut RunState, facts: &RunFacts<'_>) -> JoinBatch {
     match next_action(workflow, run, facts, START) {
         NextAction::JoinBatch(join) => join,
         other => panic!("expected a batch, got {other:?}"),
@@ -80,19 +80,21 @@ fn a_failed_step_is_explained_and_a_redrive_repeats_only_that_step() {
 }
 
 #[test]
-fn batches_are_apart_by_recipient_brand_key_and_version() {
-    let keyed =
-        |key: &str, last: &str| workflow(&[json!({"name": "b", "batch": {"window": "1m", "key": key}}), send(last)]);
-    let group = |workflow: &Workflow, facts: RunFacts<'_>| join_of(workflow, &mut RunState::new(START), &facts).group;
-    let base = keyed("{{7}}", "mail");
+fn batches_are_separate_per_recipient_brand_key_and_version() {
+    let workflow_with_key = |key: &str, send_step_name: &str| {
+        workflow(&[json!({"name": "b", "batch": {"window": "1m", "key": key}}), send(send_step_name)])
+    };
+    let group =
+        |workflow: &Workflow, facts: RunFacts<'_>| expect_join_batch(workflow, &mut RunState::new(START), &facts).group;
+    let base = workflow_with_key("{{7}}", "mail");
     let other_run = RunId::new(TriggerId::from_idempotency_key("default", "live", "main", "other"), "ann");
     assert_eq!(group(&base, facts()), group(&base, RunFacts { run_id: other_run, ..facts() }));
     for other in [
         group(&base, RunFacts { recipient: "bob", ..facts() }),
         group(&base, RunFacts { brand: Some("acme"), ..facts() }),
         group(&base, RunFacts { tenant: "other", ..facts() }),
-        group(&keyed("{{8}}", "mail"), facts()),
-        group(&keyed("{{7}}", "renamed"), facts()),
+        group(&workflow_with_key("{{8}}", "mail"), facts()),
+        group(&workflow_with_key("{{7}}", "renamed"), facts()),
     ] {
         assert_ne!(other, group(&base, facts()));
     }
@@ -115,13 +117,13 @@ fn a_closing_batch_drops_seen_and_cancelled_items() {
     assert_eq!(sentences(&workflow, &read)[1], "unread dropped from the batch: seen in the app at 10:04");
     assert_eq!(RunState::from_bytes(&read.to_bytes()), Some(read));
 
-    // A receipt after the close does not change what was decided.
+    // A receipt that arrives after the batch has closed does not change the decision.
     unread.record_progress(0, seen(minutes(11)));
     assert_eq!(decide_item(&workflow, 1, &unread, &FakeEvaluator), ItemDecision::Keep);
 }
 
 #[test]
-fn an_item_that_fails_at_the_close_opens_another_batch_when_redriven() {
+fn an_item_that_fails_when_its_batch_closes_opens_another_batch_when_redriven() {
     let workflow = workflow(&[json!({"name": "b", "batch": {"window": "1m", "drop_if": "broken"}}), send("mail")]);
     let mut run = RunState::new(START);
     advance(&workflow, &mut run, START);
@@ -132,7 +134,7 @@ fn an_item_that_fails_at_the_close_opens_another_batch_when_redriven() {
     let expected = "b failed at 10:01: an expression uses a value that is missing (in `broken`)";
     assert_eq!(sentences(&workflow, &run), [expected, "mail not reached"]);
     assert!(run.redrive(minutes(2)));
-    assert_ne!(join_of(&workflow, &mut run, &facts()).new_batch, first_batch);
+    assert_ne!(expect_join_batch(&workflow, &mut run, &facts()).new_batch, first_batch);
 }
 
 #[test]
@@ -144,7 +146,7 @@ fn a_run_that_continues_a_batch_passes_later_batches() {
 }
 
 #[test]
-fn a_failure_is_forgotten_once_the_message_is_sent_after_all() {
+fn a_later_successful_send_clears_a_failure() {
     let at = |fact, minute| SendProgress::from_fact(fact, minutes(minute));
     assert_eq!(at(SendFact::Sent, 1).merged_with(at(SendFact::Failed, 2)).failed_at, Some(minutes(2)));
     assert_eq!(at(SendFact::Failed, 2).merged_with(at(SendFact::Sent, 3)), at(SendFact::Sent, 3));

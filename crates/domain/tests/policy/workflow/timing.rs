@@ -28,7 +28,7 @@ fn delays_follow_the_recipients_clock_through_daylight_saving_time() {
 }
 
 #[test]
-fn a_past_time_does_not_wait_and_a_distant_one_fails() {
+fn a_delay_until_a_past_time_does_not_wait_and_one_too_far_ahead_fails() {
     let until = |time: &str| workflow(&[json!({"name": "wait", "delay": {"until": time}}), send("mail")]);
     assert!(matches!(first_action(&until("{{2020-01-01T00:00:00Z}}"), &facts(), START), NextAction::Send(_)));
     let failed = NextAction::End(RunEnd::Failed(RunError::InvalidTime));
