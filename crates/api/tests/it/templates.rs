@@ -63,6 +63,17 @@ async fn publishing_warns_of_new_variables_and_guards_against_a_second_editor() 
 }
 
 #[tokio::test]
+async fn a_variable_with_a_longer_name_does_not_hide_the_warning_about_a_loop_item() {
+    let app = editor_app().await;
+    save_and_publish(&app, "{{ items|length }}").await;
+    let text = "{% for item in items %}{{ item.sku }}{% endfor %}{% if not items %}{{ item.sku_label }}{% endif %}";
+    let published = save_and_publish(&app, text).await;
+    let variables =
+        Vec::from_iter(published["warnings"].as_array().unwrap().iter().map(|warning| &warning["variable"]));
+    assert!(variables.contains(&&json!("item.sku")), "{published}");
+}
+
+#[tokio::test]
 async fn publishing_warns_when_an_optional_variable_becomes_required() {
     let app = editor_app().await;
     save_and_publish(&app, "{{ name|default('you') }} {{ items|length }}").await;

@@ -93,7 +93,7 @@ fn missing_item_member(name: &str, live: &Draft, next: &Draft) -> Option<String>
     render_errors(name, next, live.version.sample("")?)
         .iter()
         .filter_map(missing_variable)
-        .find(|variable| !next.version.variables.iter().any(|used_variable| used_variable.starts_with(*variable)))
+        .find(|variable| !next.version.variables.iter().any(|used_variable| is_within(used_variable, variable)))
         .map(str::to_owned)
 }
 
