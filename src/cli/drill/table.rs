@@ -18,7 +18,8 @@ const COMBINED_WIDTH: usize = 65;
 
 const GUARANTEES_LEGEND: &str = "P1: acknowledged notifications are not lost. P2: one intent has one effect. P3: at-most-once messages are \
      never duplicated, and at-least-once messages are never lost. P4: a message is resent only after a recorded \
-     unknown outcome, and with the same keys.";
+     unknown outcome, and with the same keys. P5: every delivery ends with a reason, and a received one is never \
+     recorded as unsent.";
 
 pub struct DrillTable {
     pub output: OutputStyle,

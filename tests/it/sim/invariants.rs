@@ -1,7 +1,6 @@
 //! Checks the delivery guarantees after a run, against the messages that reached recipients.
 //!
-//! `docs/testing.md` defines the guarantees P1 to P4. P5 is that a delivery ends with a reason, and is never recorded
-//! as unsent if it was received.
+//! `docs/testing.md` defines the guarantees P1 to P5.
 
 use std::collections::BTreeMap;
 
