@@ -33,7 +33,7 @@ struct DataSubjectArgs {
 #[derive(Args)]
 pub struct EraseArgs {
     #[command(flatten)]
-    whom: DataSubjectArgs,
+    subject: DataSubjectArgs,
     /// Purpose of the login codes to erase; may be repeated
     #[arg(long = "purpose", value_name = "PURPOSE", default_value = "login")]
     purposes: Vec<String>,
@@ -50,7 +50,7 @@ pub struct EraseArgs {
 #[derive(Args)]
 pub struct ExportArgs {
     #[command(flatten)]
-    whom: DataSubjectArgs,
+    subject: DataSubjectArgs,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -91,7 +91,7 @@ pub async fn erase(context: &CommandContext, args: &EraseArgs) -> anyhow::Result
     if !args.yes {
         confirm_erasure()?;
     }
-    let mut body = args.whom.to_body();
+    let mut body = args.subject.to_body();
     body["purposes"] = json!(args.purposes);
     let (mut progress, mut time_waited) = (Progress::new("notifications", None), Duration::ZERO);
     let erasure = loop {
@@ -159,7 +159,7 @@ struct PersonalDataExport {
 pub async fn export(context: &CommandContext, args: &ExportArgs) -> anyhow::Result<Exit> {
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let (mut body, mut merged_export, mut progress) =
-        (args.whom.to_body(), PersonalDataExport::default(), Progress::new("notifications", None));
+        (args.subject.to_body(), PersonalDataExport::default(), Progress::new("notifications", None));
     let mut suppressions_by_id = BTreeMap::new();
     loop {
         let response = post(&client, "/v1/exports", &body).await.inspect_err(|_| progress.finish())?;

@@ -40,7 +40,7 @@ pub enum SuppressionsCommand {
     /// Show the suppressions that currently block messages to an address
     Check {
         #[command(flatten)]
-        whom: AddressArgs,
+        addressee: AddressArgs,
         #[command(flatten)]
         server: ServerArgs,
     },
@@ -77,7 +77,7 @@ pub struct AddressArgs {
 #[derive(Args)]
 pub struct AddArgs {
     #[command(flatten)]
-    whom: AddressArgs,
+    addressee: AddressArgs,
     /// manual, hard_bounce, complaint or unsubscribe; default: manual
     #[arg(long)]
     kind: Option<String>,
@@ -122,9 +122,9 @@ pub async fn run(context: &CommandContext, command: &SuppressionsCommand) -> any
             let response = fetch_page(&client(server)?, (*limit).into(), cursor.as_deref()).await?;
             print_page(context, &response)?;
         }
-        SuppressionsCommand::Check { whom, server } => {
+        SuppressionsCommand::Check { addressee, server } => {
             let response = client(server)?
-                .post(&format!("{SUPPRESSIONS_PATH}/check"), None, whom.to_request_body().to_string())
+                .post(&format!("{SUPPRESSIONS_PATH}/check"), None, addressee.to_request_body().to_string())
                 .await?;
             print_page(context, &response.error_for_status_with_flags(&flag_for_pointer)?)?;
         }
@@ -163,7 +163,7 @@ fn channel_for<'a>(address: &str, channel_flag: Option<&'a str>) -> &'a str {
 
 impl AddArgs {
     fn to_request_body(&self) -> Value {
-        let mut request_body = self.whom.to_request_body();
+        let mut request_body = self.addressee.to_request_body();
         let optional_fields =
             [("kind", &self.kind), ("category", &self.category), ("until", &self.until), ("note", &self.note)];
         for (field, value) in optional_fields {

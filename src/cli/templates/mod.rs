@@ -50,7 +50,7 @@ pub struct PreviewArgs {
     #[arg(long)]
     locale: Option<String>,
     #[command(flatten)]
-    trial: PreviewInputArgs,
+    input: PreviewInputArgs,
     /// Write each part to a file in this folder
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
@@ -70,7 +70,7 @@ pub struct DiffArgs {
     #[arg(long)]
     locale: Option<String>,
     #[command(flatten)]
-    trial: PreviewInputArgs,
+    input: PreviewInputArgs,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -117,7 +117,7 @@ pub fn run(context: &CommandContext, command: &TemplatesCommand) -> anyhow::Resu
         TemplatesCommand::Preview(args) => print_preview(context, &load_catalog(folder(&None)?)?, args),
         TemplatesCommand::Diff(args) => match &args.from {
             Some(from) => print_diff(context, &load_catalog(from.clone())?, &load_catalog(folder(&args.to)?)?, args),
-            None if args.locale.is_some() || args.trial.time_zone.is_some() || args.trial.fields.is_some() => {
+            None if args.locale.is_some() || args.input.time_zone.is_some() || args.input.fields.is_some() => {
                 Err(CommandError::new(Exit::Usage, "--locale, --time-zone and --data require --from").into())
             }
             None => {
@@ -177,7 +177,7 @@ fn print_diff(
     {
         return Err(unknown_template_error(&format!("template `{name}` does not exist in either folder"), new_catalog));
     }
-    let input = args.trial.to_preview_input(args.locale.as_ref())?;
+    let input = args.input.to_preview_input(args.locale.as_ref())?;
     let changes =
         diff(old_catalog, new_catalog, args.name.as_deref(), &input).map_err(|problem| usage_error(&problem))?;
     match context.output.format {
@@ -249,7 +249,7 @@ fn finding_to_json(finding: &LintFinding) -> serde_json::Value {
 }
 
 fn print_preview(context: &CommandContext, catalog: &TemplateCatalog, args: &PreviewArgs) -> anyhow::Result<Exit> {
-    let input = args.trial.to_preview_input(args.locale.as_ref())?;
+    let input = args.input.to_preview_input(args.locale.as_ref())?;
     let rendered = preview(catalog, &args.name, &input, args.out.as_deref());
     let rendered = rendered.map_err(|problem| match problem {
         PreviewError::UnknownTemplate(_) => unknown_template_error(&problem.to_string(), catalog),
