@@ -33,3 +33,7 @@ mod sms;
 mod stored_templates;
 mod tidy;
 mod webhooks;
+
+// Many of these tests run the server in their own process, so they use its allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -151,7 +151,7 @@ impl DemoTable {
     fn add_cell(&mut self, scenario: DuplicateScenario, counts: DuplicateCounts) -> Result<(), CommandError> {
         let text = format!("{:>1$}", format!("{}/{}", counts.detected, counts.sent), self.column_width);
         let colour = if counts.detected == counts.sent { Colour::Green } else { Colour::Red };
-        debug_assert!(self.results.last().is_some_and(|(last_scenario, _)| *last_scenario == scenario));
+        assert!(self.results.last().is_some_and(|(last_scenario, _)| *last_scenario == scenario));
         if let Some((_, cells)) = self.results.last_mut() {
             cells.push(counts);
         }

@@ -25,9 +25,6 @@ impl Drain {
     /// Waits until the shutdown has started.
     pub async fn begun(&self) {
         let mut receiver = self.0.subscribe();
-        // `self` holds the sender, so waiting cannot fail. If it did, that would count as shutdown.
-        if receiver.wait_for(|begun| *begun).await.is_err() {
-            debug_assert!(false, "the sender cannot be dropped while `self` holds it");
-        }
+        receiver.wait_for(|begun| *begun).await.expect("`self` holds the sender");
     }
 }
