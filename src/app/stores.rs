@@ -39,7 +39,7 @@ use belfry_store_redis::client::{
 };
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, PrepareError, RedisStore, StoreClock, wipe};
-use belfry_store_sqlite::{InlineStore, SqliteStore};
+use belfry_store_sqlite::SqliteStore;
 
 use crate::config::{Config, StoreKind};
 
@@ -120,7 +120,7 @@ impl Stores {
     /// ([`StoreUnreachableError`]) or uninitialized ([`StoreNotInitializedError`]).
     pub async fn open(config: &Config, ephemeral: bool, options: StoreOptions) -> anyhow::Result<Self> {
         if ephemeral {
-            let store = InlineStore::open(options.clock);
+            let store = SqliteStore::in_memory(options.clock);
             let durability = "All data is in memory and is lost when this process exits.";
             return Ok(Self::from_store(store, durability.into(), StoreBackend::Memory));
         }

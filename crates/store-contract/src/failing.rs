@@ -11,10 +11,10 @@ use belfry_core::ports::deliveries::*;
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 
 pub struct FailingStore {
-    inner: OnceLock<Arc<InlineStore>>,
+    inner: OnceLock<Arc<SqliteStore>>,
     /// Number of calls that will still succeed; `usize::MAX` means healthy.
     calls_left: AtomicUsize,
     should_lose_reply: AtomicBool,
@@ -33,7 +33,7 @@ impl FailingStore {
         })
     }
 
-    pub fn set_inner(&self, inner: Arc<InlineStore>) {
+    pub fn set_inner(&self, inner: Arc<SqliteStore>) {
         assert!(self.inner.set(inner).is_ok());
     }
 
@@ -60,7 +60,7 @@ impl FailingStore {
         self.accepted_count.load(Ordering::SeqCst)
     }
 
-    async fn inner_or_fail(&self) -> Result<&Arc<InlineStore>, StoreError> {
+    async fn inner_or_fail(&self) -> Result<&Arc<SqliteStore>, StoreError> {
         if self.should_hang.load(Ordering::SeqCst) {
             std::future::pending::<()>().await;
         }

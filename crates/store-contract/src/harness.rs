@@ -36,7 +36,7 @@ use belfry_history::memory::MemoryHistory;
 use belfry_store_redis::client::{Durability, RedisClient, RedisClientSettings};
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
-use belfry_store_sqlite::{InlineStore, SqliteStore};
+use belfry_store_sqlite::SqliteStore;
 use tempfile::TempDir;
 
 /// The time at which every test starts.
@@ -240,12 +240,17 @@ fn attachment_keys(connection: &mut redis::Connection, prefix: &str) -> Vec<Vec<
 
 pub fn in_memory() -> Harness {
     let clock = ManualClock::new();
-    Harness { store: InlineStore::open(clock.clone()), clock, backend: BackendAccess::Unavailable, _temp_dir: None }
+    Harness {
+        store: SqliteStore::in_memory(clock.clone()),
+        clock,
+        backend: BackendAccess::Unavailable,
+        _temp_dir: None,
+    }
 }
 
 pub fn in_memory_with_history() -> Harness {
     let clock = ManualClock::new();
-    Harness::with_history(InlineStore::open(clock.clone()), Arc::new(MemoryHistory::default()), &clock)
+    Harness::with_history(SqliteStore::in_memory(clock.clone()), Arc::new(MemoryHistory::default()), &clock)
 }
 
 pub fn in_a_file() -> Harness {

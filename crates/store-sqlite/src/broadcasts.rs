@@ -17,7 +17,7 @@ use rusqlite::{OptionalExtension, params};
 use crate::database::{Result, SqliteCore};
 use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
 use crate::{rows, sql};
 
@@ -147,7 +147,7 @@ impl ReadQueries<'_> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> BroadcastStore for EmbeddedStore<S> {
+impl BroadcastStore for SqliteStore {
     async fn create_broadcast(&self, broadcast: &Broadcast, content: &str) -> StoreResult<CreateBroadcastResult> {
         let (broadcast, content) = (broadcast.clone(), content.to_owned());
         self.executor.write(OnDisk, move |db, _| db.create_broadcast(&broadcast, &content)).await

@@ -10,7 +10,7 @@ use rusqlite::{OptionalExtension, params};
 use crate::database::{Result, SqliteCore};
 use crate::errors::{DbError, StoreResult};
 use crate::read::ReadQueries;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 use crate::{rows, sql};
 
@@ -141,7 +141,7 @@ impl ReadQueries<'_> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> DigestStore for EmbeddedStore<S> {
+impl DigestStore for SqliteStore {
     async fn join_digest_slots(&self, batch: Vec<JoinSlotRequest>) -> StoreResult<Vec<DigestSlot>> {
         self.executor.write(OnDisk, move |db, _| db.join_slots(&batch)).await
     }

@@ -11,14 +11,14 @@ use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::read::ReadQueries;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
 
 /// Number of expired documents deleted with each write, because the purge alone might not keep up.
 const CLEANUP_PER_WRITE: u16 = 2;
 
 #[async_trait]
-impl<S: SqliteExecutor> DocumentStore for EmbeddedStore<S> {
+impl DocumentStore for SqliteStore {
     async fn swap_document(
         &self,
         document_key: DocumentKey,

@@ -11,10 +11,10 @@ use crate::errors::StoreResult;
 use crate::read::ReadQueries;
 use crate::rows::RawDelivery;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 
 #[async_trait]
-impl<S: SqliteExecutor> DueIndex for EmbeddedStore<S> {
+impl DueIndex for SqliteStore {
     async fn list_earliest_due(&self, request: DueQuery) -> StoreResult<Vec<(Delivery, Notification)>> {
         self.executor.read(move |reads, _| reads.first_due(&request)).await
     }

@@ -10,48 +10,29 @@ use belfry_domain::UnixMs;
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::read::ReadQueries;
-use crate::store::{EmbeddedStore, SqliteExecutor};
-use crate::writer::AckMode;
-
-pub type InlineStore = EmbeddedStore<InlineExecutor>;
 
 /// Guards the database with a mutex that is never held across an await.
 pub struct InlineExecutor {
     db: Mutex<SqliteCore>,
-    clock: Arc<dyn Clock>,
-    due_signal: DueSignal,
+    pub clock: Arc<dyn Clock>,
+    pub due_signal: DueSignal,
 }
 
-impl InlineStore {
-    /// Creates an empty store.
-    ///
-    /// # Panics
-    /// If memory is exhausted.
-    #[must_use]
-    pub fn open(clock: Arc<dyn Clock>) -> Arc<Self> {
+impl InlineExecutor {
+    pub fn new(clock: Arc<dyn Clock>) -> Self {
         match SqliteCore::in_memory(clock.now()) {
-            Ok(db) => {
-                Arc::new(Self::new(InlineExecutor { db: Mutex::new(db), clock, due_signal: DueSignal::default() }))
-            }
+            Ok(db) => Self { db: Mutex::new(db), clock, due_signal: DueSignal::default() },
             // No Belfry code can fail here: the tables are created from a constant.
             Err(error) => panic!("cannot create the in-memory store: {error}"),
         }
     }
-}
 
-impl InlineExecutor {
     /// Ignores poisoning: at worst a panic left a transaction open, which the next one rolls back.
     fn lock_database(&self) -> MutexGuard<'_, SqliteCore> {
         self.db.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl SqliteExecutor for InlineExecutor {
-    async fn write<T, F>(&self, _ack_mode: AckMode, operation: F) -> StoreResult<T>
-    where
-        T: Send + 'static,
-        F: Fn(&mut SqliteCore, UnixMs) -> Result<T> + Send + 'static,
-    {
+    pub fn write<T>(&self, operation: impl FnOnce(&mut SqliteCore, UnixMs) -> Result<T>) -> StoreResult<T> {
         let now = self.clock.now();
         let mut db = self.lock_database();
         db.begin()?;
@@ -68,25 +49,8 @@ impl SqliteExecutor for InlineExecutor {
         Ok(result?)
     }
 
-    async fn read<T, F>(&self, operation: F) -> StoreResult<T>
-    where
-        T: Send + 'static,
-        F: FnOnce(ReadQueries<'_>, UnixMs) -> Result<T> + Send + 'static,
-    {
+    pub fn read<T>(&self, operation: impl FnOnce(ReadQueries<'_>, UnixMs) -> Result<T>) -> StoreResult<T> {
         let now = self.clock.now();
         Ok(operation(self.lock_database().reads(), now)?)
-    }
-
-    async fn check_free_space(&self) -> StoreResult<()> {
-        // There is no disk.
-        Ok(())
-    }
-
-    fn due_signal(&self) -> &DueSignal {
-        &self.due_signal
-    }
-
-    fn now(&self) -> UnixMs {
-        self.clock.now()
     }
 }

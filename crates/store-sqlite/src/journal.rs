@@ -15,7 +15,7 @@ use crate::read::ReadQueries;
 use crate::rows::{StateColumn, signed, unsigned};
 use crate::schema::DELIVERY_SLOTS;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
 
 struct JournalRow {
@@ -25,7 +25,7 @@ struct JournalRow {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> JournalStore for EmbeddedStore<S> {
+impl JournalStore for SqliteStore {
     async fn register_sinks(&self, sinks: Vec<String>, forget_after: Duration) -> StoreResult<()> {
         let operation = move |db: &mut SqliteCore, now: UnixMs| {
             for sink in &sinks {

@@ -10,11 +10,11 @@ mod broadcasts;
 mod caps;
 mod claim;
 mod database;
-
 mod digests;
 mod documents;
 mod due;
 mod errors;
+mod executor;
 mod file;
 mod history;
 mod hold;
@@ -48,6 +48,5 @@ mod workflows;
 mod write;
 mod writer;
 
-pub use inline::InlineStore;
 pub use schema::OpenError;
-pub use threaded::SqliteStore;
+pub use store::SqliteStore;

@@ -15,7 +15,7 @@ use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::rows::{self, FingerprintColumn, IdBytes, StateColumn, notification_key};
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 
 /// A record to be deleted or replaced with a tombstone.
@@ -40,7 +40,7 @@ impl ExpiredRecord {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> RetentionStore for EmbeddedStore<S> {
+impl RetentionStore for SqliteStore {
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> StoreResult<PartialPurge> {
         self.purge_deleted_topics().await?;
         self.executor.write(Committed, move |db, _| db.purge_or_lease(request, Some(lease))).await

@@ -14,12 +14,12 @@ use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 use crate::{rows, sql};
 
 #[async_trait]
-impl<S: SqliteExecutor> ScheduleStore for EmbeddedStore<S> {
+impl ScheduleStore for SqliteStore {
     async fn write_schedule(
         &self,
         owner: &Owner,

@@ -1,7 +1,7 @@
-//! Implements the store traits on top of [`SqliteCore`], once for all executors.
+//! The store type, which implements the store traits by passing operations to its [`Executor`].
 
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -9,6 +9,7 @@ use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyPage, ApiKeyStore};
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MAX_BATCH_ITEMS,
     MarkAttemptedRequest, NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult,
@@ -29,7 +30,6 @@ use belfry_core::ports::suppressions::{
     Addressee, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
     SuppressionLookupResult, SuppressionStore,
 };
-use belfry_core::store_rules::due::DueSignal;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::pace_share::PaceShares;
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
@@ -37,49 +37,58 @@ use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
 use crate::accept::NewNotificationRows;
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
+use crate::executor::Executor;
+use crate::inline::InlineExecutor;
 use crate::read::ReadQueries;
+use crate::schema::OpenError;
+use crate::threaded::ThreadedExecutor;
 use crate::write::{DeliveryUpdate, ReclaimUpdate, SettleUpdate};
-use crate::writer::AckMode;
 use crate::writer::AckMode::{Committed, OnDisk};
 
-/// Runs operations on the database, passing them the store's current time.
-pub trait SqliteExecutor: Send + Sync + 'static {
-    /// Runs an operation in a transaction, possibly more than once; only the last run takes effect.
-    fn write<T, F>(&self, ack_mode: AckMode, operation: F) -> impl Future<Output = StoreResult<T>> + Send
-    where
-        T: Send + 'static,
-        F: Fn(&mut SqliteCore, UnixMs) -> Result<T> + Send + 'static;
-
-    /// Runs a query on a consistent snapshot that includes every write made before the call.
-    fn read<T, F>(&self, operation: F) -> impl Future<Output = StoreResult<T>> + Send
-    where
-        T: Send + 'static,
-        F: FnOnce(ReadQueries<'_>, UnixMs) -> Result<T> + Send + 'static;
-
-    /// Checks that writes of a realistic size succeed, if the file system has refused one since the last such check.
-    fn check_free_space(&self) -> impl Future<Output = StoreResult<()>> + Send;
-
-    fn due_signal(&self) -> &DueSignal;
-
-    fn now(&self) -> UnixMs;
-}
-
-/// The embedded store, generic over its executor.
-pub struct EmbeddedStore<S> {
-    pub(super) executor: S,
+/// The embedded store, in a file or in memory.
+pub struct SqliteStore {
+    pub(super) executor: Executor,
     /// The nodes' shares of each send rate limit. Held in memory, because only one process has the file open, so no
     /// share needs to outlive this process.
     shares: Mutex<BTreeMap<String, PaceShares>>,
 }
 
-impl<S> EmbeddedStore<S> {
-    pub(super) fn new(executor: S) -> Self {
-        Self { executor, shares: Mutex::default() }
+impl SqliteStore {
+    /// Opens or creates the database at `path` and takes its lock. Leases of an earlier process expire immediately,
+    /// since the lock proves that the process is gone.
+    ///
+    /// Timeouts use Tokio's clock, so a store in a file does not work with paused time.
+    ///
+    /// # Errors
+    /// [`OpenError`] describes the problem with the file.
+    pub fn open(path: &Path, clock: Arc<dyn Clock>) -> Result<Arc<Self>, OpenError> {
+        Ok(Self::new(Executor::Threaded(ThreadedExecutor::open(path, clock)?)))
+    }
+
+    /// Creates an empty store in memory, which runs each operation on the calling task.
+    ///
+    /// # Panics
+    /// If memory is exhausted.
+    #[must_use]
+    pub fn in_memory(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Self::new(Executor::Inline(Box::new(InlineExecutor::new(clock))))
+    }
+
+    fn new(executor: Executor) -> Arc<Self> {
+        Arc::new(Self { executor, shares: Mutex::default() })
+    }
+
+    /// Finishes queued operations, checkpoints the WAL and releases the file's lock. Later calls fail as unavailable.
+    /// Does nothing to a store in memory.
+    pub async fn close(&self) {
+        if let Executor::Threaded(executor) = &self.executor {
+            executor.close().await;
+        }
     }
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> DeliveryStore for EmbeddedStore<S> {
+impl DeliveryStore for SqliteStore {
     async fn accept(&self, batch: Vec<NewNotification>) -> StoreResult<Vec<AcceptResult>> {
         let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
         self.executor.write(OnDisk, move |db, _| db.accept(&batch)).await
@@ -208,7 +217,7 @@ impl<S: SqliteExecutor> DeliveryStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> HoldStore for EmbeddedStore<S> {
+impl HoldStore for SqliteStore {
     async fn place_hold(&self, at: UnixMs) -> StoreResult<UnixMs> {
         self.executor.write(OnDisk, move |db, _| db.put_hold(at)).await
     }
@@ -228,7 +237,7 @@ impl<S: SqliteExecutor> HoldStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> PaceStore for EmbeddedStore<S> {
+impl PaceStore for SqliteStore {
     async fn acquire_shares(
         &self,
         node: &str,
@@ -245,7 +254,7 @@ impl<S: SqliteExecutor> PaceStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> CapStore for EmbeddedStore<S> {
+impl CapStore for SqliteStore {
     async fn reserve_caps(&self, batch: Vec<ReserveRequest>) -> StoreResult<Vec<ReserveResult>> {
         self.executor.write(OnDisk, move |db, now| db.reserve_caps(now, &batch)).await
     }
@@ -257,7 +266,7 @@ impl<S: SqliteExecutor> CapStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> ApiKeyStore for EmbeddedStore<S> {
+impl ApiKeyStore for SqliteStore {
     async fn create(&self, key: ApiKey) -> StoreResult<()> {
         self.executor.write(OnDisk, move |db, _| db.create_key(&key)).await
     }
@@ -289,7 +298,7 @@ impl<S: SqliteExecutor> ApiKeyStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> InstallationStore for EmbeddedStore<S> {
+impl InstallationStore for SqliteStore {
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> StoreResult<[u8; 32]> {
         self.executor.write(OnDisk, move |db, _| db.get_or_init_secret(&candidate)).await
     }
@@ -306,7 +315,7 @@ impl<S: SqliteExecutor> InstallationStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> OutboxStore for EmbeddedStore<S> {
+impl OutboxStore for SqliteStore {
     async fn add(&self, message: OutboxMessage, max_messages: u32) -> StoreResult<u64> {
         self.executor.write(OnDisk, move |db, _| db.add_message(&message, max_messages)).await
     }
@@ -329,7 +338,7 @@ impl<S: SqliteExecutor> OutboxStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> RecipientStore for EmbeddedStore<S> {
+impl RecipientStore for SqliteStore {
     async fn put_profile(&self, owner: &Owner, recipient: &str, profile: &Profile) -> StoreResult<()> {
         let (owner, recipient, profile) = (owner.clone(), recipient.to_owned(), profile.clone());
         self.executor.write(OnDisk, move |db, _| db.put_profile(&owner, &recipient, &profile)).await
@@ -405,7 +414,7 @@ impl<S: SqliteExecutor> RecipientStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> SuppressionStore for EmbeddedStore<S> {
+impl SuppressionStore for SqliteStore {
     async fn write_suppression(
         &self,
         owner: &Owner,
@@ -441,7 +450,7 @@ impl<S: SqliteExecutor> SuppressionStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> PreferenceStore for EmbeddedStore<S> {
+impl PreferenceStore for SqliteStore {
     async fn swap_preferences(
         &self,
         recipient: &RecipientRef,
@@ -464,7 +473,7 @@ impl<S: SqliteExecutor> PreferenceStore for EmbeddedStore<S> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> PauseStore for EmbeddedStore<S> {
+impl PauseStore for SqliteStore {
     async fn save_pause(&self, record: &PauseRecord) -> StoreResult<PutPauseResult> {
         let record = record.clone();
         self.executor.write(OnDisk, move |db, _| db.put_pause(&record)).await

@@ -11,7 +11,7 @@ use rusqlite::{OptionalExtension, params};
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::read::ReadQueries;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
 use crate::{rows, sql};
 
@@ -74,7 +74,7 @@ impl ReadQueries<'_> {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> SupportStore for EmbeddedStore<S> {
+impl SupportStore for SqliteStore {
     async fn list_duplicates(&self, id: NotificationId) -> StoreResult<Vec<DuplicateRequest>> {
         self.executor.read(move |reads, _| reads.duplicates(id)).await
     }

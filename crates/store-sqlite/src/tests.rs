@@ -16,9 +16,8 @@ use tempfile::TempDir;
 use crate::database::{Result, SqliteCore};
 use crate::errors::DbError;
 use crate::file::DatabaseFile;
-use crate::store::SqliteExecutor;
+use crate::store::SqliteStore;
 use crate::syncer::{Syncer, WalSync};
-use crate::threaded::SqliteStore;
 use crate::upgrade_tests::new_notification;
 use crate::writer::{self, AckMode, WriteJob, WriteOperation, Writer};
 

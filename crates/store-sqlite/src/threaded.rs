@@ -18,7 +18,6 @@ use crate::read::ReadQueries;
 use crate::reader::{self, ReadJob, Reader};
 use crate::schema::OpenError;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
 use crate::syncer::Syncer;
 use crate::writer::{self, AckMode, WriteJob, Writer};
 
@@ -34,28 +33,20 @@ const OPERATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// its one page often fits into already allocated space while an accept would still fail.
 const FREE_SPACE_PROBE_BYTES: i64 = 1024 * 1024;
 
-pub type SqliteStore = EmbeddedStore<ThreadedExecutor>;
-
 pub struct ThreadedExecutor {
     write_tx: mpsc::Sender<writer::WriterCommand>,
     read_tx: mpsc::Sender<reader::ReaderCommand>,
-    due_signal: Arc<DueSignal>,
-    clock: Arc<dyn Clock>,
+    pub due_signal: Arc<DueSignal>,
+    pub clock: Arc<dyn Clock>,
     /// Number of writes that the file system has refused since free space was last confirmed.
     refused_write_count: AtomicU64,
     /// Closes once every thread has exited.
     threads_exited: tokio::sync::Mutex<mpsc::Receiver<()>>,
 }
 
-impl SqliteStore {
-    /// Opens or creates the database at `path` and takes its lock. Leases of an earlier process expire immediately,
-    /// since the lock proves that the process is gone.
-    ///
-    /// Timeouts use Tokio's clock, so this store does not work with paused time.
-    ///
-    /// # Errors
-    /// [`OpenError`] describes the problem with the file.
-    pub fn open(path: &Path, clock: Arc<dyn Clock>) -> Result<Arc<Self>, OpenError> {
+impl ThreadedExecutor {
+    /// Locks and opens the file, and starts the threads.
+    pub fn open(path: &Path, clock: Arc<dyn Clock>) -> Result<Self, OpenError> {
         let io_error = |reason: String| OpenError::Io { path: path.display().to_string(), reason };
         let file = Arc::new(DatabaseFile::lock(path)?);
         let db = SqliteCore::new(file.open_writer()?, clock.now()).map_err(|error| io_error(error.to_string()))?;
@@ -88,28 +79,25 @@ impl SqliteStore {
             let (queue, file, clock) = (Arc::clone(&queue), Arc::clone(&file), Arc::clone(&clock));
             spawn_thread("store-reader", Box::new(move || Reader { queue, file, clock }.run()))?;
         }
-        Ok(Arc::new(Self::new(ThreadedExecutor {
+        Ok(Self {
             write_tx,
             read_tx,
             due_signal,
             clock,
             refused_write_count: AtomicU64::new(0),
             threads_exited: tokio::sync::Mutex::new(threads_exited),
-        })))
+        })
     }
 
-    /// Finishes queued operations, checkpoints the WAL and releases the lock. Later calls fail with
-    /// [`DbError::Unavailable`].
+    /// Stops the threads once they have finished the queued operations.
     pub async fn close(&self) {
         // Sending fails harmlessly if a thread has already exited.
-        drop(self.executor.write_tx.send(writer::WriterCommand::Close).await);
-        drop(self.executor.read_tx.send(reader::ReaderCommand::Close).await);
-        while self.executor.threads_exited.lock().await.recv().await.is_some() {}
+        drop(self.write_tx.send(writer::WriterCommand::Close).await);
+        drop(self.read_tx.send(reader::ReaderCommand::Close).await);
+        while self.threads_exited.lock().await.recv().await.is_some() {}
     }
-}
 
-impl SqliteExecutor for ThreadedExecutor {
-    async fn write<T, F>(&self, ack_mode: AckMode, operation: F) -> StoreResult<T>
+    pub async fn write<T, F>(&self, ack_mode: AckMode, operation: F) -> StoreResult<T>
     where
         T: Send + 'static,
         F: Fn(&mut SqliteCore, UnixMs) -> Result<T> + Send + 'static,
@@ -125,7 +113,7 @@ impl SqliteExecutor for ThreadedExecutor {
         Ok(result?)
     }
 
-    async fn read<T, F>(&self, operation: F) -> StoreResult<T>
+    pub async fn read<T, F>(&self, operation: F) -> StoreResult<T>
     where
         T: Send + 'static,
         F: FnOnce(ReadQueries<'_>, UnixMs) -> Result<T> + Send + 'static,
@@ -137,7 +125,7 @@ impl SqliteExecutor for ThreadedExecutor {
         Ok(await_reply_with_timeout(reply_rx).await?)
     }
 
-    async fn check_free_space(&self) -> StoreResult<()> {
+    pub async fn check_free_space(&self) -> StoreResult<()> {
         let refused_count = self.refused_write_count.load(Ordering::SeqCst);
         if refused_count == 0 {
             return Ok(());
@@ -148,14 +136,6 @@ impl SqliteExecutor for ThreadedExecutor {
         // If another write was refused meanwhile, the count stays and the next probe checks again.
         self.refused_write_count.compare_exchange(refused_count, 0, Ordering::SeqCst, Ordering::SeqCst).ok();
         Ok(())
-    }
-
-    fn due_signal(&self) -> &DueSignal {
-        &self.due_signal
-    }
-
-    fn now(&self) -> UnixMs {
-        self.clock.now()
     }
 }
 

@@ -13,7 +13,7 @@ use crate::errors::StoreResult;
 use crate::read::ReadQueries;
 use crate::rows::unsigned;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 
 /// The row of a topic that is not deleted.
@@ -23,7 +23,7 @@ struct TopicRow {
 }
 
 #[async_trait]
-impl<S: SqliteExecutor> TopicStore for EmbeddedStore<S> {
+impl TopicStore for SqliteStore {
     async fn update_subscribers(
         &self,
         owner: &Owner,
@@ -121,7 +121,7 @@ impl<S: SqliteExecutor> TopicStore for EmbeddedStore<S> {
     }
 }
 
-impl<S: SqliteExecutor> EmbeddedStore<S> {
+impl SqliteStore {
     /// Removes all of a recipient's subscriptions, one batch per transaction. Does not wait for the disk: the removal
     /// becomes durable with the caller's next synced write.
     pub(super) async fn unsubscribe_from_all(&self, owner: &Owner, recipient: &str) -> StoreResult<()> {

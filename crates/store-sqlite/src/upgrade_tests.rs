@@ -20,9 +20,8 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, KeyKind, Notification, NotificationId, UnixMs, derive_key};
 
 use crate::database::SqliteCore;
-use crate::store::SqliteExecutor;
+use crate::store::SqliteStore;
 use crate::tests::{StoppedClock, open_temp_store, template_files};
-use crate::threaded::SqliteStore;
 use crate::writer::AckMode;
 
 /// For each layout version, the SQL that undoes its changes.

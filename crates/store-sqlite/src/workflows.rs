@@ -15,11 +15,11 @@ use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
 use crate::read::ReadQueries;
 use crate::sql;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 
 #[async_trait]
-impl<S: SqliteExecutor> WorkflowStore for EmbeddedStore<S> {
+impl WorkflowStore for SqliteStore {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> StoreResult<Vec<CommitResult>> {
         self.executor.write(OnDisk, move |db, _| db.commit_records(&transactions)).await
     }

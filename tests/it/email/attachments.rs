@@ -13,7 +13,7 @@ use belfry_engine::{MessageRenderError, MessageRenderer as _};
 use belfry_store_contract::failing::FailingStore;
 use belfry_store_contract::fixture::{intent, notification_id};
 use belfry_store_contract::harness::{Harness, ManualClock};
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::smtp_stub::{SmtpScript, SmtpStub};
 use serde_json::{Value, json};
@@ -149,7 +149,7 @@ fn an_email_with_a_missing_attachment_is_not_sent() {
 #[tokio::test]
 async fn an_unavailable_store_is_not_treated_as_a_missing_attachment() {
     let clock = ManualClock::new();
-    let (store, failing_store) = (InlineStore::open(clock.clone()), FailingStore::new());
+    let (store, failing_store) = (SqliteStore::in_memory(clock.clone()), FailingStore::new());
     failing_store.set_inner(store.clone());
     let harness = Harness::with_store(store.clone(), &clock);
     let mut new_notification = intent(&harness, "k");

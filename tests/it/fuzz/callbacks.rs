@@ -15,7 +15,7 @@ use belfry_email::smtp::SmtpProvider;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
 use belfry_providers::sms::http::HttpSmsProvider;
 use belfry_providers::sms::twilio::TwilioProvider;
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::mail::{outgoing_email, plain_email};
 use belfry_test_support::ports::closed_address;
 use http::HeaderMap;
@@ -133,7 +133,7 @@ pub(super) fn http_sms_provider(url: &str) -> HttpSmsProvider {
             "accepted": ["sent"], "delivered": ["delivered"], "failed": ["failed"], "errors": errors},
     });
     let (clock, retained_state) = (Arc::new(SystemClock), RetainedState::default());
-    let vault = Vault::new(InlineStore::open(clock.clone()), clock.clone(), "", &INSTALLATION_SECRET);
+    let vault = Vault::new(SqliteStore::in_memory(clock.clone()), clock.clone(), "", &INSTALLATION_SECRET);
     let context = BuildContext { vault: Some(vault), ..BuildContext::standalone(clock, &retained_state) };
     HttpSmsProvider::new(&serde_json::from_value(config).unwrap(), &context).unwrap()
 }

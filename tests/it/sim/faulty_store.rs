@@ -25,7 +25,7 @@ use belfry_domain::delivery::State;
 use belfry_domain::digest::DigestSlot;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, Key, KeyKind, Notification, NotificationId, UnixMs, derive_key};
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 
 use super::bugs::Bug;
 use super::executor::{NodeId, WORLD};
@@ -34,7 +34,7 @@ use super::world::{AcceptFault, Failover, LEASE_DURATION, Phase, World};
 
 pub struct FaultyStore {
     pub node: NodeId,
-    pub inner: Arc<InlineStore>,
+    pub inner: Arc<SqliteStore>,
     pub world: World,
     pub bug: Option<Bug>,
     /// Set if the workflow service makes the calls.

@@ -18,7 +18,7 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{DeliveryEvent, NotificationId, PacePlan};
 use belfry_engine::{Engine, EngineDeps, EngineSettings};
 use belfry_service::schedules::worker;
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -61,7 +61,7 @@ pub struct RunPlan {
 
 pub struct SimRun {
     pub world: World,
-    pub store: Arc<InlineStore>,
+    pub store: Arc<SqliteStore>,
     pub plan: RunPlan,
     rules: BTreeMap<String, AdmissionRules>,
     /// Schedules that are in the store from the start.
@@ -78,7 +78,7 @@ impl SimRun {
     pub fn new(plan: RunPlan) -> Self {
         let world = World::new(Sim::new(plan.seed));
         world.observations().faults_enabled = plan.inject_faults;
-        let store = InlineStore::open(world.node_runtime(WORLD));
+        let store = SqliteStore::in_memory(world.node_runtime(WORLD));
         Self {
             world,
             store,
@@ -307,7 +307,7 @@ impl SimRun {
 fn new_accept_path(
     node: NodeId,
     world: &World,
-    store: &Arc<InlineStore>,
+    store: &Arc<SqliteStore>,
     history: Option<&HistoryCluster>,
     (policy, bug): (Arc<Policy>, Option<Bug>),
 ) -> AcceptPath {
@@ -363,7 +363,7 @@ async fn step_clock_randomly(world: World) {
 #[derive(Clone)]
 struct CallerContext {
     world: World,
-    store: Arc<InlineStore>,
+    store: Arc<SqliteStore>,
     history: Option<Arc<HistoryCluster>>,
     policy: Arc<Policy>,
     node_count: usize,

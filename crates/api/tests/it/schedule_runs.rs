@@ -76,7 +76,7 @@ async fn each_slot_is_sent_once_by_any_node_and_its_run_is_shown() {
 /// A schedule store that interferes right after a run is accepted: it either fails as if the node had crashed, or lets
 /// a concurrent writer change the schedule.
 struct InterferingStore {
-    inner: Arc<belfry_store_sqlite::InlineStore>,
+    inner: Arc<belfry_store_sqlite::SqliteStore>,
     interfere: fn(&Schedule) -> Interference,
 }
 

@@ -33,7 +33,7 @@ use belfry_service::recipients::RecipientService;
 use belfry_service::restore::RestoreHoldService;
 use belfry_service::schedules::ScheduleService;
 use belfry_service::suppressions::SuppressionService;
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
 use belfry_test_support::clock::ShiftedClock;
@@ -63,7 +63,7 @@ impl TelemetrySink for RecordingTelemetry {
 
 pub struct TestApp {
     pub addr: SocketAddr,
-    pub store: Arc<InlineStore>,
+    pub store: Arc<SqliteStore>,
     pub intake: Arc<Intake>,
     pub workflows: Arc<WorkflowService>,
     pub clock: Arc<ShiftedClock>,
@@ -115,7 +115,7 @@ impl Default for TestAppOptions {
 }
 
 fn pause_service(
-    store: &Arc<InlineStore>,
+    store: &Arc<SqliteStore>,
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
     policy: &PolicySource,
@@ -126,7 +126,7 @@ fn pause_service(
 
 fn intake_deps(
     options: &TestAppOptions,
-    store: &Arc<InlineStore>,
+    store: &Arc<SqliteStore>,
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
 ) -> IntakeDeps {
@@ -146,7 +146,7 @@ fn intake_deps(
     }
 }
 
-fn workflow_service(intake: &Arc<Intake>, store: &Arc<InlineStore>) -> Arc<WorkflowService> {
+fn workflow_service(intake: &Arc<Intake>, store: &Arc<SqliteStore>) -> Arc<WorkflowService> {
     let (vault, clock) = (intake.deps().vault.clone(), intake.deps().clock.clone());
     WorkflowService::new(WorkflowDeps {
         intake: intake.clone(),
@@ -159,13 +159,13 @@ fn workflow_service(intake: &Arc<Intake>, store: &Arc<InlineStore>) -> Arc<Workf
     })
 }
 
-fn privacy_service(intake: Arc<Intake>, store: &Arc<InlineStore>, runs: Arc<WorkflowService>) -> Arc<PrivacyService> {
+fn privacy_service(intake: Arc<Intake>, store: &Arc<SqliteStore>, runs: Arc<WorkflowService>) -> Arc<PrivacyService> {
     PrivacyService::new(intake, store.clone(), store.clone(), store.clone(), store.clone(), Some(runs))
 }
 
 fn api_deps(
     options: TestAppOptions,
-    store: &Arc<InlineStore>,
+    store: &Arc<SqliteStore>,
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
 ) -> Deps {
@@ -240,7 +240,7 @@ impl TestApp {
         // Other tests in this binary install the same provider, so an error here is harmless.
         drop(rustls::crypto::ring::default_provider().install_default());
         let clock = Arc::new(if options.frozen_clock { ShiftedClock::frozen() } else { ShiftedClock::default() });
-        let store = InlineStore::open(clock.clone());
+        let store = SqliteStore::in_memory(clock.clone());
         let telemetry = Arc::new(RecordingTelemetry::default());
         let server_limits = options.server_limits;
         let admin = options.dashboard.then(|| admin_node(store.clone(), clock.clone(), "node-1", 0));

@@ -9,19 +9,19 @@ use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::State;
 use belfry_history::memory::MemoryHistory;
 use belfry_history::{ADOPTION_CODE_PREFIX, Pairing};
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 
 use crate::fixture::{acme, ended, intent, query_all};
 use crate::harness::{Harness, ManualClock};
 
 struct Installation {
-    live: Arc<InlineStore>,
+    live: Arc<SqliteStore>,
     secret: [u8; 32],
 }
 
 impl Installation {
     fn new(secret: u8) -> Self {
-        Self { live: InlineStore::open(ManualClock::new()), secret: [secret; 32] }
+        Self { live: SqliteStore::in_memory(ManualClock::new()), secret: [secret; 32] }
     }
 
     fn pairing(&self, adoption_code: Option<&str>) -> Pairing {
@@ -98,7 +98,7 @@ async fn an_abandoned_database_is_refused_and_an_empty_one_replaces_it() {
 #[tokio::test]
 async fn with_the_wrong_database_only_moved_records_are_affected_even_before_the_first_probe() {
     let clock = ManualClock::new();
-    let (live, wrong_history) = (InlineStore::open(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
+    let (live, wrong_history) = (SqliteStore::in_memory(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
     let paired_harness = Harness::with_history(live.clone(), Arc::new(MemoryHistory::with_id("a")), &clock);
     paired_harness.create(intent(&paired_harness, "moved")).await;
     paired_harness.claim_and_finish(1, State::Delivered).await;

@@ -19,7 +19,7 @@ use belfry_store_postgres::{PostgresHistory, PostgresOptions};
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::redis::{shared, unique_node_marker};
 use futures::FutureExt as _;
@@ -52,7 +52,7 @@ const LONG_RETENTION: Duration = Duration::from_secs(20 * 86_400);
 
 fn in_memory_with(history: &Arc<MemoryHistory>) -> Harness {
     let clock = ManualClock::new();
-    Harness::with_history(InlineStore::open(clock.clone()), history.clone(), &clock)
+    Harness::with_history(SqliteStore::in_memory(clock.clone()), history.clone(), &clock)
 }
 
 /// All cases share one test and one database, because setting up either takes longer than most cases do.

@@ -18,7 +18,7 @@ use crate::database::{Result, SqliteCore};
 use crate::errors::{DbError, StoreResult};
 use crate::read::ReadQueries;
 use crate::rows::unsigned;
-use crate::store::{EmbeddedStore, SqliteExecutor};
+use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 use crate::{schema, sql};
 
@@ -31,7 +31,7 @@ const SEQ_FLOOR_KEY: &str = "seq_floor";
 const MAX_POSITION: u64 = (i64::MAX / schema::DELIVERY_SLOTS / 2).cast_unsigned();
 
 #[async_trait]
-impl<S: SqliteExecutor> LiveRecordStore for EmbeddedStore<S> {
+impl LiveRecordStore for SqliteStore {
     async fn take_movable(&self, request: MovableRequest) -> StoreResult<MovableBatch> {
         let (seqs, has_more) = self.executor.write(Committed, move |db, _| db.lease_movable(request)).await?;
         if seqs.is_empty() {

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
 use serde_json::json;
 
@@ -34,7 +34,7 @@ fn folder_with(files: &[(&str, &str)]) -> std::result::Result<WorkflowFolder, Ve
 /// Returns two nodes on one store. Only the first has `folder`.
 fn two_nodes(folder: WorkflowFolder) -> (Definitions, Definitions, Arc<ShiftedClock>) {
     let clock = Arc::new(ShiftedClock::frozen());
-    let store = InlineStore::open(clock.clone());
+    let store = SqliteStore::in_memory(clock.clone());
     let node = |folder| Definitions::new(Vault::new(store.clone(), clock.clone(), "", &[7; 32]), clock.clone(), folder);
     (node(folder), node(WorkflowFolder::default()), clock.clone())
 }

@@ -24,7 +24,7 @@ use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::address::parse_stored_mailbox;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::policy::policy;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder, parse_workflow};
@@ -122,7 +122,7 @@ impl Stall {
 
 /// A store that fails one chosen commit, to simulate a crash at that point.
 pub struct FailingStore {
-    inner: Arc<InlineStore>,
+    inner: Arc<SqliteStore>,
     pub commit_count: AtomicU64,
     /// The number of the commit that fails, from 1, and whether it is applied first.
     pub failure: Mutex<Option<(u64, bool)>>,
@@ -177,7 +177,7 @@ impl WorkflowStore for FailingStore {
 pub struct Harness {
     pub service: Arc<WorkflowService>,
     pub intake: Arc<Intake>,
-    pub store: Arc<InlineStore>,
+    pub store: Arc<SqliteStore>,
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
     pub observed: Arc<Observed>,
@@ -212,7 +212,7 @@ impl Harness {
     pub async fn new(steps: &[Value]) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
         let (store, observed, policy) =
-            (InlineStore::open(clock.clone()), Arc::new(Observed::default()), Arc::new(policy()));
+            (SqliteStore::in_memory(clock.clone()), Arc::new(Observed::default()), Arc::new(policy()));
         let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
         let intake_deps = IntakeDeps {
             vault: vault.clone(),

@@ -16,7 +16,7 @@ use belfry_domain::workflow::TriggerId;
 use belfry_service::request::address::parse_stored_mailbox;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
-use belfry_store_sqlite::InlineStore;
+use belfry_store_sqlite::SqliteStore;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::runs::RunView;
 use belfry_workflows::triggers::{
@@ -90,7 +90,7 @@ pub struct WorkflowCluster {
     /// Reads the store without faults, and runs no worker.
     pub reader: Arc<WorkflowService>,
     world: World,
-    store: Arc<InlineStore>,
+    store: Arc<SqliteStore>,
     deadline: Duration,
     next_finish_check: Mutex<Duration>,
     nodes: Mutex<BTreeMap<NodeId, NodeServices>>,
@@ -105,7 +105,7 @@ fn profile(person: &str) -> Profile {
     }
 }
 
-fn new_service<S>(accept_path: AcceptPath, store: Arc<S>, holds: &Arc<InlineStore>) -> Arc<WorkflowService>
+fn new_service<S>(accept_path: AcceptPath, store: Arc<S>, holds: &Arc<SqliteStore>) -> Arc<WorkflowService>
 where
     S: DeliveryStore + WorkflowStore + TopicStore + CapStore,
 {
