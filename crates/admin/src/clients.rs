@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn forwarded_addresses_are_believed_only_from_trusted_proxies() {
+    fn forwarded_for_is_used_only_from_trusted_proxies() {
         let proxies = TrustedProxies::parse(&["10.0.0.0/8".into(), "::1".into()]).unwrap();
         for (peer, forwarded_for, expected) in [
             ("192.0.2.1", "198.51.100.1", "192.0.2.1"),

@@ -1,4 +1,4 @@
-//! Addresses and subjects in the dashboard's lists, and the audit entry that viewing them leaves.
+//! Addresses and subjects in the dashboard's lists, and the audit logging of their views.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,7 +43,7 @@ const TITLE_POINTERS: [&str; 9] = [
 #[derive(Default)]
 pub(super) struct AuditedViews(BTreeMap<(String, String), MonotonicTime>);
 
-/// Whom a notification is for and what it is about.
+/// A notification's recipient and subject.
 #[derive(Default, Serialize)]
 pub struct ContentSummary {
     /// The email address or phone number. Device tokens and webhook URLs are secrets and are never shown.
@@ -69,10 +69,10 @@ pub fn is_login_code(notification: &Notification) -> bool {
 }
 
 impl Admin {
-    /// Records that a user views the personal data that `what` describes. Call it first: data whose viewing cannot be
-    /// audited is not shown.
-    pub async fn audit_view(&self, user: &str, owner: &Owner, what: &str) -> Result<()> {
-        let key = (user.to_owned(), format!("viewed {what} in {}/{}", owner.tenant, owner.environment));
+    /// Audits a user's view of the personal data named in `description`. Call this before returning the data, so that
+    /// nothing is shown if the audit entry cannot be written.
+    pub async fn audit_view(&self, user: &str, owner: &Owner, description: &str) -> Result<()> {
+        let key = (user.to_owned(), format!("viewed {description} in {}/{}", owner.tenant, owner.environment));
         let now = self.deps.clock.monotonic();
         if lock(&self.content_views).0.get(&key).is_some_and(|audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL) {
             return Ok(());

@@ -1,5 +1,6 @@
-//! Runs the drill for the dashboard. The drill itself runs in a separate process on its own files; this module only
-//! starts it, one at a time per installation, and stores its output where every node can read it.
+//! Runs the drill (a fault-injection test) for the dashboard. The drill itself runs in a separate process on its own
+//! files; this module only starts it, one at a time per installation, and stores its output where every node can read
+//! it.
 
 use std::sync::Arc;
 use std::time::Duration;

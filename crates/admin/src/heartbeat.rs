@@ -208,8 +208,8 @@ impl Admin {
             .await
     }
 
-    /// Counts a rejected send request. Only one is logged per heartbeat, so that a caller in a loop cannot fill the
-    /// store.
+    /// Counts a rejected send request. Only one is logged per heartbeat, so that a client in a retry loop cannot fill
+    /// the store.
     pub fn record_refusal(&self, line: LogLine) {
         let mut state = lock(&self.heartbeat_state);
         // Unauthenticated requests must neither displace authenticated ones nor trigger an alert.

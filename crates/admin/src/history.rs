@@ -73,7 +73,7 @@ impl Admin {
 }
 
 impl History {
-    /// Like [`Admin::history`], for a caller that runs no node.
+    /// Like [`Admin::history`], for use outside a running node.
     pub async fn load(vault: &Vault, now: UnixMs, minutes: i64) -> Result<Self> {
         let (bucket_minutes, retention_minutes) = RESOLUTIONS[usize::from(minutes > RESOLUTIONS[0].1)];
         let last_index = now.0 / MINUTE_MS / bucket_minutes;

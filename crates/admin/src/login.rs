@@ -1,6 +1,6 @@
 //! Password checks and login throttling. Wrong passwords count against the client that sent them, never against the
-//! user, so nobody can lock out a name. A client is a browser that holds the token of an earlier sign-in under that
-//! name, or else a network address.
+//! user, so nobody can lock another user out. A client is a browser that holds the token of an earlier sign-in under
+//! that name, or else a network address.
 
 use std::time::Duration;
 

@@ -48,7 +48,7 @@ impl ActorCounts {
     }
 }
 
-/// Each kind of actor is counted separately, so that a flood of one kind hides no denial of another.
+/// Each kind of actor is counted separately, so that a flood from one kind cannot hide another kind's denials.
 #[derive(Default)]
 pub(super) struct DenialCounts {
     users: ActorCounts,

@@ -22,8 +22,8 @@ const NOTIFICATIONS_PER_ADDRESS: u16 = 20;
 pub struct RecipientSearch {
     pub recipient: NamedRecipient,
     pub address_hashes: Vec<String>,
-    /// Whether part of an address or display name matches. Only for users who may see them: anyone else could spell
-    /// out a masked address one character at a time.
+    /// Whether part of an address or display name matches. Set only for users who may see addresses: anyone else could
+    /// reconstruct a masked address one character at a time.
     pub matches_partial_addresses: bool,
 }
 
@@ -51,8 +51,8 @@ impl RecipientSearch {
 }
 
 impl Admin {
-    /// Returns a page of an owner's recipients, or of those that match `search`. A page of a search may be empty and
-    /// still have a next cursor, and may repeat an exact match of the first page.
+    /// Returns a page of an owner's recipients, or of those that match `search`. A search page may be empty and still
+    /// have a next cursor, and may repeat an exact match already returned on the first page.
     pub async fn find_recipients(
         &self,
         owner: &Owner,

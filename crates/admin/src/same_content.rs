@@ -17,7 +17,7 @@ const WINDOW: Duration = Duration::from_secs(24 * 3_600);
 const MAX_ADDRESSES: usize = 3;
 const MAX_PAGES_PER_ADDRESS: usize = 3;
 const MAX_RESULTS: usize = 20;
-/// The request members that say what a message contains.
+/// The request members that define a message's content.
 const CONTENT_MEMBERS: [&str; 2] = ["template", "content"];
 /// The request members that do not change what the recipient reads.
 const ROUTING_MEMBERS: [&str; 11] = [
@@ -51,7 +51,7 @@ struct OtherRequest {
 }
 
 impl Admin {
-    /// Returns the other notifications that may have brought the same content to one of the record's addresses.
+    /// Returns the other notifications that may have delivered the same content to one of the record's addresses.
     pub async fn find_same_content(&self, record: &NotificationRecord) -> Result<SameContent> {
         let (notification, mut other_requests) = (&record.notification, Vec::<OtherRequest>::new());
         // Skip login codes: their stored content is identical although the codes differ, so they would look like

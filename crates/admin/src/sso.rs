@@ -56,7 +56,7 @@ pub struct Sso {
 
 /// A user authenticated by the identity provider.
 pub struct Identity {
-    /// The issuer and subject. Unlike a name, this never passes from one person to another.
+    /// The issuer and subject. Unlike a name, this is never reassigned to another person.
     pub subject: String,
     pub name: String,
     pub role: Option<Role>,

@@ -240,8 +240,8 @@ impl Admin {
             .map(|user| user.password_hash.clone()))
     }
 
-    /// Looks up a session. While the store is unavailable, cached sessions stay valid, because that is when the
-    /// dashboard is needed.
+    /// Looks up a session. While the store is unavailable, cached sessions stay valid, because operators need the
+    /// dashboard during an outage.
     pub async fn find_session(&self, token: &str) -> Result<Option<Session>> {
         let now = self.deps.clock.now();
         let (cached_session, cache_expires_at) = {

@@ -43,7 +43,8 @@ impl Archiver {
     pub async fn run(self) {
         let mut sink = None;
         loop {
-            // Connect even with nothing to write, so that a missing folder is reported days before it is needed.
+            // Connect even with nothing to write, so that a missing folder is reported before any record needs
+            // archiving.
             let mut error = catch_panic(&*self.telemetry, self.publish(&mut sink, &[], &mut Vec::new())).await.err();
             while let Some(PartialPurge { purged: purge_counts, records }) = self.purge().await {
                 if error.is_none() {
@@ -137,7 +138,7 @@ impl Archiver {
 
     fn to_event(&self, record: &NotificationRecord) -> OutboundEvent {
         let (notification, line) = (&record.notification, (self.to_json_line)(record));
-        // The id includes the creation time, since a key may be reused once its window has closed.
+        // The id includes the creation time, since an idempotency key may be reused after its deduplication window.
         let (id, subject) = (
             format!("{}-{}-{}", notification.id, notification.created_at.0, RecordVersion::from_record(record).rev_sum),
             notification.id.to_string(),

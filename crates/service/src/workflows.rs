@@ -13,7 +13,7 @@ use belfry_domain::{ChannelKind, Class, Key, UnixMs};
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 
-/// The workflow name under which topic notifications appear. No definition can have it.
+/// The workflow name under which topic notifications appear. No workflow definition can use this name.
 pub const TOPIC_NOTIFICATION_WORKFLOW: &str = "@topic";
 
 /// Replaces an erased actor's id, so that other people's runs still render.

@@ -28,7 +28,8 @@ pub use self::send::{AlertChannel, AlertDestination};
 
 /// A store that does not respond within this time counts as unavailable.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A node that is silent for this many maximum check intervals loses its rank among the nodes.
+/// A node that is silent for this many maximum check intervals loses its rank (its place in the order in which nodes
+/// report a store outage).
 const MAX_MISSED_CHECKS: u32 = 3;
 
 /// The `[alerts]` configuration, with the targets' providers constructed.
@@ -230,12 +231,12 @@ impl Alerts {
         while let Some((error, notice)) = sends.next().await {
             any_arrived |= error.is_none();
             on_result(notice.clone(), error.is_none());
-            let AlertNotice { target: to, kind, incident_subject: about, resolved_at: until, .. } = notice;
+            let AlertNotice { target, kind, incident_subject, resolved_at, .. } = notice;
             self.telemetry.record(&TelemetryEvent::Monitoring(MonitoringEvent::Alert {
-                destination: to,
+                destination: target,
                 kind,
-                subject: about,
-                resolved: until.is_some(),
+                subject: incident_subject,
+                resolved: resolved_at.is_some(),
                 error,
             }));
         }

@@ -76,7 +76,7 @@ impl AlertPlan {
         format!("{}#{kind}", self.runbook_url)
     }
 
-    /// Returns what a person reads in an email or a chat.
+    /// Returns the human-readable subject and text for email and chat.
     pub(super) fn subject_and_text(&self, notice: &AlertNotice) -> (String, String) {
         let AlertNotice { kind, is_critical: critical, incident_subject, summary, since, resolved_at: until, .. } =
             notice;

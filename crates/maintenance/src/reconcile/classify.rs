@@ -1,4 +1,4 @@
-//! Checks whether one send had exactly one effect. Pure functions, without I/O.
+//! Checks whether one send had exactly one effect (a message that the provider accepted). Pure functions, without I/O.
 
 use super::effects::Effect;
 use super::intents::{ExpectedEffect, SendSummary};

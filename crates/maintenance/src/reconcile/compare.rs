@@ -194,9 +194,9 @@ impl Comparison {
     fn finish(self, scope: &ReconcileScope) -> ReconcileReport {
         let mut report = self.report.clone();
         for effect in self.unmatched_effects_in_range() {
-            let key_description = effect.key.map_or("The message has no key".into(), |key_description| {
-                format!("No record has the message's key {key_description}")
-            });
+            let key_description = effect
+                .key
+                .map_or("The message has no key".into(), |key| format!("No record has the message's key {key}"));
             report.add_finding(Finding {
                 kind: FindingKind::NoIntent,
                 at: to_timestamp(effect.at),

@@ -23,7 +23,8 @@ pub struct Effect {
     pub at: UnixMs,
     /// Whether the provider gave up on the message.
     pub has_failed: bool,
-    /// Whether the message counts as Belfry's only if it has a key, because others send through the same provider.
+    /// Whether the message counts as Belfry's only if it has a key, because other systems send through the same
+    /// provider.
     pub needs_key: bool,
 }
 
@@ -66,7 +67,8 @@ pub fn extract_key(text: &str) -> Option<Key> {
         .filter(|key: &Key| !key.as_bytes().starts_with(ALERT_ID_PREFIX))
 }
 
-/// Whether a provider's id is safe to include in a report: it can neither be an address nor control a terminal.
+/// Whether a provider's id is safe to include in a report: it cannot be an address or contain terminal control
+/// characters.
 pub fn is_safe_id(text: &str) -> bool {
     (1..=200).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-=:/".contains(&byte))

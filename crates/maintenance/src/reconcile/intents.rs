@@ -1,4 +1,5 @@
-//! Converts records into the expected effects that are compared. Pure functions, without I/O.
+//! Derives from each record the effects (messages accepted by a provider) that it should have had. Pure functions,
+//! without I/O.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -54,7 +54,7 @@ struct LogReader<'a> {
 }
 
 impl ProviderLogs {
-    /// Reads the effects from `since` on.
+    /// Reads the effects (messages that providers accepted) logged at or after `since`.
     ///
     /// # Errors
     /// A message that includes the file name.

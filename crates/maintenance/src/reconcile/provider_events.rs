@@ -24,7 +24,7 @@ pub struct ProviderLogEvent {
 }
 
 /// Parses the events on a line: an object, a list of objects, a Twilio page or an SNS message. Returns `None` for
-/// anything else. An unreadable event is `None` in the list, so that it does not discard its neighbours.
+/// anything else. An unreadable event is `None` in the list, so that the line's other events are still used.
 pub fn parse_line(line: &str) -> Option<Vec<Option<ProviderLogEvent>>> {
     let mut value: Value = serde_json::from_str(line).ok()?;
     if let Some(sns_message) = value["Message"].as_str() {
@@ -36,7 +36,7 @@ pub fn parse_line(line: &str) -> Option<Vec<Option<ProviderLogEvent>>> {
 
 fn parse_event(json: &Value) -> Option<ProviderLogEvent> {
     let (id, time, key, to, status, needs_key) = if let Some(id) = json["mail"]["messageId"].as_str() {
-        // SES gives an email its own Message-ID; `headers` has the original headers.
+        // SES replaces the email's Message-ID; `headers` has the original headers.
         let (mail, is_message_id) = (&json["mail"], |name: &str| name.eq_ignore_ascii_case("message-id"));
         let header = mail["headers"]
             .as_array()

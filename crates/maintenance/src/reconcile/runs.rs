@@ -1,7 +1,7 @@
 //! Reconciliation runs on nodes: one for each time range of the schedule, and those that operators request. A single
-//! document, updated by compare-and-swap, lists them. A range is added in the same write that advances the schedule,
-//! and removed after its report is stored. If a node dies, another takes over its run and stores the report under the
-//! same key.
+//! document, updated by compare-and-swap, lists the open runs. A range is added in the same write that advances the
+//! schedule, and removed after its report is stored. If a node dies, another takes over its run and stores the report
+//! under the same key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,7 +155,7 @@ impl Reconciler {
         {
             let cutoff = now.minus(self.delay).0;
             let until = UnixMs(cutoff - cutoff % interval.as_millis().max(1) as i64);
-            // Go back no further than records are retained.
+            // Start no earlier than the record retention period allows.
             let oldest = until.minus(interval.max((self.store.policy)().record_retention));
             let from =
                 runs.scheduled_until.map_or(until.minus(interval), |scheduled_until| scheduled_until.max(oldest));

@@ -8,7 +8,7 @@ use belfry_templates::inputs::{DEVICE_SLOT_PREFIX, Device};
 use super::canonical::Secret;
 use crate::request::address;
 
-/// One address that the notification goes to.
+/// One destination address of a notification.
 #[derive(Clone, Debug)]
 pub struct AddressSlot {
     pub channel: ChannelKind,

@@ -21,8 +21,8 @@ const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Intake {
     /// Suppresses the deliveries that may not be sent, using one lookup for the whole batch. If the lookup fails,
-    /// nothing is decided here, since the sending worker checks too. Returns the telemetry to emit for each item once
-    /// it is stored.
+    /// nothing is suppressed here, since the sending worker checks again. Returns the telemetry to emit for each item
+    /// once it is stored.
     pub(crate) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
         let policy = (self.deps.policy)();
         let (mut positions, mut queries) = (Vec::new(), Vec::new());

@@ -1,5 +1,5 @@
 //! Loads the brands that requests name, and chooses the brand whose values are stored (frozen) with a notification.
-//! Loading happens before validation, which does no I/O. A duplicate request is recognised however the brand has
+//! Loading happens before validation, which does no I/O. A duplicate request is recognised even if the brand has
 //! changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use crate::request::json::RawJson;
 /// Number of brands read concurrently.
 const MAX_CONCURRENT_READS: usize = 32;
 
-/// The brands that some requests can use, by id. Ids that are not stored are absent.
+/// The brands loaded for a set of requests, by id. Ids that are not stored are absent.
 #[derive(Debug, Default)]
 pub struct LoadedBrands(BTreeMap<String, Arc<Brand>>);
 
@@ -73,8 +73,8 @@ impl Intake {
 }
 
 /// Returns the brand to store with the notification, and checks its senders for the channels in `slots`. Problems that
-/// depend on stored brands or on the configuration are transient, so that a retry of an accepted request stays a
-/// duplicate.
+/// depend on stored brands or on the configuration are marked transient, so that a retry of an accepted request is
+/// still answered as a duplicate.
 pub(super) fn read_brand(
     request: &ObjectReader<'_, '_>,
     context: ValidationContext<'_>,

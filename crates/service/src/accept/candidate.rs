@@ -1,4 +1,4 @@
-//! A request between preparing and accepting.
+//! A request that has been prepared (validated and planned) but not yet stored.
 
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::notification::Fingerprint;
@@ -15,15 +15,15 @@ pub struct Candidate {
     /// The stage at which a duplicate of this request is detected.
     pub(super) entry_point: EntryPoint,
     pub(super) fingerprint: Fingerprint,
-    /// The fingerprint that an earlier release gave the same intent, if it built a different request from it.
+    /// The fingerprint that an earlier release would have computed for this intent, if it differs from the current one.
     pub(super) legacy_fingerprint: Option<Fingerprint>,
     /// The planned notification, or why it is refused. Taken out when it is passed to the store.
     pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
 }
 
 impl Candidate {
-    /// Builds a candidate identified by its source data, so that a duplicate is recognized even if the way it is
-    /// derived has changed.
+    /// Builds a candidate for an intent derived from other data. `fingerprint` covers that source data, so that a
+    /// duplicate is recognized even if the derivation has changed.
     pub(crate) fn from_derived_intent(
         id: NotificationId,
         entry_point: EntryPoint,

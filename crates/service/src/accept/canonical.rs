@@ -54,7 +54,7 @@ pub fn to_canonical_json(node: &Node<'_>) -> String {
     out
 }
 
-/// Works on the source text, so that large template data is never turned into nodes.
+/// Writes canonical JSON directly from the source text, so that large template data is never turned into nodes.
 fn write_value(json: RawJson<'_>, out: &mut String) {
     match json.kind() {
         JsonKind::Null | JsonKind::Bool | JsonKind::Number => out.push_str(json.as_str()),

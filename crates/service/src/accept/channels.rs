@@ -12,7 +12,7 @@ use crate::request::json::{Node, Value};
 /// The value in `channels` that selects every device, whatever its kind.
 pub const ALL_PUSH_CHANNELS: &str = "push";
 
-/// How every problem about a missing address starts.
+/// The prefix of every error message about a missing address.
 const NO_ADDRESS: &str = "has no address";
 
 /// Whether the problem is that the recipient has no address on a channel.
@@ -24,7 +24,7 @@ pub fn is_missing_address(problem: &FieldProblem) -> bool {
 #[derive(Debug, Default)]
 pub struct ChannelSelection {
     pub channels: Vec<ChannelKind>,
-    /// All channels that were considered. Any that was not selected had no address, or would have come later.
+    /// All channels that were considered. One that was not selected had no address or no provider.
     pub considered: Vec<ChannelKind>,
 }
 

@@ -35,7 +35,7 @@ pub trait ContentCheck: Send + Sync + 'static {
         false
     }
 
-    /// Whether the inputs have a template that uses such a link.
+    /// Whether the inputs have a template that uses an unsubscribe or preferences link.
     fn inputs_use_links(&self, inputs: &RenderInputs) -> bool {
         inputs.source.template_ref().is_some_and(|template| self.template_uses_links(template))
     }

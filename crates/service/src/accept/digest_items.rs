@@ -1,5 +1,5 @@
-//! Digest items: notifications of a class that is batched into digests. Each joins its slot before it is accepted, so
-//! that a crash in between cannot leave one out.
+//! Digest items: notifications of a class that is batched into digests. Each item is added to its digest slot before it
+//! is accepted, so that a crash in between cannot leave it out of the digest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -150,7 +150,8 @@ fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
     };
     let digest_key = or_empty(&notification.digest_key);
     let channel = delivery.channel.name();
-    // Preferences apply per recipient, and pauses and cancellations per group, so a digest must have only one of each.
+    // Preferences apply per recipient, and pauses and cancellations per group, so a digest must not mix recipients or
+    // groups.
     let (recipient, group_name) = (or_empty(&notification.recipient), or_empty(&notification.group));
     // Items scheduled for later must neither be sent with items due now nor delay them.
     let scheduled_for =

@@ -169,7 +169,7 @@ fn read_headers(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<(
     headers
 }
 
-/// Parses the headers that are written as given. `headers` are the email's other custom headers.
+/// Parses `raw_headers`, which are written to the email verbatim. `headers` are the email's other custom headers.
 fn read_raw_headers(
     object: &ObjectReader<'_, '_>,
     headers: &[(String, String)],
@@ -263,7 +263,7 @@ fn validate_base64(node: &Node<'_>, pointer: &str, total_bytes: &mut usize, prob
     }
 }
 
-/// Validates a push payload with the content module's rules, which also apply to template output.
+/// Validates a push payload with the templates crate's rules, which also apply to template output.
 fn read_push(node: &Node<'_>, problems: &mut Problems) -> Option<Box<RawValue>> {
     // The payload is too large to validate here. Rendering rejects it, unless no channel uses it.
     if has_too_many_values(node.source()) {

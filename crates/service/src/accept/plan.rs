@@ -18,7 +18,7 @@ use super::submission::{Submission, device_scope};
 use crate::request::address;
 use crate::request::caller::Caller;
 
-/// How an intent arrived.
+/// Request metadata: the idempotency key, entry point and trace context.
 #[derive(Clone, Debug)]
 pub struct Arrival {
     /// The Idempotency-Key, or the batch item's `key`.

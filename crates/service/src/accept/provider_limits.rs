@@ -8,8 +8,8 @@ use belfry_templates::inputs::RenderInputs;
 use super::submission::{AddressSlot, ValidationContext};
 use crate::request::fields::FieldProblem;
 
-/// Returns a problem unless every provider on the message's route can send it, because a weight or a failover may
-/// choose any of them. Only email providers have such limits, and a message for the outbox has none.
+/// Returns a problem unless every provider on the message's route can send the message, because weighted routing or
+/// failover may choose any of them. Only email providers have such limits, and a message for the outbox has none.
 pub(super) fn unsupported_content(
     context: &ValidationContext<'_>,
     class: &str,

@@ -15,8 +15,8 @@ pub(super) fn other_region_refusal(regions: &Regions, caller: &Caller, request: 
     let recipient = request.member("to").and_then(|to| to.member("recipient")).and_then(Node::text);
     let home = regions.intent_home(&caller.tenant, recipient)?;
     let problem = FieldProblem::new("/to", format!("belongs to region {}", home.region));
-    // The refusal is transient: a request accepted here before its owner moved is still a duplicate here, but would be
-    // new there.
+    // The refusal is transient: a request accepted before its home region changed must still be answered as a duplicate
+    // here, because the new region would send it again.
     Some(Refusal {
         too_old: false,
         transient: true,

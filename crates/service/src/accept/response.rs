@@ -70,7 +70,7 @@ pub struct Remembered {
 
 impl Receipt {
     /// Builds the response as of accept time, regardless of what has happened to the deliveries since, so that every
-    /// duplicate gets the same one.
+    /// duplicate gets the same response.
     #[must_use]
     pub fn new(notification: &Notification, deliveries: &[Delivery]) -> Self {
         let deliveries: Vec<_> =

@@ -24,7 +24,7 @@ impl Intake {
     /// returns their outcomes in the same order.
     ///
     /// # Errors
-    /// [`StoreError`]: no request is known to have been accepted. Repeating the call completes it.
+    /// [`StoreError`]: no request is known to have been accepted. The call is safe to retry.
     pub async fn accept(
         &self,
         caller: &Caller,
@@ -38,7 +38,7 @@ impl Intake {
         for candidate in candidates {
             let mut position = position_of(&stored_intents, candidate.id);
             if let Err(refusal) = candidate.plan {
-                // A request that is invalid only now may have been valid, and accepted, earlier.
+                // A request with only transient problems may have been accepted earlier, so check for a duplicate.
                 if position.is_none()
                     && refusal.transient
                     && let Some(intent) = Box::pin(self.find_stored_intent(caller, candidate.id)).await?

@@ -1,5 +1,5 @@
 //! Loads the stored recipients that a request refers to. This happens before validation, which does no I/O. A duplicate
-//! request is recognised however they have changed since.
+//! request is recognised even if its recipient has changed since.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,7 +74,7 @@ impl Intake {
 }
 
 impl StoredRecipients {
-    /// Uses one recipient that need not be stored, such as a sample for validation.
+    /// Creates a set with a single recipient that need not be stored, such as a sample for validation.
     #[must_use]
     pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
         Self([(id.to_owned(), recipient)].into())

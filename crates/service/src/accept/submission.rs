@@ -133,7 +133,7 @@ impl Refusal {
     }
 }
 
-/// Returns the business key, the class and `unique`, if the request has both as strings.
+/// Returns the business key as `(class, unique)`, if the request has both as strings.
 #[must_use]
 pub fn business_key<'n>(node: &'n Node<'_>) -> Option<(&'n str, &'n str)> {
     Some((node.member("class")?.text()?, node.member("unique")?.text()?))

@@ -19,7 +19,7 @@ use crate::request::json::RawJson;
 /// Number of templates loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 16;
 
-/// The stored versions that some requests are accepted with.
+/// The stored template versions loaded for a set of requests.
 #[derive(Default)]
 pub struct LoadedTemplates {
     by_name: BTreeMap<String, Arc<TemplateCatalog>>,
@@ -27,7 +27,7 @@ pub struct LoadedTemplates {
 }
 
 impl LoadedTemplates {
-    /// Uses a particular version, such as a draft. Its snapshot must have been stored.
+    /// Creates a set with one specific template version, such as a draft. Its snapshot must have been stored.
     #[must_use]
     pub fn with_version(name: &str, catalog: Arc<TemplateCatalog>) -> Self {
         Self { by_name: [(name.to_owned(), catalog)].into(), render_cache: None }
@@ -39,7 +39,8 @@ impl LoadedTemplates {
         Self { render_cache: Some(RenderCache::default()), ..self }
     }
 
-    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `folder`.
+    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `folder` (the
+    /// templates folder and built-in templates).
     #[must_use]
     pub fn content_check<'a>(&'a self, name: Option<&str>, folder: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
         match name.and_then(|name| self.by_name.get(name)) {

@@ -1,5 +1,5 @@
-//! When this node last accepted a message that somebody is waiting for, such as a login code. Bulk work reads this to
-//! leave CPU and store capacity for the next one.
+//! Tracks when this node last accepted a latency-sensitive message, such as a login code. Bulk work reads this to
+//! leave CPU and store capacity for further urgent messages.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -14,7 +14,7 @@ impl BroadcastService {
     /// returns them. A repeated request returns them again.
     ///
     /// # Errors
-    /// [`StoreError`]; repeating the call completes it.
+    /// [`StoreError`]; the call is safe to retry.
     pub async fn pause_matching(&self, query: &SearchQuery, dry_run: bool) -> Result<Vec<BroadcastId>, StoreError> {
         let mut matching_ids = Vec::new();
         if !can_match_whole_broadcasts(query) {

@@ -14,7 +14,7 @@ use belfry_domain::{Class, Delivery, Notification, State};
 /// How long a trial reservation blocks capacity if it cannot be released.
 const TRIAL_RESERVATION_TTL: Duration = Duration::from_secs(10);
 
-/// The delivery for which a provider call would be made, if any.
+/// The delivery (with its notification) that would be sent to a provider, if any.
 pub(crate) type PlannedCall<'a> = Option<(&'a Delivery, &'a Notification)>;
 
 pub(super) fn first_unsuppressed_call(new_notification: &NewNotification) -> PlannedCall<'_> {

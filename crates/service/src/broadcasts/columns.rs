@@ -22,7 +22,7 @@ pub(super) fn describe_columns(
 ) -> Vec<ColumnUse> {
     let variable_for = |name: &String| {
         let snake_case_name = column_name::to_snake_case(name);
-        // Data with exactly that name takes precedence.
+        // A column or shared value that already has the snake-case name takes precedence over the alias.
         let is_taken =
             data_columns.contains(&snake_case_name) || content.shared_names().any(|shared| shared == snake_case_name);
         let has_alias = layout.cells.is_some() && !snake_case_name.is_empty() && !is_taken;

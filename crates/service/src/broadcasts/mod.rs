@@ -126,7 +126,7 @@ impl BroadcastService {
     /// Stores a parsed broadcast. If the owner is at the limit, finished broadcasts are deleted, oldest first.
     ///
     /// # Errors
-    /// [`StoreError`]; repeating the call completes it. The same holds for every method here.
+    /// [`StoreError`]; this and every other method here is safe to retry.
     pub async fn create(&self, new_broadcast: Broadcast, content: &str) -> Result<CreateBroadcastOutcome, StoreError> {
         for _ in 0..MAX_CAS_ATTEMPTS {
             match self.store.create_broadcast(&new_broadcast, content).await? {

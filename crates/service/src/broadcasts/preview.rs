@@ -24,7 +24,7 @@ const PREVIEW_TIME_BUDGET: Duration = Duration::from_millis(700);
 pub struct BroadcastPreview {
     /// Rows examined. Each is counted in exactly one of the next five fields.
     pub row_count: u64,
-    /// Rows that would be sent, now or at their own time.
+    /// Rows that would be sent, now or at their scheduled time.
     pub sendable_count: u64,
     /// Rows that were accepted earlier or already appear on this page.
     pub duplicate_count: u64,
@@ -38,7 +38,7 @@ pub struct BroadcastPreview {
     pub quiet_hours_count: u64,
     /// Sendable rows subject to a cap that is currently full.
     pub capped_count: u64,
-    /// Sendable rows with a later send time of their own.
+    /// Sendable rows that are scheduled for later.
     pub scheduled_count: u64,
     /// A sample of the problems of refused rows.
     pub problems: Vec<RowProblem>,

@@ -32,7 +32,7 @@ impl AudienceRow {
     }
 
     /// Returns the row as it was parsed by earlier releases, which recognized only exact column names. Returns `None`
-    /// if that gives the same row.
+    /// if the result would be identical.
     pub(super) fn without_synonyms(&self, layout: &AudienceLayout) -> Option<Self> {
         let is_synonym =
             |name: &str| layout.fields.iter().any(|column| column.field == name && !column.is_exact_match());

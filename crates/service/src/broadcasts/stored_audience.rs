@@ -1,5 +1,5 @@
-//! Builds an audience from stored recipients or a topic: a snapshot of the ids that exist while it is taken. Those
-//! added later are not included; recipients deleted later have no address by the time their row is sent.
+//! Builds an audience from stored recipients or a topic: a snapshot of their current ids. Recipients added later are
+//! not included; recipients deleted later have no address by the time their row is sent.
 
 use std::collections::BTreeMap;
 

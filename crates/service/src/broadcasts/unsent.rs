@@ -1,4 +1,5 @@
-//! The rows that started broadcasts have yet to process. They are not deliveries yet, but a pause will hold them too.
+//! The rows that started broadcasts have yet to process. They are not deliveries yet, but pauses will apply to them
+//! too.
 
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;

@@ -28,7 +28,7 @@ pub enum UploadError {
     Refused(BroadcastError),
     /// The file as a whole cannot be parsed.
     File(Vec<FieldProblem>),
-    /// The file is a workbook, and this node already holds as many as it may.
+    /// The file is a workbook, and this node already has the maximum number of workbooks in memory.
     Busy,
 }
 
@@ -155,7 +155,7 @@ impl AudienceUpload<'_> {
         Ok(())
     }
 
-    /// Stores some of the rows that remain after the end of the file, which for a workbook are all of them. Returns
+    /// Stores a batch of the rows still pending after [`Self::end_file`] (for a workbook, every row). Returns
     /// whether there may be more.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
-//! Dead letters: events that could not be accepted, and deliveries that have failed or are parked. The latter are
-//! derived from their records, so there is a single source of truth. Every fallible operation returns a [`StoreError`]
-//! and is safe to retry.
+//! Dead letters: events that could not be accepted, and deliveries that have failed or are parked. Dead deliveries are
+//! not stored separately but derived from their records, so there is a single source of truth. Every fallible operation
+//! returns a [`StoreError`] and is safe to retry.
 
 mod events;
 mod redrives;

@@ -1,4 +1,4 @@
-//! An owner's redrives, stored together in one document that is deleted with the last of them.
+//! An owner's redrives, stored together in one document, which is deleted once it is empty.
 
 use std::time::Duration;
 
@@ -26,10 +26,10 @@ pub struct Redrive {
     pub filter: DeadLetterFilter,
     #[serde(rename = "course")]
     pub progress: RedriveProgress,
-    /// Where the preview continues.
+    /// Cursor of the preview's next page.
     #[serde(rename = "cursor")]
     pub(super) preview_cursor: DeadLetterCursor,
-    /// Index of the next chunk of the ids that the preview selected, and the offset within it.
+    /// `(chunk index, offset in chunk)` of the next dead letter among those that the preview selected.
     #[serde(rename = "next")]
     pub(super) next_position: (u32, u32),
     /// No node runs a step before this time, because another holds the lease or because of the rate limit.

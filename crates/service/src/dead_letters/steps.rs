@@ -28,8 +28,8 @@ const STEP_LEASE: Duration = Duration::from_secs(10);
 /// One page of a preview. It is written only once, so a step that is run again reports the same counts.
 #[derive(Clone, Serialize, Deserialize)]
 struct PreviewChunk {
-    /// The selected dead letters, each with the time it became one. An entry that has failed again since then is not
-    /// the one that was previewed.
+    /// The selected dead letters, each with the time it was dead-lettered. A different time later on means that it has
+    /// failed again since the preview.
     #[serde(rename = "frozen")]
     selected_dead_letters: Vec<(DeadLetterId, UnixMs)>,
     counts: RedriveCounts,
@@ -64,8 +64,8 @@ impl DeadLetterService {
             for OwnerRedrives { tenant, environment, redrives } in page {
                 let (owner, now) = (Owner { tenant, environment }, self.intake.deps.clock.now());
                 for redrive in redrives {
-                    // Only previews run during a hold: dead letters restored from a backup may have been sent since it
-                    // was taken.
+                    // Only previews run during a post-restore hold: restored dead letters may have been sent since the
+                    // backup was taken.
                     let can_proceed = redrive.is_active()
                         && (redrive.progress.state == RedriveState::Previewing || holds.active_hold().await?.is_none());
                     has_more_work |= can_proceed;

@@ -1,4 +1,4 @@
-//! Applies one decision to many deliveries in batches, avoiding a store round trip for each delivery.
+//! Applies an event to many deliveries in batches, avoiding a store round trip for each delivery.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, WriteResult};

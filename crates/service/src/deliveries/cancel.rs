@@ -93,8 +93,8 @@ impl CancelPageSummary {
 }
 
 impl DeliveryService {
-    /// Cancels whatever can still be cancelled of a notification. Idempotent. Returns `None` if this owner has no such
-    /// notification.
+    /// Cancels those of a notification's deliveries that can still be cancelled. Idempotent. Returns `None` if this
+    /// owner has no such notification.
     ///
     /// # Errors
     /// [`StoreError`]: retrying completes the operation.
@@ -126,11 +126,11 @@ impl DeliveryService {
         &self,
         caller: &Caller,
         query: SearchQuery,
-        other_address_hashes: &[String],
+        address_variant_hashes: &[String],
         reason: &str,
         dry_run: bool,
     ) -> Result<CancelPageSummary, StoreError> {
-        let page = search_all_spellings(&*self.deliveries, query, other_address_hashes).await?;
+        let page = search_all_spellings(&*self.deliveries, query, address_variant_hashes).await?;
         let mut summary = CancelPageSummary { next_cursor: page.next_cursor, ..CancelPageSummary::default() };
         let mut deliveries = Vec::new();
         for record in page.records {
@@ -152,9 +152,9 @@ impl DeliveryService {
         summary.possibly_sent_count += self.count_possibly_sent_in_digests(caller, &updated_deliveries).await?;
         let newly_cancelled_count = summary.cancelled_count - summary.already_cancelled_count;
         if !dry_run && newly_cancelled_count + summary.in_flight_count > 0 {
-            let (by, in_flight_count) = (caller.key_id.clone(), summary.in_flight_count);
+            let (actor, in_flight_count) = (caller.key_id.clone(), summary.in_flight_count);
             self.telemetry.record(&TelemetryEvent::BulkCancelled {
-                actor: by,
+                actor,
                 cancelled_count: newly_cancelled_count,
                 in_flight_count,
             });

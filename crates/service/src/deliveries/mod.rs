@@ -49,7 +49,7 @@ pub enum ActionOutcome {
     StaleSend { current_send: u32 },
     /// The key was already used for a different action on this delivery.
     KeyReused { verb: &'static str, differing_fields: &'static [&'static str] },
-    /// The content is no longer stored, or it is a login code, which must not be given a later expiry than its own.
+    /// The content is no longer stored, or it is a login code, whose expiry must never be extended.
     ContentPurged,
 }
 

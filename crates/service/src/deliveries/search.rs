@@ -1,4 +1,4 @@
-//! Searches for an address that is stored under several hashes, as a phone number with more than one spelling may be.
+//! Searches for an address that is stored under several hashes, such as a phone number written in different formats.
 
 use std::collections::HashSet;
 

@@ -49,7 +49,8 @@ const MAX_PARTS_PER_PASS: u32 = 64;
 pub enum FlushOutcome {
     /// No item is waiting in the slot any more.
     Complete,
-    /// Some items are busy elsewhere, or their class is not currently configured. The slot must be checked again.
+    /// Some items are claimed by a worker or not yet stored, or their class is not currently configured. The slot must
+    /// be checked again.
     RetryLater,
 }
 
@@ -212,14 +213,14 @@ impl DigestService {
         mut items: Vec<DigestItem>,
         (policy, class): (&Policy, &Class),
     ) -> Result<Option<BTreeSet<NotificationId>>, StoreError> {
-        // An item marked for another digest may already be part of that one.
+        // Skip items marked for another digest, which may already contain them.
         items.retain(|item| item.delivery().merging_into().is_none_or(|digest_id| digest_id == id));
         let max_items = policy.admission_rules(&class.name).digest.map_or(usize::MAX, |rules| rules.max_items.into());
         items.truncate(max_items.min(count_items_within_size_limit(&items)));
         let items = self.mark_items(items, id, class).await?;
         let mut item_count = items.len();
         while item_count > 0 {
-            // Items that are too long for one message are split across several.
+            // If the items do not fit in one message, retry with half of them; the rest go into later parts.
             let template = items[item_count - 1].record.notification.template.as_ref();
             let content_check = self.intake.frozen_content_check(template).await?;
             match self.plan_digest(due_slot, id, (&items[..item_count], &*content_check), (policy, class)) {

@@ -1,6 +1,6 @@
-//! The digest worker: builds the digests that are due. Any number of nodes may run it: a second node finds what the
-//! first has built, and after a crash another continues. It makes no decisions itself: the domain decides what happens
-//! to an item, and [`DigestService`] how a digest is built.
+//! The digest worker: builds the digests that are due. Any number of nodes may run it: a digest that is already stored
+//! is not built again, and another node continues after a crash. It makes no decisions itself: the domain decides what
+//! happens to an item, and [`DigestService`] how a digest is built.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +64,7 @@ impl DigestWorker {
         if due_page.slots.is_empty() {
             return Ok(due_page.next_due);
         }
-        // Digests due before a restore from a backup may have been sent since the backup was taken.
+        // Postpone digests due before a restore from a backup: they may have been sent since the backup was taken.
         let restored_at = self.holds.active_hold().await?;
         let mut slots = due_page.slots;
         // Several nodes poll at the same time, so each starts at a random slot.
@@ -81,7 +81,7 @@ impl DigestWorker {
         let outcome = match restored_at {
             Some(restored_at) if due_slot.slot.ends_at <= restored_at => FlushOutcome::RetryLater,
             _ => match self.service.flush_slot(&due_slot).await {
-                // An unreadable slot must not hold up the others.
+                // An unreadable slot must not block the other slots.
                 Err(error @ StoreError::Corrupt(_)) => {
                     self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
                     FlushOutcome::RetryLater

@@ -43,8 +43,8 @@ pub(super) fn to_structured_json(
     }
     let text = text::decode(&message.body);
     let body = parse_body(&text);
-    // The CloudEvents protocol bindings say that the content type decides whether an event is structured. Headers
-    // cannot, since a structured event's attributes may be copied into them.
+    // The CloudEvents protocol bindings say that the content type decides whether an event is structured. Attribute
+    // headers are not reliable for that, since a structured event's attributes may be copied into them.
     let is_structured = message
         .attributes
         .get("content-type")
@@ -81,7 +81,7 @@ pub(super) fn to_structured_json(
     }
 }
 
-/// Parses a decoded body, or says what is wrong with it without quoting it.
+/// Parses a decoded body, or returns an error message that never quotes the body.
 fn parse_body<'a>(decoded: &'a Result<Cow<'_, str>, DecodeError>) -> Result<Node<'a>, String> {
     let text = decoded.as_ref().map_err(|error| format!("is {error}"))?;
     json::parse(text.as_bytes()).map_err(|error| match error {

@@ -39,7 +39,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 /// Size in bytes of the events that are routed and accepted together. Each is copied several times for every route.
 const MAX_GROUP_BYTES: usize = 2 * 1024 * 1024;
 
-/// Outcome of processing an event. If it matches several routes, the outcome declared last here wins.
+/// Outcome of processing an event. If it matches several routes, the variant declared last takes precedence.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EventOutcome {
     Unrouted,
@@ -75,7 +75,7 @@ impl EventOutcome {
         let reason = match outcome {
             AcceptOutcome::Created(_) => return Self::Accepted,
             AcceptOutcome::Replayed(_) | AcceptOutcome::Remembered(_) => return Self::Duplicate,
-            // A different event with the same business key is a duplicate; that is the key's purpose.
+            // By design, a different event with the same business key (`unique`) counts as a duplicate.
             AcceptOutcome::Mismatch { hop: EntryPoint::Unique, .. } => return Self::Duplicate,
             AcceptOutcome::Refused(refusal) if refusal.is_timeout() => {
                 return Self::Failed(format!("route {}: rendering the template timed out", routed_event.route_name));

@@ -88,7 +88,7 @@ impl Publisher {
         for kind in &self.kinds {
             self.read_journal(*kind, is_retry, &mut batch).await?;
         }
-        // Reading workflow run events needs every shard, so a failure here must not hold up the other events.
+        // Reading workflow run events needs every shard, so a failure here must not block the other events.
         let run_events_result = self.read_run_events(&mut batch).await;
         let Batch { events, pending, mut finished, lag, lost_count } = batch;
         self.emit(FlowEvent::Stats(BrokerStats { lag: Some(lag), warning: None }));

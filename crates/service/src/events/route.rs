@@ -24,7 +24,7 @@ use crate::request::json::{self, Node, Value};
 pub struct RoutedEvent {
     pub route_name: String,
     pub id: NotificationId,
-    /// If the route names a workflow: that name, and the id that applies instead of `id`.
+    /// The workflow name and trigger id, if the route triggers a workflow. The trigger id is used instead of `id`.
     pub trigger: Option<(String, TriggerId)>,
     /// The entry point at which a duplicate of this event is detected.
     pub(super) entry_point: EntryPoint,

@@ -73,7 +73,7 @@ impl InboxService {
         self.vault.update(recipient.inbox_key().into(), update_state).await
     }
 
-    /// Deletes an inbox. Message contents go first, because only the inbox references them.
+    /// Deletes an inbox. Message contents are deleted first, because only the inbox references them.
     pub async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
         let inbox = match self.load(recipient).await {
             // The inbox's encryption key is lost; deleting the inbox is the way to recover.

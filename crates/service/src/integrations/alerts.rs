@@ -78,8 +78,8 @@ impl AlertGroup {
         group.ok_or_else(|| FieldProblem::new("", detail))
     }
 
-    /// Returns which alerts are firing since when, and which are resolved. Values, annotations and links are omitted,
-    /// because they differ between redundant peers and between retries.
+    /// Returns the group's state as JSON: each alert's status, labels and start time. Values, annotations and links are
+    /// omitted, because they differ between redundant peers and between retries.
     #[must_use]
     pub fn state_json(&self) -> String {
         let alerts: Vec<_> = self

@@ -71,7 +71,7 @@ impl AppriseRequest {
         if object.kind() != JsonKind::Object {
             return Err(field_problem("", "must be a JSON object"));
         }
-        // Fields are read in the order of their names, and the last of a repeated name counts.
+        // Fields are read in the order of their names, and for a repeated name the last value wins.
         let mut members = BTreeMap::new();
         for (name, value) in object.members().filter(|(name, _)| is_known_field(name)) {
             members.insert(name, value);
@@ -226,7 +226,7 @@ impl AppriseRequest {
         let mut content = build_content(&stripped_text);
         content.insert("attachments".into(), Value::Array(files));
         let fingerprint_json = content_hashes_json(&content);
-        // HTML that is too large to lay out is sent with the stripped text.
+        // If the HTML is too large to convert to formatted text, the tag-stripped text is used.
         if format == "html"
             && let Some(text) = plain::from_html(body)
         {
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_is_read_as_loosely_as_the_apprise_api_reads_it() {
+    fn json_is_parsed_as_leniently_as_in_the_apprise_api() {
         let body = "\u{feff}{\"body\":\"first\",\"body\":1.50,\"title\":null,\"tag\":[\"a\",[\"b\",7,\"c\"]],\"x\":{\"y\":[]}}";
         let request = AppriseRequest::parse("application/json", body.as_bytes()).unwrap();
         assert_eq!((request.first_value("body"), request.first_value("title")), ("1.5", ""));
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_values_are_refused_and_unknown_fields_displace_none() {
+    fn too_many_values_are_refused_and_unknown_fields_do_not_count() {
         let parse_form =
             |repeated_field: &str| AppriseRequest::parse("", (repeated_field.repeat(1_000) + "body=Hi").as_bytes());
         assert_eq!(parse_form("other=1&").unwrap().first_value("body"), "Hi");
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn html_becomes_text_with_cells_apart_and_links_kept() {
+    fn html_to_text_separates_table_cells_and_preserves_links() {
         let html =
             "<h1>Queue</h1><table><tr><td>depth</td><td>12</td></tr></table><a href='https://x.example/q'>Open</a>";
         let content = parse_message(&json!({"format": "html", "body": html})).content;
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_that_cannot_be_sent_becomes_a_plain_file() {
+    fn unsupported_attachment_type_becomes_octet_stream() {
         for (given_type, sent_type) in [
             ("message/rfc822", "application/octet-stream"),
             ("multipart/related", "application/octet-stream"),

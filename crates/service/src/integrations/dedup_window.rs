@@ -6,9 +6,9 @@ use belfry_core::crypto::vault::Document;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
-/// How long after different content arrives the previous content is still treated as a duplicate, because it may be a
-/// late copy from a redundant Alertmanager. Twice Alertmanager's `--cluster.peer-timeout`. After that it is new, like
-/// an alert that fires again.
+/// Grace period in which old content still counts as a duplicate after newer content has arrived, because it may be a
+/// late copy from a redundant Alertmanager. Twice Alertmanager's `--cluster.peer-timeout`. Afterwards it counts as new,
+/// like an alert that fires again.
 const LATE_PEER_GRACE: Duration = Duration::from_secs(30);
 const MAX_WINDOWS: usize = 64;
 

@@ -1,5 +1,6 @@
-//! Limits the structure of a MIME message before it is parsed. The parser builds a value for every part, header and
-//! address, so megabytes of tiny ones would take hundreds of megabytes. Bodies and attachments do not count.
+//! Limits the header size and part count of a MIME message before it is parsed. The parser builds a value for every
+//! part, header and address, so megabytes of tiny ones would take hundreds of megabytes. Bodies and attachments do not
+//! count.
 
 use mail_parser::decoders::base64::base64_decode;
 use mail_parser::decoders::quoted_printable::quoted_printable_decode;
@@ -8,7 +9,7 @@ use mail_parser::decoders::quoted_printable::quoted_printable_decode;
 const MAX_HEADER_BYTES: usize = 1024 * 1024;
 /// Fixed cost charged for each part, in addition to its headers, in bytes.
 const PART_OVERHEAD_BYTES: usize = 32;
-/// With more boundaries than this, every `--` is taken for a delimiter, which is faster than comparing them all.
+/// With more boundaries than this, every `--` is treated as a delimiter, which is faster than comparing them all.
 const MAX_COMPARED_BOUNDARIES: usize = 64;
 /// How many levels of encoded messages within messages the parser decodes.
 const MAX_ENCODED_DEPTH: usize = 3;

@@ -205,7 +205,7 @@ impl IntegrationService {
         Ok(format!("{content}/{}", self.intake.deps.vault.update(document_key.into(), find_window_start).await?.0))
     }
 
-    /// Returns a random key, for a message that has nothing by which a duplicate could be recognised.
+    /// Returns a random key, for a message that cannot be deduplicated.
     #[must_use]
     pub fn random_idempotency_key(&self) -> String {
         format!("once {:016x}{:016x}", self.intake.deps.rng.next_u64(), self.intake.deps.rng.next_u64())

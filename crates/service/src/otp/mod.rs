@@ -294,7 +294,8 @@ fn parse_notification(request_json: &str, context: ValidationContext<'_>) -> Res
     Ok(parsed)
 }
 
-/// Formats the expiry as a time of day. Unlike "for ten minutes", it is the same, and still correct, in a late copy.
+/// Formats the expiry as a time of day. Unlike "for ten minutes", it is still correct if the message is delayed or
+/// resent.
 fn format_time_of_day(at: UnixMs, zone: Option<&str>) -> String {
     let at = jiff::Timestamp::from_millisecond(at.0).unwrap_or_default();
     let zone = zone.and_then(|name| jiff::tz::TimeZone::get(name).ok()).unwrap_or(jiff::tz::TimeZone::UTC);

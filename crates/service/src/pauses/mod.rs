@@ -46,7 +46,7 @@ pub struct PauseService {
     clock: Arc<dyn Clock>,
     telemetry: Arc<dyn TelemetrySink>,
     policy: PolicySource,
-    /// Serializes pauses set with tenant keys.
+    /// Ensures that tenant keys set only one pause at a time.
     tenant_put_lock: Mutex<()>,
 }
 
@@ -73,7 +73,7 @@ impl ActivePauses {
         self.snapshot.records().iter().filter(move |record| !record.pause.is_expired(now))
     }
 
-    /// Returns the oldest pause that holds the delivery. Without the notification, pauses by template, group, API key
+    /// Returns the oldest pause that blocks the delivery. Without the notification, pauses by template, group, API key
     /// or workflow cannot be matched.
     #[must_use]
     pub fn oldest_pause_holding(
@@ -133,8 +133,8 @@ impl PauseService {
         Self { cache, clock, telemetry, policy, tenant_put_lock: Mutex::default() }
     }
 
-    /// Parses a pause request. `tenant_scope` is the only tenant whose messages the caller may pause; `by` identifies
-    /// the caller.
+    /// Parses a pause request. `tenant_scope` is the only tenant whose messages the caller may pause; `actor_id`
+    /// identifies the caller.
     ///
     /// # Errors
     /// Every invalid field.
@@ -142,7 +142,7 @@ impl PauseService {
         &self,
         node: &Node<'_>,
         tenant_scope: Option<&str>,
-        by: &str,
+        actor_id: &str,
     ) -> Result<PauseRecord, Vec<FieldProblem>> {
         let mut problems = Problems::default();
         let Some(object) = ObjectReader::open(node, "", PAUSE_REQUEST_MEMBERS, &mut problems) else {
@@ -163,7 +163,7 @@ impl PauseService {
         match target {
             Some(target) if problems.is_empty() => {
                 let pause = Pause { target, tenant, since, until, forced };
-                Ok(PauseRecord { pause, set_by: by.to_owned(), reason })
+                Ok(PauseRecord { pause, set_by: actor_id.to_owned(), reason })
             }
             _ => Err(problems.into_sorted()),
         }
@@ -173,7 +173,7 @@ impl PauseService {
     /// reached.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn set_pause(
         &self,
         new_pause: PauseRecord,
@@ -201,14 +201,14 @@ impl PauseService {
     ///
     /// # Errors
     /// As [`Self::set_pause`].
-    pub async fn lift(&self, id: PauseId, tenant_scope: Option<&str>, by: &str) -> Result<(), StoreError> {
+    pub async fn lift(&self, id: PauseId, tenant_scope: Option<&str>, actor_id: &str) -> Result<(), StoreError> {
         let existing_pause = self.cache.store().list_pauses().await?.into_iter().find(|stored| stored.id() == id);
         if existing_pause.is_some_and(|stored| is_in_scope(tenant_scope, &stored))
             && let Some(lifted_pause) = self.cache.store().remove_pause(id).await?
         {
             self.telemetry.record(&TelemetryEvent::Pause {
                 pause: lifted_pause.into(),
-                event: PauseEvent::Lifted { actor: by.to_owned() },
+                event: PauseEvent::Lifted { actor: actor_id.to_owned() },
             });
         }
         self.cache.refresh().await
@@ -333,8 +333,8 @@ pub fn limit_reached_message() -> String {
     )
 }
 
-/// Describes what is paused. A group name is caller-supplied text, so it is omitted where anyone may read the
-/// description.
+/// Describes what is paused. A group name is caller-supplied text, so it is omitted from publicly readable
+/// descriptions.
 #[must_use]
 pub fn describe_pause_target(target: &PauseTarget, show_group_name: bool) -> String {
     match target {
@@ -415,7 +415,7 @@ fn target_name_error(kind: &str, name: &str, (policy, forced): (&Policy, bool)) 
             unknown_name_error("configured provider", policy.providers.keys().map(String::as_str).collect())
         }
         // A template that does not exist yet may be paused. Text that can never be a template name is rejected, since
-        // it would be shown where anyone may read it.
+        // the name appears in publicly readable output.
         "template"
             if !name
                 .bytes()

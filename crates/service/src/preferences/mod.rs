@@ -32,7 +32,7 @@ const MAX_WRITE_ATTEMPTS: usize = 16;
 pub const LINK_MEMBERS: &[&str] = &["locale", "until", "brand"];
 /// Default lifetime of a link to a recipient's page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
-/// Maximum lifetime of such a link.
+/// Maximum lifetime of a link to a recipient's page.
 const MAX_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// The effective preferences for one category.
@@ -78,7 +78,7 @@ impl PreferenceService {
     /// Returns a recipient's stored preferences, or `None` if none were ever set.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn get(&self, owner: &Owner, recipient: &str) -> Result<Option<PreferenceRecord>, StoreError> {
         self.load(&recipient_ref(owner, recipient)).await
     }
@@ -87,7 +87,7 @@ impl PreferenceService {
         self.store.get_preferences(vec![recipient.clone()]).await.pop().unwrap_or(Ok(None))
     }
 
-    /// Applies `change` to the stored preferences; an identical result changes nothing. `by` identifies who made the
+    /// Applies `change` to the stored preferences; an identical result changes nothing. `actor` identifies who made the
     /// change.
     ///
     /// # Errors
@@ -95,7 +95,7 @@ impl PreferenceService {
     pub async fn change(
         &self,
         (owner, recipient): (&Owner, &str),
-        by: &str,
+        actor: &str,
         change: impl Fn(Preferences) -> Preferences + Send + Sync,
     ) -> Result<Upserted<PreferenceRecord>, StoreError> {
         let target = recipient_ref(owner, recipient);
@@ -106,7 +106,7 @@ impl PreferenceService {
             let is_new = previous_record.is_none();
             let new_record = match &previous_record {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
-                _ => PreferenceRecord { preferences, changed_at: self.clock.now(), set_by: by.to_owned() },
+                _ => PreferenceRecord { preferences, changed_at: self.clock.now(), set_by: actor.to_owned() },
             };
             if self.store.swap_preferences(&target, previous_record.as_ref(), Some(&new_record)).await? {
                 return Ok(Upserted { value: new_record, is_new });
@@ -196,7 +196,8 @@ fn recipient_ref(owner: &Owner, recipient: &str) -> RecipientRef {
     RecipientRef { owner: owner.clone(), recipient: recipient.to_owned() }
 }
 
-/// Returns `workflow_channels` and the channels of the class's escalation or else its own, if they can deliver.
+/// Returns `workflow_channels` plus the class's channels (its escalation's, if it has one), without those that cannot
+/// deliver.
 fn channels_in_use(
     policy: &Policy,
     class: &Class,

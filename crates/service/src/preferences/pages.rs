@@ -97,7 +97,7 @@ impl BlockScope {
 /// The settings shown on a recipient's preferences page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreferenceChoices {
-    /// Set if more than a single category is blocked for the link's address.
+    /// Set if the address in the page's signed link has a block that is not limited to one category.
     pub block_scope: Option<BlockScope>,
     pub categories: Vec<CategoryChoice>,
 }
@@ -147,7 +147,7 @@ impl PreferencePageService {
     /// Returns every category, sorted by name, with the required ones last.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn choices(&self, link: &LinkPayload) -> Result<PreferenceChoices, StoreError> {
         let preferences = self.load_preferences(link).await?;
         let suppressions = self.active_suppressions(link).await?;
@@ -171,7 +171,7 @@ impl PreferencePageService {
                     suppressions,
                     *is_enabled,
                 );
-                // Phones and browsers are one group, which is on if any of its channels is.
+                // All push channels form one group, which is on if any of its channels is.
                 let group_status = by_channel.entry(ChannelGroup::from_channel(*channel)).or_insert(status);
                 if status == SubscriptionStatus::On {
                     *group_status = status;
@@ -220,9 +220,9 @@ impl PreferencePageService {
         let (subject, now) =
             (CallSubject { is_required: required, ..CallSubject::generic(class, channel, "") }, self.clock.now());
         let blocking_suppressions = suppressions.iter().filter(|suppression| suppression.blocks(&subject, now));
-        let hard_blocks =
+        let non_unsubscribe_suppressions =
             blocking_suppressions.clone().filter(|suppression| suppression.kind != SuppressionKind::Unsubscribe);
-        match hard_blocks.map(BlockScope::from_suppression).max() {
+        match non_unsubscribe_suppressions.map(BlockScope::from_suppression).max() {
             Some(scope) => SubscriptionStatus::Blocked(scope),
             None if is_enabled && blocking_suppressions.count() == 0 => SubscriptionStatus::On,
             None => SubscriptionStatus::Off,
@@ -253,7 +253,7 @@ impl PreferencePageService {
         let group = ChannelGroup::from_channel(address.channel);
         let mut changes = vec![(category.clone(), group, true)];
         if self.active_suppressions(link).await?.iter().any(is_global_unsubscribe) {
-            // An unsubscribe from everything is lifted as a whole, so turn the other categories off individually.
+            // A global unsubscribe can only be lifted as a whole, so turn the other categories off individually.
             let other_categories =
                 self.choices(link).await?.categories.into_iter().filter(|choice| choice.category != *category);
             changes.extend(other_categories.map(|choice| (choice.category, group, false)));
@@ -287,29 +287,30 @@ impl PreferencePageService {
         let unsubscribed_from_all = self.active_suppressions(link).await?.iter().any(is_global_unsubscribe);
         let address_group = link.address.as_ref().map(|address| ChannelGroup::from_channel(address.channel));
         let choices = self.choices(link).await?;
-        // The page does not show everything that is stored, so saving it unchanged must not turn anything on or off.
+        // Drop unchanged choices, so that they do not overwrite stored settings that the page does not show.
         submitted_choices.retain(|(category, group, on)| {
             let shown_choice = choices.categories.iter().find(|choice| choice.category == *category);
             let status = shown_choice.and_then(|choice| choice.by_channel.get(group));
             // If a category is off only because the address unsubscribed from everything, its choice must still be
             // stored explicitly.
-            let is_explicit = !(unsubscribed_from_all && address_group == Some(*group));
-            !(is_explicit && status == Some(&if *on { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
+            let can_drop_if_unchanged = !(unsubscribed_from_all && address_group == Some(*group));
+            !(can_drop_if_unchanged
+                && status == Some(&if *on { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
         });
         self.update_preferences(link, &submitted_choices).await?;
         let Some(address) = &link.address else { return Ok(()) };
         let address_choices = submitted_choices.iter().filter(|(_, group, _)| address_group == Some(*group));
-        let (on, disabled_choices): (Vec<_>, Vec<_>) = address_choices.partition(|(.., on)| *on);
-        for (category, ..) in &on {
+        let (enabled_choices, disabled_choices): (Vec<_>, Vec<_>) = address_choices.partition(|(.., on)| *on);
+        for (category, ..) in &enabled_choices {
             self.lift_unsubscribe(link, address, Some(category)).await?;
         }
-        let mut all_suppressed_per_category = true;
+        let mut avoided_global_fallback = true;
         // Preferences are not stored for a bare address, so its opt-outs are stored as suppressions.
         for (category, ..) in disabled_choices.iter().filter(|_| link.recipient.is_none()) {
-            all_suppressed_per_category &= self.suppress(link, address, category).await?;
+            avoided_global_fallback &= self.suppress(link, address, category).await?;
         }
-        if !on.is_empty() && all_suppressed_per_category {
-            // Lift the unsubscribe from everything: the categories that stay off were just stored individually.
+        if !enabled_choices.is_empty() && avoided_global_fallback {
+            // Lift the global unsubscribe: the categories that stay off were just stored individually.
             self.lift_unsubscribe(link, address, None).await?;
         }
         Ok(())
@@ -364,7 +365,7 @@ impl PreferencePageService {
         let entry = self.unsubscribe_entry(address, Some(category));
         match self.suppressions.put_suppression(&link.owner(), &entry).await? {
             PutSuppressionResult::Stored(_) => Ok(true),
-            // Sending too little is better than emailing someone who opted out.
+            // At the address's suppression limit, fall back to a global unsubscribe so that the opt-out is honoured.
             PutSuppressionResult::TooMany => {
                 match self.suppressions.put_suppression(&link.owner(), &self.unsubscribe_entry(address, None)).await? {
                     PutSuppressionResult::Stored(_) => Ok(false),

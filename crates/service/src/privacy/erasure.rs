@@ -73,8 +73,8 @@ pub(super) enum ErasureStage {
         #[serde(rename = "query")]
         query_index: usize,
         after: Option<u64>,
-        /// Whether this pass found anything. If so another follows, since a digest may have been created behind the
-        /// cursor.
+        /// Whether this pass found anything. If so, another pass follows, since a digest may have been created behind
+        /// the cursor.
         #[serde(rename = "again")]
         needs_another_pass: bool,
     },
@@ -240,7 +240,8 @@ impl ErasureStep<'_> {
         })
     }
 
-    /// Returns all deliveries of the person's own notification, or only their copy of someone else's.
+    /// Returns all deliveries if the notification is addressed to the person, or only their own Cc or Bcc copy
+    /// otherwise.
     fn deliveries_to_cancel<'r>(&self, record: &'r NotificationRecord) -> Vec<&'r Delivery> {
         let subject_deliveries = self.address_hashes.subject_deliveries(self.subject, record);
         if subject_deliveries.iter().all(|delivery| delivery.is_cc_or_bcc()) {

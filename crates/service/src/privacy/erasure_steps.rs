@@ -21,7 +21,7 @@ use crate::preferences::PreferenceService;
 use crate::request::{address, instant, phone};
 use crate::schedules::trigger::ScheduledTrigger;
 
-/// Number of outbox messages read at once in the search for those of a notification.
+/// Page size when scanning the outbox for a notification's messages.
 const OUTBOX_PAGE_SIZE: u16 = 1_000;
 /// Pages of profiles scanned in one step.
 const PROFILE_PAGES_PER_STEP: usize = 8;
@@ -30,7 +30,7 @@ const REDACTED_ADDRESS: &str = "…";
 
 impl ErasureStep<'_> {
     pub async fn erase_recipient(&mut self, stored_recipient: Option<Recipient>) -> Result<ErasureStage> {
-        // Subscriptions and workflow runs go first, because they would lead to more notifications.
+        // Subscriptions and workflow runs are erased first, because they could create more notifications.
         if let Some(recipient_id) = &self.subject.recipient {
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
         }
@@ -82,8 +82,8 @@ impl ErasureStep<'_> {
         Ok(if page.next_cursor.is_some() { ErasureStage::Schedules(page.next_cursor) } else { FIRST_RECORDS_STAGE })
     }
 
-    /// Removes the person from a schedule's trigger, and deletes a schedule that was only for them. Returns whether the
-    /// schedule named them.
+    /// Removes the person from a schedule's trigger, and deletes the schedule if they were its only recipient. Returns
+    /// whether the schedule referred to the person.
     async fn erase_from_scheduled_trigger(&self, listed_schedule: &Schedule) -> Result<bool> {
         let Some(person) = &self.subject.recipient else { return Ok(false) };
         let Some(trigger) = ScheduledTrigger::from_stored(&listed_schedule.notification) else { return Ok(false) };
@@ -148,7 +148,7 @@ impl ErasureStep<'_> {
     }
 
     /// Deletes events that contain one of the person's addresses. Events that contain only the recipient id are
-    /// retained, since "42" could be anything.
+    /// retained, since an id such as "42" could match unrelated data.
     pub async fn erase_dead_letters(&mut self, after: Option<Key>) -> Result<ErasureStage> {
         let dead_letters = &self.privacy.dead_letters;
         let (dead_events, next_cursor) = dead_letters.list_dead_events(&self.owner, after).await?;
@@ -223,7 +223,7 @@ impl ErasureStep<'_> {
         for entry in self.privacy.find_suppressions(&self.owner, hashes).await? {
             if entry.address_mask != REDACTED_ADDRESS || entry.note.is_some() {
                 let redacted_entry = SuppressionEntry { address_mask: REDACTED_ADDRESS.into(), note: None, ..entry };
-                // The entry may have been extended since it was read.
+                // Use `KeepLonger`, because the entry's expiry may have been extended since it was read.
                 let store = &self.privacy.intake.deps.suppressions;
                 store.write_suppression(&self.owner, &redacted_entry, OnConflict::KeepLonger).await?;
                 self.report.kept_suppression_count += 1;

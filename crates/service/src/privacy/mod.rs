@@ -76,8 +76,8 @@ struct AddressHashes {
     /// Addresses given in the request. Everything sent to them belongs to the person.
     #[serde(rename = "named")]
     from_request: BTreeSet<String>,
-    /// Addresses from the person's profile and devices. Others may share one, so data that names another recipient is
-    /// excluded.
+    /// Addresses from the person's profile and devices. Other people may share such an address, so data that names
+    /// another recipient is excluded.
     #[serde(rename = "stored")]
     from_profile: BTreeSet<String>,
 }

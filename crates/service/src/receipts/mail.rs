@@ -1,6 +1,6 @@
 //! Applies receipts for an email after it was accepted. Only the signed `X-Belfry-Mark` header that Belfry put in the
-//! email identifies the delivery and the address. An address in a report merely selects among the report's entries, and
-//! is never the one that gets suppressed.
+//! email identifies the delivery and the address. Addresses in a report are used only to pick the matching entry; only
+//! the delivery's own address is ever suppressed.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ use crate::request::address;
 /// registration affects good addresses too.
 const MISSING_DOMAIN_SUPPRESSION: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The content that a receipt token first arrived with, and when this record expires.
+/// `(hash of the content that a receipt token first arrived with, expiry of this record)`.
 #[derive(Serialize, Deserialize)]
 struct UsedReceiptToken(String, UnixMs);
 
@@ -41,9 +41,9 @@ impl ReceiptService {
     /// Replay protection: whether the token has not been used with different content before, on any node.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn is_first_use(&self, single_use: &SingleUseSignature) -> Result<bool, StoreError> {
-        // The key is not scoped by tenant or provider: two that share a signing key also share its signatures.
+        // The key is not scoped by tenant or provider: a signature is valid for all that share the signing key.
         let key = Owner { tenant: String::new(), environment: String::new() }
             .document_key("receipt token", &[&single_use.token]);
         let first_use = || UsedReceiptToken(single_use.content_hash.clone(), single_use.expires_at);
@@ -127,8 +127,8 @@ impl ReceiptService {
             }
         };
         let Some(event) = event else { return Ok(ReceiptOutcome::Ignored) };
-        // Suppress before applying the event, which is what identifies a duplicate. A crash in between then loses no
-        // suppression, and a replayed receipt does not restore one that was lifted.
+        // Suppress first, because once the event is applied a repeated receipt counts as a duplicate. A crash in
+        // between then loses no suppression, and a replayed receipt does not restore one that was lifted.
         if let Some(suppression) =
             suppression.filter(|_| self.delivery_service.decide_transition(&delivery, event.clone()).is_ok())
         {

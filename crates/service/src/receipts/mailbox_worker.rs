@@ -1,4 +1,4 @@
-//! Polls bounce mailboxes, each at its own interval, so that an unavailable one does not hold up the others.
+//! Polls bounce mailboxes, each at its own interval, so that an unavailable one does not block the others.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -15,7 +15,7 @@ use super::ReceiptService;
 use crate::accept::PolicySource;
 use crate::background::sleep;
 
-/// Maximum time until a mailbox added by a reload is noticed.
+/// Maximum delay before polling a mailbox that a configuration reload added.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub async fn run(receipts: ReceiptService, policy: PolicySource, clock: Arc<dyn Clock>) {

@@ -69,7 +69,7 @@ impl ReceiptService {
     /// provider, are ignored.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn record_provider_report(&self, provider: &str, callback: CallbackReport) -> Result<(), StoreError> {
         let CallbackReport { delivery, send, environment, senders, report, refused_senders } = callback;
         let Some(delivery) = self
@@ -88,8 +88,8 @@ impl ReceiptService {
         {
             self.record_refused_senders(provider, &delivery, refused_senders, cause).await?;
         }
-        // Suppress before applying the report, which is what identifies a duplicate. A crash in between then loses no
-        // STOP, and a replay undoes no START.
+        // Suppress first, because once the report is applied a repeat counts as a duplicate. A crash in between then
+        // cannot lose a STOP, and a replay cannot undo a later START.
         if is_stop && self.delivery_service.decide_transition(&delivery, event.clone()).is_ok() {
             let owner = Owner { tenant: delivery.tenant.clone(), environment };
             for sender in &senders {
@@ -104,7 +104,7 @@ impl ReceiptService {
         Ok(())
     }
 
-    /// Alerts the operator, and has the workers hold further messages from these senders.
+    /// Alerts the operator, and stores the refusal so that workers defer further messages from these senders.
     async fn record_refused_senders(
         &self,
         provider: &str,

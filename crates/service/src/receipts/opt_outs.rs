@@ -1,7 +1,8 @@
-//! SMS STOP and START replies. A reply names no tenant, and sender numbers are shared, so it may concern thousands.
+//! SMS STOP and START replies. A reply names no tenant, and sender numbers are shared, so it may affect thousands of
+//! tenants.
 //!
-//! Providers need not repeat a callback. So a reply is first stored with one write, then applied to each tenant, and
-//! deleted last. One node at a time holds a lease on a number's replies, which keeps a STOP and a START in order. A
+//! Providers do not always retry a callback. So a reply is first stored with one write, then applied to each tenant,
+//! and deleted last. One node at a time holds a lease on a number's replies, which keeps a STOP and a START in order. A
 //! worker finishes the replies whose lease has expired.
 
 use std::collections::BTreeMap;
@@ -45,7 +46,7 @@ pub enum SmsKeyword {
     Start,
 }
 
-/// The replies from one number that may not have reached every tenant yet.
+/// The replies from one number that may not have been applied to every tenant yet.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct PendingReplies {
     /// The keyed hash of each spelling of the number.
@@ -77,7 +78,7 @@ impl PendingReplies {
     }
 }
 
-/// Stored replies that this node may apply. If it does not, the worker will.
+/// Stored replies that this node has leased. If it does not apply them, the background worker will.
 pub struct LeasedReplies {
     key: DocumentKey,
     replies: PendingReplies,
@@ -105,7 +106,7 @@ impl OptOutService {
     }
 
     /// Durably stores that `number` sent `keyword` to `senders`. Returns `None` if earlier replies from the number are
-    /// still being applied; this one then follows them.
+    /// still being applied; this reply is then applied after them.
     ///
     /// # Errors
     /// [`StoreError`]: the reply may not have been stored.
@@ -149,7 +150,7 @@ impl OptOutService {
         loop {
             let keys = self.receipts.vault.documents.list_document_keys(list_key, cursor, PAGE_SIZE).await?;
             for key in &keys {
-                // One number's failure must not hold up the others.
+                // One number's failure must not block the others.
                 let result = self.apply_if_abandoned(DocumentKey::in_list(list_key, *key)).await;
                 self.report_store_error(result);
             }

@@ -42,7 +42,7 @@ impl RecipientService {
     /// Creates or replaces a profile.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn put_profile(
         &self,
         owner: &Owner,

@@ -1,4 +1,4 @@
-//! Short-lived tokens with which a browser or app reaches one recipient's own data. Tokens are encrypted and not
+//! Short-lived tokens that give a browser or app access to one recipient's own data. Tokens are encrypted and not
 //! stored, so they are valid on any node and cannot be revoked before they expire.
 
 use std::collections::BTreeSet;
@@ -111,7 +111,7 @@ fn inbox_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"inbox token", recipient.as_bytes()])
 }
 
-/// Reads the `lasts` member of a token request.
+/// Reads the lifetime (the `lasts` member) of a token request.
 pub fn read_lifetime(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Duration {
     let is_in_range = |duration: &ConfigDuration| {
         (ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_600)).contains(duration)
@@ -120,7 +120,7 @@ pub fn read_lifetime(request: &ObjectReader<'_, '_>, problems: &mut Problems) ->
     request.parse_text("lasts", problems, parse).map_or(DEFAULT_TOKEN_LIFETIME, |duration| duration.0)
 }
 
-/// Reads the `can` member of a token request.
+/// Reads the scopes (the `can` member) of a token request.
 pub fn read_scopes(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> BTreeSet<TokenScope> {
     let mut scopes = BTreeSet::new();
     for (pointer, node) in request.list("can", TokenScope::ALL.len(), problems) {

@@ -1,4 +1,4 @@
-//! The identity behind a request. It comes from the API key alone; nothing in a request can widen it.
+//! The identity behind a request. It comes from the API key alone; nothing else in a request can change it.
 
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::deliveries::Owner;

@@ -55,7 +55,7 @@ impl FieldProblem {
 /// The validation errors found in a request so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems {
-    /// Errors that apply whenever the request is made.
+    /// Errors that apply regardless of when the request is made.
     pub permanent: Vec<FieldProblem>,
     /// Errors that depend on the current time or configuration: the same request may have been valid earlier.
     pub transient: Vec<FieldProblem>,

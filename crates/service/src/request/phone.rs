@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digits_that_are_only_dialled_within_a_country_are_removed() {
+    fn national_dialling_prefixes_are_removed() {
         for (written, normalized) in [
             ("+4407400123999", "+447400123999"),
             ("+460701234567", "+46701234567"),

@@ -167,12 +167,8 @@ impl RestoreHoldService {
         let result = self.cancel_pages(request, classes, &mut progress).await;
         // Emit the event even after a failure, since these cancellations did happen.
         if progress.cancelled_count > 0 {
-            let (by, cancelled_count) = (request.requested_by.clone(), progress.cancelled_count);
-            self.telemetry.record(&TelemetryEvent::HeldCancelled {
-                actor: by,
-                at: request.restored_at,
-                cancelled_count,
-            });
+            let (actor, cancelled_count) = (request.requested_by.clone(), progress.cancelled_count);
+            self.telemetry.record(&TelemetryEvent::HeldCancelled { actor, at: request.restored_at, cancelled_count });
         }
         result.map(|()| progress)
     }

@@ -166,7 +166,7 @@ impl ScheduleService {
     /// due unless the times change.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn put(&self, caller: &Caller, name: &str, spec: &ScheduleSpec) -> Result<PutScheduleResult, StoreError> {
         let owner = caller.owner();
         for _ in 0..MAX_CAS_ATTEMPTS {
@@ -271,7 +271,7 @@ impl ScheduleService {
             let existing = schedule.paused.clone();
             Schedule { paused: existing.or_else(|| Some(paused.clone())), next_slot: None, ..schedule.clone() }
         };
-        self.change(caller, name, (change, |by| ScheduleEvent::Paused { actor: by })).await
+        self.change(caller, name, (change, |actor| ScheduleEvent::Paused { actor })).await
     }
 
     /// Resumes a schedule at its next slot. Slots during the pause do not count as missed.
@@ -288,7 +288,7 @@ impl ScheduleService {
             },
             None => schedule.clone(),
         };
-        self.change(caller, name, (change, |by| ScheduleEvent::Resumed { actor: by })).await
+        self.change(caller, name, (change, |actor| ScheduleEvent::Resumed { actor })).await
     }
 
     async fn change(

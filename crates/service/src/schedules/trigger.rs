@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_erased_person_is_taken_out_and_the_data_keeps_its_digits() {
+    fn erasing_a_person_removes_their_id_and_preserves_number_formatting() {
         let without_ann = |request: &str| {
             let trigger = ScheduledTrigger { is_topic: false, name: "weekly".into(), request: request.into() };
             assert_eq!(ScheduledTrigger::from_stored(&trigger.to_stored()).as_ref(), Some(&trigger));

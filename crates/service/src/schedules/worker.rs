@@ -101,7 +101,7 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     if claimed_schedules.schedules.is_empty() {
         return Ok(claimed_schedules.next_due);
     }
-    // Slots due before a restore from a backup may have been sent before the store was lost.
+    // Slots due before a restore from a backup are skipped: they may have been sent since the backup was taken.
     let restored_at = deps.holds.active_hold().await?;
     // Run schedules independently, so that one's failure does not affect the others.
     let results =
@@ -119,7 +119,7 @@ async fn run_schedule(
 ) -> Result<(), StoreError> {
     let ScheduleRecord { schedule, raw: raw_record } = stored;
     let (Some(recurrence), Some(next_run_at)) = (schedule.recurrence(), schedule.next_slot) else {
-        // Written by a Belfry version that knows more time zones; leave it for that version.
+        // The schedule was written by a Belfry version that knows more time zones; leave it to such a node.
         deps.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: 1 });
         return Ok(());
     };
@@ -127,7 +127,8 @@ async fn run_schedule(
     let pre_restore_count = due_runs.to_send.iter().filter(|slot| restored_at.is_some_and(|at| **slot <= at)).count();
     due_runs.to_send.drain(..pre_restore_count);
     due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(pre_restore_count).unwrap_or(u32::MAX));
-    // Left unchanged, the schedule is claimed again soon, and slots already accepted are then duplicates.
+    // After a render timeout, do not advance the schedule: it is claimed again soon, and slots already accepted are
+    // then duplicates.
     let Some(slot_results) = send_slots(deps, &schedule, &due_runs.to_send).await? else { return Ok(()) };
     let updated_schedule =
         advanced_schedule(&schedule, &due_runs, slot_results.last().map(|slot_results| &slot_results.run));
@@ -167,7 +168,7 @@ struct SlotResult {
     is_new: bool,
 }
 
-/// Submits each slot under its own id. A rejected slot does not hold up the others. Returns `None` if rendering timed
+/// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if rendering timed
 /// out, which is not a reason to reject any slot.
 async fn send_slots(
     deps: &SchedulerDeps,

@@ -75,14 +75,14 @@ impl SuppressionService {
         parse_new_suppression(node, &(self.policy)(), self.clock.now())
     }
 
-    /// Stores a suppression; `by` identifies who set it. Returns `None` if the address already has the maximum number.
+    /// Stores a suppression set by `actor`. Returns `None` if the address already has the maximum number.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying completes the operation, as for every method here.
+    /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn put(
         &self,
         owner: &Owner,
-        by: &str,
+        actor: &str,
         new_suppression: NewSuppression,
     ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
         let NewSuppression { target, kind, category, until, note, on_conflict } = new_suppression;
@@ -95,7 +95,7 @@ impl SuppressionService {
             sender: None,
             since: self.clock.now(),
             until,
-            origin: by.to_owned(),
+            origin: actor.to_owned(),
             note,
         };
         let id = entry.id(owner);

@@ -100,7 +100,7 @@ impl WebhookEndpointService {
     }
 
     /// Creates or updates an endpoint. Changing the URL resets the endpoint except for its keys, and deliveries
-    /// accepted earlier go to neither URL.
+    /// accepted earlier are not sent to either the old or the new URL.
     pub async fn put(&self, owner: &Owner, name: &str, spec: &EndpointSpec) -> Result<PutEndpointResult> {
         let new_endpoint = Endpoint {
             name: name.to_owned(),
@@ -240,12 +240,12 @@ impl WebhookEndpointService {
                 .into_iter()
                 .filter(|record| !self.is_past_explicit_expiry(record))
                 .flat_map(|record| record.deliveries);
-            let is_stranded = |delivery: &Delivery| {
+            let is_bound_to_old_url = |delivery: &Delivery| {
                 !delivery.has_ended() && delivery.endpoint_generation != Some(endpoint.generation)
             };
             let missed_deliveries = deliveries
                 .filter(|delivery| {
-                    endpoint.is_target_of(delivery) && (delivery.is_replayable() || is_stranded(delivery))
+                    endpoint.is_target_of(delivery) && (delivery.is_replayable() || is_bound_to_old_url(delivery))
                 })
                 .collect();
             let rebound_deliveries = self

@@ -52,8 +52,8 @@ impl BacklogGoal {
         match self {
             Self::Long if due_count <= SMALL_BACKLOG.max(drained_count) => steady_rows * 2,
             Self::Short if due_count <= SMALL_BACKLOG.max(drained_count / 4) => steady_rows * 3 / 2,
-            // Slow down only up to this backlog. A much larger one comes from other senders, who would simply take over
-            // the freed capacity.
+            // Throttle only while the backlog is within this limit. A larger backlog comes from other senders, who
+            // would simply take over the freed capacity.
             Self::Short if due_count <= drained_count * 8 => {
                 drained_count.saturating_sub(due_count / 2).max(extra_rows)
             }

@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub const OWNERSHIP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A store call that takes longer is abandoned, on the assumption that the store hangs.
 const STORE_TIMEOUT: Duration = Duration::from_secs(4);
-/// Maximum number of broadcasts tracked at once; others follow as these finish.
+/// Maximum number of broadcasts tracked at once; the rest wait until one finishes.
 const MAX_FAN_OUTS: usize = 256;
 /// Limit per tenant, so that one tenant cannot take all the capacity.
 const MAX_FAN_OUTS_PER_TENANT: usize = 32;

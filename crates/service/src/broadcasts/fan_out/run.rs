@@ -50,7 +50,7 @@ pub(super) struct FanOut {
     content: Option<BroadcastContent>,
     chunk: Option<LoadedChunk>,
     rate_limiter: Option<RowRateLimiter>,
-    /// Since when the template has been timing out for the next row.
+    /// When rendering the next row first timed out.
     timing_out_since: Option<MonotonicTime>,
     /// The lanes that the broadcast's rows have gone to.
     lanes: BTreeSet<Lane>,

@@ -23,7 +23,7 @@ const GARBLED_TEXT_WARNING: &str = "has garbled letters; the file was once opene
 const CODE_WORDS: &[&str] =
     &["country", "cc", "land", "language", "lang", "locale", "gender", "sex", "name", "initial", "size", "grade"];
 
-/// The first line on which something occurred, and the number of lines on which it did.
+/// `(first line number, line count)` of the cells that have a given problem.
 type Occurrences = Option<(u64, u64)>;
 
 pub(super) struct ColumnProfile {

@@ -30,7 +30,7 @@ pub use warnings::AudienceWarning;
 pub const MAX_ROW_BYTES: usize = 32 * 1024;
 
 /// The columns that identify a row and its recipient. The synonyms of `id` are limited to names that identify a single
-/// row. A customer number is not one: several contacts may share it, and would be treated as duplicates.
+/// row. A customer number is excluded: several contacts may share it, and would be treated as duplicates.
 pub static SCHEMA: Schema = Schema {
     fields: &[
         Field { name: "id", synonyms: &["recordid", "contactid", "subscriberid", "rowid"], marks_header: true },
@@ -64,7 +64,7 @@ pub static SCHEMA: Schema = Schema {
 /// The result of parsing one row.
 pub type RowResult = Result<AudienceRow, RowProblem>;
 
-/// What was learned from a whole file.
+/// The detected layout and the warnings of a whole file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AudienceReport {
     pub layout: AudienceLayout,

@@ -1,4 +1,4 @@
-//! Row ids: derives them for rows that have none, and notices when different people share one.
+//! Row ids: derives them for rows that have none, and detects ids shared by different addresses.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;

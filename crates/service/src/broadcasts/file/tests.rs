@@ -1,4 +1,4 @@
-//! Tests with audience files as people and their tools really write them.
+//! Tests with audience files in the forms that people and export tools produce.
 
 use belfry_domain::BroadcastId;
 use belfry_templates::cells::CellValue;
@@ -130,7 +130,7 @@ fn an_invalid_optional_cell_is_a_warning() {
 }
 
 #[test]
-fn a_row_is_refused_for_a_cell_that_it_depends_on() {
+fn a_row_with_an_invalid_required_cell_is_refused() {
     let (rows, _) =
         read_file("id,email,phone\n1,nobody,\n,mia@example.org,\n3,NULL,\n4,,4.67012E+10\n5,mia@example.org");
     assert_eq!(rows[0], bad_row(2, "email", "must be an email address such as ann@example.com"));
@@ -159,7 +159,7 @@ fn different_people_with_one_id_are_reported_by_line() {
 }
 
 #[test]
-fn rounded_recipients_and_data_are_named() {
+fn scientific_notation_in_recipient_or_data_columns_is_a_warning() {
     let actual = format_warnings(&read_file("recipient,Order No\n9.87654E+17,\"1,23457E+15\"\n").1);
     let expected = ["2+1 recipient is in scientific notation", "2+1 Order No has a number in scientific notation"];
     assert!(
@@ -169,14 +169,14 @@ fn rounded_recipients_and_data_are_named() {
 }
 
 #[test]
-fn an_empty_list_of_devices_stays_in_the_row_but_is_no_address() {
+fn an_empty_device_list_is_preserved_but_is_not_an_address() {
     let to = r#"{"email":"mia@example.org","devices":[]}"#;
     let (rows, _) = read_file(&format!("{{\"id\":1,\"to\":{to}}}\n{{\"id\":2,\"to\":{{\"devices\":[]}}}}"));
     assert_eq!(rows, [valid_row(1, "1", to, "{}"), bad_row(2, "", "has no recipient and no address")]);
 }
 
 #[test]
-fn joined_rows_are_not_sent_and_count_as_damage() {
+fn rows_merged_by_a_stray_quote_are_refused_and_reported_as_damage() {
     let (rows, report) =
         read_file("id,email,tv\n1,mia@example.org,\"40 inch\n2,ole@example.org,inch 40\"\n3,mia@example.org,x");
     assert_eq!(rows, [bad_row(2, "", JOINED_ROWS_MESSAGE), valid_row(4, "3", MIA_TO_JSON, r#"{"tv":"x"}"#)]);
@@ -184,7 +184,7 @@ fn joined_rows_are_not_sent_and_count_as_damage() {
 }
 
 #[test]
-fn a_column_decides_its_decimal_mark_or_warns() {
+fn decimal_mark_is_inferred_per_column_or_warns() {
     let mut decimal_point_options = Options::default();
     decimal_point_options.set("decimal", "point").unwrap();
     for (options, separator, cells, expected_number, expects_warning) in [
@@ -205,7 +205,7 @@ fn a_column_decides_its_decimal_mark_or_warns() {
 }
 
 #[test]
-fn a_column_decides_its_date_order_or_warns() {
+fn date_order_is_inferred_per_column_or_warns() {
     let interpret_first_cell = |cells: &[&str]| {
         let (mut values, warnings) = interpret_data_cells(Options::default(), &csv_with_column("due", ',', cells));
         (values.remove(0).unwrap(), warnings.len())
@@ -217,7 +217,7 @@ fn a_column_decides_its_date_order_or_warns() {
 }
 
 #[test]
-fn no_is_false_only_in_a_column_of_truth_values() {
+fn the_word_no_means_false_only_in_a_boolean_column() {
     let interpret_first_cell = |name: &str, cells: &[&str]| {
         interpret_data_cells(Options::default(), &csv_with_column(name, ',', cells)).0.remove(0)
     };

@@ -2,8 +2,8 @@
 //!
 //! The fingerprint covers the email as the MIME parser alone reads it, with every part outside the body as an
 //! attachment. That form never changes, so a node of any version recognises a retry as a duplicate, even if the
-//! versions decode or rebuild the email differently. Only text that the parser cannot read at all is covered in its
-//! decoded form.
+//! versions decode or rebuild the email differently. Belfry's own decoding is fingerprinted only for text that the
+//! parser cannot read at all.
 
 use belfry_core::message::mail::{MAX_ALTERNATIVES, alternative_type_error};
 use belfry_core::policy::integrations::SmtpRules;
@@ -128,7 +128,7 @@ fn is_alternative(message: &Message<'_>, id: u32, part: &MessagePart<'_>) -> boo
     !is_file && (is_whole_invitation || message.parts.iter().any(is_alternative_parent))
 }
 
-/// Converts a part into a request's alternative. Returns `None` if a request cannot have it as one.
+/// Converts a part into a request's alternative. Returns `None` if its type or text is not valid there.
 fn to_alternative(raw: &[u8], part: &MessagePart<'_>) -> Option<Value> {
     let declared_type = part.content_type()?;
     let parameter = |name: &str| Some(format!("; {name}={}", declared_type.attribute(name)?));
@@ -138,7 +138,7 @@ fn to_alternative(raw: &[u8], part: &MessagePart<'_>) -> Option<Value> {
         return None;
     }
     let text = body::normalize_text(&charset::decode_part(raw, part)?);
-    // A calendar may fold a line within a character. As an attachment, it keeps its bytes.
+    // iCalendar line folding can split a multi-byte character. Such a part stays an attachment, with its bytes intact.
     let is_intact = (1..=MAX_BODY_BYTES).contains(&text.len()) && !text.contains(char::REPLACEMENT_CHARACTER);
     is_intact.then(|| json!({"content_type": content_type, "text": text}))
 }

@@ -16,7 +16,7 @@ const FILENAME_PARAMETERS: [(&str, &str); 2] = [("content-disposition", "filenam
 /// Maximum length of an encoded word's charset and language.
 const MAX_LABEL_LEN: usize = 64;
 
-/// Returns an email without a body that has the subject and address headers of `root` in UTF-8. Text that cannot be
+/// Returns a header-only email with the subject and address headers of `root` in UTF-8. Text that cannot be
 /// decoded gets replacement characters. `body_charset` applies to bytes that are neither encoded nor UTF-8.
 pub(super) fn to_utf8(raw: &[u8], root: &MessagePart<'_>, body_charset: Option<&str>) -> Vec<u8> {
     header_block(raw, root, &MESSAGE_HEADERS, body_charset)
@@ -104,7 +104,7 @@ fn transcode_words(value: &str) -> String {
     out + rest
 }
 
-/// Decodes adjacent words one by one, or else joined, because some programs split a character.
+/// Decodes adjacent encoded words separately or, failing that, joined: some mailers split a character between words.
 fn decode_adjacent_words(label: &str, pieces: &[Vec<u8>]) -> String {
     let decoded_separately: Option<String> = pieces.iter().map(|piece| charset::decode(Some(label), piece)).collect();
     decoded_separately

@@ -31,8 +31,8 @@ impl<'h> InlineImages<'h> {
         }
     }
 
-    /// Returns the Content-ID with which to send a part that came with `id`. Returns `None` if the HTML does not show
-    /// the part, which makes it an attachment: some programs give every part an id.
+    /// Returns the Content-ID with which to send a part that came with `id`. Returns `None` if the HTML does not
+    /// reference the part, which makes it an attachment: some programs give every part an id.
     pub(super) fn assign_id(&mut self, id: &str) -> Option<String> {
         let ranges = self.references.remove(id).or_else(|| self.references.remove(&unescape(id)));
         let is_shown = ranges.is_some() || self.html.contains(&format!("{SCHEME}{id}"));

@@ -1,4 +1,4 @@
-//! Selects the headers of a received email that are passed on.
+//! Selects the headers of a received email that are copied to the outgoing email.
 
 use std::collections::BTreeSet;
 

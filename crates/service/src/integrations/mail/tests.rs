@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::parse_email;
 use crate::integrations::{InboundMessage, content_hashes_json};
 
-/// A label, bytes under that label, and their text. The bytes were encoded with Python's codecs.
+/// `(charset name, encoded bytes, expected decoded text)`. The bytes were encoded with Python's codecs.
 const CHARSET_CASES: &[(&str, &[u8], &str)] = &[
     ("iso-2022-jp", b"\x1b$B$*CN$i$;\x1b(B", "お知らせ"),
     ("iso-2022-jp", b"\x1b$B$*\x1b(B\x1b$BCN\x1b(B", "お知"),
@@ -107,7 +107,7 @@ fn subjects_that_are_split_or_not_encoded_are_decoded() {
 }
 
 #[test]
-fn a_filename_in_sections_is_joined_before_it_is_decoded() {
+fn rfc2231_filename_continuations_are_joined_before_decoding() {
     let file = "application/pdf\r\nContent-Disposition: attachment;\r\n filename*0*=gb2312'zh'%B7%A2%C6;\r\n \
                 filename*1*=%B1; filename*2=\".pdf\"";
     let message = parse(multipart("mixed", &[("text/plain", "t"), (file, "1")]));
@@ -129,7 +129,7 @@ fn different_multi_byte_texts_have_different_fingerprints() {
     assert_ne!(fingerprint(b"\xb7\xa2"), fingerprint(b"\xb7\xa3"));
 }
 
-/// Each expected value is the content that release 0.1.0 derived from the email, and so computed its fingerprint over.
+/// Each expected value is the content that release 0.1.0 parsed from the email and fingerprinted.
 #[test]
 fn fingerprints_match_those_that_are_already_stored() {
     let file = |name: &str, content_type: &str, text: &str| {
@@ -162,7 +162,7 @@ fn fingerprints_match_those_that_are_already_stored() {
 }
 
 #[test]
-fn an_image_stays_inline_under_its_own_id_if_a_header_can_carry_that() {
+fn inline_image_keeps_a_valid_content_id() {
     for (html, id) in [
         ("<img src=\"cid:a/b$1.png\">", "a/b$1.png"),
         ("<img src='cid:a%40b'>", "a@b"),
@@ -178,7 +178,7 @@ fn an_image_stays_inline_under_its_own_id_if_a_header_can_carry_that() {
 }
 
 #[test]
-fn any_other_id_is_replaced_in_the_part_and_the_html() {
+fn invalid_content_id_is_replaced_in_the_part_and_the_html() {
     let long_id = "a".repeat(200);
     for (url, id) in
         [("my logo", "my logo"), ("my%20logo", "my logo"), ("l%C3%B6go", "lögo"), (long_id.as_str(), long_id.as_str())]
@@ -213,7 +213,7 @@ const REPEATED_AND_ENCODED_HEADERS: &str = "X-Tag: a\r\nList-ID: =?UTF-8?Q?Caf=C
                        In-Reply-To: <1@x>\r\nIn-Reply-To: <2@x>\r\n";
 
 #[test]
-fn encoded_and_repeated_headers_are_passed_on_as_they_came() {
+fn encoded_and_repeated_headers_are_forwarded_verbatim() {
     let content = parse(format!("{REPEATED_AND_ENCODED_HEADERS}\r\nt")).content;
     assert_eq!(content["headers"], json!({"X-Tag": "a", "In-Reply-To": "<1@x>"}));
     assert_eq!(
@@ -235,7 +235,7 @@ fn the_legacy_format_uses_no_newer_field_and_has_the_same_fingerprint() {
 }
 
 #[test]
-fn a_quoted_name_that_looks_like_a_list_is_kept() {
+fn quoted_display_name_containing_a_comma_is_not_split() {
     let from = "\"a@x.example, Two\" <b@x.example>";
     assert_eq!(parse(format!("From: {from}\r\n\r\nt")).content["from"], from);
 }
