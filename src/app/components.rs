@@ -64,7 +64,8 @@ pub(super) struct AppComponents {
 }
 
 impl AppComponents {
-    /// Creates the first API key if needed. Only API nodes do so: elsewhere nobody would see the key.
+    /// Creates the first API key if needed. Only API nodes do so, because nobody would see a key created by another
+    /// node.
     pub(super) async fn ensure_first_key(&self, config: &Config) -> anyhow::Result<Option<String>> {
         if !self.roles.has(Role::Api) {
             return Ok(None);
@@ -72,8 +73,7 @@ impl AppComponents {
         keys::create_first_key(config, &self.stores, self.clock.as_ref()).await
     }
 
-    /// Registers this node in the cluster. Only worker nodes are assigned preferred shards, which other nodes leave to
-    /// their assigned worker.
+    /// Registers this node in the cluster. Only worker nodes are assigned preferred shards to claim from.
     pub(super) async fn join_cluster(&self) {
         self.stores.join_cluster(&self.node_name, self.roles.has(Role::Worker)).await;
     }

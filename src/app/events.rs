@@ -47,7 +47,7 @@ pub(super) struct QueueSignals {
     pub transports: watch::Sender<BTreeMap<String, TransportConfig>>,
 }
 
-/// Connects using the secrets from the most recent reload.
+/// A connector that uses the transport settings and secrets from the most recent configuration reload.
 pub(super) struct ReloadingConnector<F>(F);
 
 #[async_trait]
@@ -76,7 +76,7 @@ impl QueueSignals {
 
 impl AppComponents {
     /// Registers the configured sinks with the journal and refreshes them periodically. Must run before this node
-    /// changes any delivery. On a shard that is unavailable now, they are registered when its changes are first read.
+    /// changes any delivery. An unavailable shard registers the sinks later, when its journal is first read.
     pub(super) async fn register_sinks(&self, config: &Config) {
         let (journal, telemetry) = (self.stores.journal.clone(), self.recorder.clone());
         let sink_names: Vec<String> = (config.sinks.iter())

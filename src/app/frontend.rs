@@ -1,5 +1,5 @@
-//! The HTTP listener. While startup waits for the store, the listener reports the wait; afterwards the same listener,
-//! with the same connections, serves the API.
+//! The HTTP listener. During startup it only reports that the node is waiting for the store. It then switches to the
+//! API's router without dropping connections.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -98,8 +98,8 @@ impl AppComponents {
         }
     }
 
-    /// Warns if records were moved to a history store that is not configured on this node. If `is_abandoned`, instead
-    /// abandons the pairing with that store and clears the marker that causes the warning.
+    /// Warns if records were moved to a history store that is not configured on this node. With `is_abandoned`
+    /// (`history.abandoned`), unpairs the live store from that history store and clears the warning's marker instead.
     fn check_history_usage(&self, is_abandoned: bool) {
         let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
         let (installation, documents) = (self.stores.installation.clone(), self.stores.documents.clone());

@@ -212,8 +212,8 @@ pub async fn start_with_callback(
     })
 }
 
-/// Validates what the configuration's own checks cannot, without opening or connecting to anything. [`start`] accepts
-/// any configuration that passes. Returns the warnings about the templates.
+/// Validates the templates, workflows and alert targets, without opening the store or connecting to anything. [`start`]
+/// accepts any configuration that passes. Returns the template and workflow warnings.
 ///
 /// # Errors
 /// Returns every problem, by configuration key.
@@ -266,11 +266,11 @@ impl RunningApp {
         &self,
         load_config: impl FnOnce() -> Result<Config, ConfigErrors> + Send + 'static,
     ) -> anyhow::Result<()> {
-        let has_folder_workflows = !self.workflow_definitions.folder().is_empty();
+        let has_workflows_from_folder = !self.workflow_definitions.folder().is_empty();
         let load_future = run_detached(move || {
             let new_config = load_config()?;
             let catalog = load_templates(&new_config)?;
-            let workflows = load_workflows(&new_config, has_folder_workflows)?;
+            let workflows = load_workflows(&new_config, has_workflows_from_folder)?;
             Ok((new_config, catalog, workflows))
         });
         let result = match load_future.await {
@@ -370,7 +370,7 @@ impl RunningApp {
             // The listener tasks end on their own, and their results carry no information.
             while self.frontend.listener_tasks.join_next().await.is_some() {}
         });
-        // Unacknowledged events would be redelivered, but only after their `ack_wait`, so wait for the readers.
+        // Wait for the event readers to acknowledge their batches; otherwise redelivery is delayed by `ack_wait`.
         tokio::time::timeout(SETTLE_GRACE, self.queue_signals.stopping.closed()).await.ok();
         let aborted_count = self.engine.in_flight();
         self.tasks.shutdown().await;

@@ -80,7 +80,7 @@ pub async fn recent_rates(config: &Config, stores: &Stores) -> Result<AcceptRate
     Ok(History::load(&vault, SystemClock.now(), 24 * 60).await?.accept_rates())
 }
 
-/// If records have been moved to a history store, returns the time until which it retains them.
+/// If records have been moved to a history store, returns the time at which the last of them expires.
 ///
 /// # Errors
 /// The store is unavailable.

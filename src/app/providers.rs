@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use crate::config::{Config, ConfigErrors, ConfigProblem, ProviderConfig};
 
-/// Builds the policy with its providers, and holds the state that must survive a reload.
+/// Builds the runtime [`Policy`], including its providers. Holds the provider state that must survive a reload.
 pub struct ProviderFactory {
     outbox: Arc<OutboxProvider>,
     vault: Arc<Vault>,

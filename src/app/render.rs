@@ -31,10 +31,10 @@ pub struct Templates {
     deliveries: Arc<dyn DeliveryStore>,
     /// Used to decrypt login codes.
     vault: Option<Arc<Vault>>,
-    /// Used to hash phone numbers.
+    /// The installation secret, used to hash phone numbers.
     secret: Option<Secret>,
     /// Loads and caches the versions that are not in the catalog.
-    stored: Option<Arc<StoredTemplates>>,
+    stored_templates: Option<Arc<StoredTemplates>>,
 }
 
 impl Templates {
@@ -43,7 +43,7 @@ impl Templates {
         installation: Arc<dyn InstallationStore>,
         deliveries: Arc<dyn DeliveryStore>,
     ) -> Self {
-        Self { catalog_receiver, installation, deliveries, vault: None, secret: None, stored: None }
+        Self { catalog_receiver, installation, deliveries, vault: None, secret: None, stored_templates: None }
     }
 
     #[must_use]
@@ -57,8 +57,8 @@ impl Templates {
     }
 
     #[must_use]
-    pub fn with_stored(self, stored: Arc<StoredTemplates>) -> Self {
-        Self { stored: Some(stored), ..self }
+    pub fn with_stored(self, stored_templates: Arc<StoredTemplates>) -> Self {
+        Self { stored_templates: Some(stored_templates), ..self }
     }
 
     #[must_use]
@@ -172,9 +172,9 @@ impl Templates {
         channel: ChannelKind,
         slot: &str,
     ) -> Result<RenderedContent, MessageRenderError> {
-        let catalog = match (&self.stored, inputs.source.template_ref()) {
-            (Some(stored), Some(template)) => {
-                let catalog = stored.frozen(&template.version).await.map_err(MessageRenderError::Store)?;
+        let catalog = match (&self.stored_templates, inputs.source.template_ref()) {
+            (Some(stored_templates), Some(template)) => {
+                let catalog = stored_templates.frozen(&template.version).await.map_err(MessageRenderError::Store)?;
                 catalog.ok_or_else(|| missing_version_error(template))?
             }
             _ => self.catalog(),

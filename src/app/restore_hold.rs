@@ -1,5 +1,5 @@
-//! The hold on deliveries that were due before the store was restored from a backup: set at startup, or managed
-//! directly in the store without a server.
+//! The post-restore hold, which blocks deliveries that were due before the store was restored from a backup. This
+//! module places it at startup, and lets commands manage it without a server.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -13,8 +13,8 @@ pub enum Role {
     Api,
     /// Claims due deliveries and calls the providers.
     Worker,
-    /// Reclaims deliveries from dead workers, closes receipt windows, reads bounce mailboxes, moves, purges and
-    /// archives records, measures queue depths, and reconciles.
+    /// Runs periodic jobs: reclaiming expired leases, closing receipt windows, reading bounce mailboxes, moving,
+    /// purging and archiving records, measuring queue depths, and reconciling with providers' logs.
     Scheduler,
 }
 
@@ -102,7 +102,7 @@ pub struct AllRolesRequiredError;
 /// Checks the requested roles against the kind of store.
 ///
 /// # Errors
-/// Returns [`AllRolesRequiredError`] if some work would never be done.
+/// Returns [`AllRolesRequiredError`] if the store allows only one node and a role is missing.
 pub(super) fn validate_roles(config: &Config, options: StartOptions) -> Result<Roles, AllRolesRequiredError> {
     let is_single_node = options.ephemeral || config.store.kind == StoreKind::Sqlite;
     if options.roles.has_all() || !is_single_node { Ok(options.roles) } else { Err(AllRolesRequiredError) }

@@ -1,4 +1,5 @@
-//! Providers' callbacks can report a refused sender to any node. This task passes those refusals to this node's engine.
+//! Forwards sender refusals (a provider rejecting a sender) from the store to this node's engine. They go through the
+//! store because the provider's callback can arrive at any node.
 
 use std::sync::Arc;
 use std::time::Duration;

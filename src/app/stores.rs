@@ -99,7 +99,7 @@ pub struct StoreNotInitializedError {
     pub prefix: String,
     /// Reasons why starting on these servers would cause problems.
     pub problems: Vec<String>,
-    /// Checks that are weaker or impossible on these servers; see [`Stores::limitations`].
+    /// Belfry's safety checks that these servers limit or prevent; see [`Stores::limitations`].
     pub limitations: Vec<String>,
 }
 
@@ -288,7 +288,7 @@ impl Stores {
         }
     }
 
-    /// Describes problems that an operator must review before trusting the store. A single-file store has none.
+    /// Describes problems that an operator must review before trusting the store. Always empty for SQLite.
     ///
     /// # Errors
     /// Returns [`StoreError`] if the store cannot be queried.
@@ -326,7 +326,7 @@ impl Stores {
         store.servers_without_persistence().await.into_iter().map(to_warning).collect()
     }
 
-    /// Returns the checks that are weaker or impossible because the store's servers withhold information.
+    /// Describes the safety checks that are limited or impossible because the store's servers withhold information.
     pub async fn limitations(&self) -> Vec<String> {
         let StoreBackend::Redis(store) = &self.backend else { return Vec::new() };
         store.server_limitations().await

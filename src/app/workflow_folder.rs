@@ -8,8 +8,8 @@ use crate::config::{Config, ConfigErrors, ConfigProblem, ConfigWarning, Origin};
 
 const PATH_KEY: &str = "workflows.path";
 
-/// Loads the workflows folder. A folder at the default path is ignored if it looks unrelated to Belfry. This does not
-/// apply if the node already has workflows from it (`is_in_use`), so that a faulty edit cannot silently remove them.
+/// Loads the workflows folder. A folder at the default path is ignored if it looks unrelated to Belfry. It is never
+/// ignored once the node has loaded workflows from it (`is_in_use`), so that a faulty edit cannot silently remove them.
 pub(super) fn load_workflows(config: &Config, is_in_use: bool) -> Result<WorkflowFolder, ConfigErrors> {
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
     let to_problem = |message| ConfigProblem { key: PATH_KEY.to_owned(), origin: config.origin(PATH_KEY), message };
@@ -20,7 +20,7 @@ pub(super) fn load_workflows(config: &Config, is_in_use: bool) -> Result<Workflo
 }
 
 /// Warns about an ignored folder, and about templates that are not in the templates folder or lack a step's channel.
-/// These are not errors, because tenants can store their own.
+/// These are not errors, because tenants can store their own templates.
 pub(super) fn workflow_warnings(folder: &WorkflowFolder, catalog: &TemplateCatalog) -> Vec<ConfigWarning> {
     let template_problem = |send: &SendStep| {
         let name = &send.template;

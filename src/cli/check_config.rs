@@ -43,7 +43,7 @@ pub fn run(context: &CommandContext) -> anyhow::Result<Exit> {
 fn format_settings(context: &CommandContext, settings: &[EffectiveSetting]) -> String {
     let format_origin = |setting: &EffectiveSetting| match &setting.origin {
         Origin::Default => context.output.paint(Colour::Faint, "default"),
-        format_origin => context.output.paint(Colour::Green, &format_origin.to_string()),
+        origin => context.output.paint(Colour::Green, &origin.to_string()),
     };
     let mut rows = Vec::new();
     for setting in settings {
@@ -60,9 +60,9 @@ fn format_settings(context: &CommandContext, settings: &[EffectiveSetting]) -> S
 }
 
 fn format_routes(context: &CommandContext, routes: Vec<ClassRoute>) -> String {
-    let selector = |names: Vec<String>| if names.is_empty() { "*".to_owned() } else { names.join(", ") };
+    let format_selector = |names: Vec<String>| if names.is_empty() { "*".to_owned() } else { names.join(", ") };
     let to_row = |ClassRoute { channel, class, tenants, brands, route, providers }: ClassRoute| {
-        vec![channel.to_string(), class, selector(tenants), selector(brands), route, providers.join(", ")]
+        vec![channel.to_string(), class, format_selector(tenants), format_selector(brands), route, providers.join(", ")]
     };
     let rows: Vec<Vec<String>> = routes.into_iter().map(to_row).collect();
     format_table(&context.output, &["CHANNEL", "CLASS", "TENANTS", "BRANDS", "ROUTE", "PROVIDERS"], &rows)
@@ -71,8 +71,7 @@ fn format_routes(context: &CommandContext, routes: Vec<ClassRoute>) -> String {
 fn settings_json(config: &Config, warnings: &[ConfigWarning]) -> serde_json::Value {
     let mut settings = config.effective_settings();
     settings.sort_by_cached_key(|setting| legacy_key(&setting.key));
-    let warning_json =
-        |warning_json: &ConfigWarning| json!({ "key": legacy_key(&warning_json.key), "what": warning_json.message });
+    let warning_json = |warning: &ConfigWarning| json!({ "key": legacy_key(&warning.key), "what": warning.message });
     json!({
         "ok": true,
         "settings": settings.iter().map(setting_json).collect::<Vec<_>>(),
@@ -82,7 +81,7 @@ fn settings_json(config: &Config, warnings: &[ConfigWarning]) -> serde_json::Val
     })
 }
 
-/// Keys and values appear under their legacy names, which programs depend on.
+/// Keys and values appear under their legacy names, because scripts that parse this JSON depend on them.
 fn setting_json(setting: &EffectiveSetting) -> serde_json::Value {
     let value = setting.value.to_json();
     let legacy_text = value.as_str().and_then(|text| legacy_value(&setting.key, text));

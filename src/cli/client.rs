@@ -55,7 +55,7 @@ impl ServerArgs {
 pub struct Client {
     http: reqwest::Client,
     base_url: String,
-    /// Tried if nothing listens at the primary URL: the server that saved that address may have exited.
+    /// The configured listen address. Tried if `base_url`, which an earlier `serve` saved, refuses the connection.
     fallback_url: Option<String>,
     /// Set once a connection to the primary URL has failed.
     use_fallback: AtomicBool,
@@ -218,7 +218,7 @@ impl Client {
             unavailable_count += usize::from(response.status == StatusCode::SERVICE_UNAVAILABLE);
             match response.retry_delay().filter(|_| unavailable_count <= MAX_UNAVAILABLE_RETRIES) {
                 Some(delay) => {
-                    // An import under a low rate limit can wait for minutes and would otherwise appear stuck.
+                    // Print a notice once: under a low rate limit, an import can wait for minutes and look stuck.
                     if !self.retry_notice_printed.swap(true, Ordering::Relaxed) {
                         eprintln!(
                             "retrying every {} s: the server returned {}",
@@ -329,10 +329,10 @@ impl ApiResponse {
         self.retry_after.filter(|delay| is_retryable && *delay <= MAX_RETRY_AFTER)
     }
 
-    /// Returns the response if its status is a success.
+    /// Returns the response if its status is 2xx.
     ///
     /// # Errors
-    /// The server's problem as text, with the exit code for its status.
+    /// The server's error response as text, with the exit code for its status.
     pub fn error_for_status(self) -> Result<Self, CommandError> {
         self.error_for_status_with_flags(&|_| None)
     }

@@ -125,7 +125,7 @@ fn format_delivery(output: &OutputStyle, delivery: &DeliveryView, created_at: Ti
 }
 
 fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timestamp) -> String {
-    let text = |prefix: &str| entry.text.as_ref().map(|text| format!("{prefix}{text}")).unwrap_or_default();
+    let prefixed_text = |prefix: &str| entry.text.as_ref().map(|text| format!("{prefix}{text}")).unwrap_or_default();
     let actor = || entry.by.clone().unwrap_or_else(|| "an unknown user".into());
     let field_text = |field: &Option<String>| field.clone().unwrap_or_else(|| "?".into());
     let worker_suffix = || entry.worker.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
@@ -141,14 +141,14 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
             "worker{} reported an outcome after losing its claim: {}{}",
             worker_suffix(),
             describe_outcome(&field_text(&entry.outcome), entry.why.as_deref()),
-            text(": ")
+            prefixed_text(": ")
         ),
         "deferred" => {
             let until_text = entry
                 .until
-                .map(|until_text| format!(" until {}", format_time_with_offset(created_at, until_text)))
+                .map(|until| format!(" until {}", format_time_with_offset(created_at, until)))
                 .unwrap_or_default();
-            let times_text = entry.times.map(|times_text| format!(", {times_text} times in a row")).unwrap_or_default();
+            let times_text = entry.times.map(|count| format!(", {count} times in a row")).unwrap_or_default();
             let reason = match &entry.cap {
                 Some(cap) => format!("the cap \"{cap}\" has been reached"),
                 None => describe_deferral(&field_text(&entry.deferred_for)).to_owned(),
@@ -159,7 +159,7 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
             let cap = entry.cap.as_ref().map_or_else(|| "a cap".into(), |cap| format!("the cap \"{cap}\""));
             let until_text = entry
                 .until
-                .map(|until_text| format!(" before {}", format_time_with_offset(created_at, until_text)))
+                .map(|until| format!(" before {}", format_time_with_offset(created_at, until)))
                 .unwrap_or_default();
             format!("not sent: {cap} has been reached and has no capacity{until_text}")
         }
@@ -167,13 +167,13 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
         "looked_up" if entry.found == Some(true) => "provider lookup: the message was found".into(),
         "looked_up" => "provider lookup: the message was not found".into(),
         "escalated" => "escalated: the earlier channels were not sufficient".into(),
-        "failed_over" => format!("failed over{}", text(" ")),
+        "failed_over" => format!("failed over{}", prefixed_text(" ")),
         "readdressed" => "sent to the device's newer token from here on".into(),
-        "stop_asked" => format!("cancellation requested by {}{}", actor(), text(": ")),
-        "receipt" => format!("receipt from {provider}: {}{}", field_text(&entry.receipt), text(", ")),
+        "stop_asked" => format!("cancellation requested by {}{}", actor(), prefixed_text(": ")),
+        "receipt" => format!("receipt from {provider}: {}{}", field_text(&entry.receipt), prefixed_text(", ")),
         "redriven" => format!("requeued by {}", actor()),
         "sent_again" => format!("sent again by {}: send {}", actor(), entry.send.unwrap_or_default()),
-        "resolved" => format!("resolved as {} by {}{}", field_text(&entry.resolution), actor(), text(": ")),
+        "resolved" => format!("resolved as {} by {}{}", field_text(&entry.resolution), actor(), prefixed_text(": ")),
         "ended" => format!("ended: {}", field_text(&entry.state)),
         // A newer server may send event types that this client does not know.
         other => other.replace('_', " "),
@@ -184,8 +184,8 @@ fn describe_attempt(entry: &TimelineEntryView, provider: &str) -> String {
     let attempt_number = entry.attempt.unwrap_or_default();
     let send_text = entry
         .send
-        .filter(|send_text| *send_text > 1)
-        .map(|send_text| format!(" of send {send_text}"))
+        .filter(|send_number| *send_number > 1)
+        .map(|send_number| format!(" of send {send_number}"))
         .unwrap_or_default();
     let duration_text = entry
         .took_ms

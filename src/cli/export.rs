@@ -94,10 +94,8 @@ impl ExportWriter {
             let text = match self.format {
                 ExportFormat::Csv => csv::format_row(&row.map(Option::unwrap_or_default)),
                 ExportFormat::Ndjson => {
-                    let fields = COLUMNS
-                        .iter()
-                        .zip(row)
-                        .filter_map(|(name, notification)| Some(((*name).into(), notification?.into())));
+                    let fields =
+                        COLUMNS.iter().zip(row).filter_map(|(name, value)| Some(((*name).into(), value?.into())));
                     Value::from(fields.collect::<Map<String, Value>>()).to_string() + "\n"
                 }
             };

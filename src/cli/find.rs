@@ -28,7 +28,7 @@ pub struct FindArgs {
     server: ServerArgs,
 }
 
-/// A page whose notifications stay JSON text, so that numbers keep all their digits.
+/// A page of search results, kept as raw JSON so that large numbers do not lose precision.
 #[derive(Default, Deserialize, Serialize)]
 struct RawPage {
     data: Vec<Box<RawValue>>,
@@ -78,8 +78,8 @@ fn primary_delivery(notification: &NotificationView) -> Option<&DeliveryView> {
         .or(deliveries.first())
 }
 
-/// Summarizes the states of the other deliveries, so that one outcome is not mistaken for all: ` +3: 2 accepted, 1
-/// bounced`.
+/// Summarizes the states of the deliveries other than `primary`, such as ` +3: 2 accepted, 1 bounced`, so that one
+/// delivery's outcome is not mistaken for the whole notification's.
 fn summarize_other_deliveries(notification: &NotificationView, primary: &DeliveryView) -> String {
     let mut counts_by_state: BTreeMap<&str, usize> = BTreeMap::new();
     for delivery in notification.deliveries.iter().filter(|delivery| delivery.id != primary.id) {

@@ -20,7 +20,8 @@ pub struct HealthArgs {
 pub async fn run(context: &CommandContext, args: &HealthArgs) -> anyhow::Result<Exit> {
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let path = if args.live { "/livez" } else { "/readyz" };
-    // An unreachable server is unhealthy. Do not exit with 75, which container runtimes do not understand.
+    // An unreachable server is unhealthy. Do not exit with 75 (retry later), which container runtimes do not
+    // understand.
     let response = client.get(path).await.map_err(|error| CommandError { exit: Exit::Failed, ..error })?;
     let is_healthy = response.status.is_success();
     if context.output.format == Format::Json {

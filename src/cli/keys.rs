@@ -294,7 +294,7 @@ fn print_created_key(
         return Ok(Exit::Ok);
     }
     let details = &created_key.about;
-    let name_text = details.name.as_ref().map(|name_text| format!(" \"{name_text}\"")).unwrap_or_default();
+    let name_text = details.name.as_ref().map(|name| format!(" \"{name}\"")).unwrap_or_default();
     let can_send = details.can.contains(&KeyPermission::Send);
     let destination_text =
         if can_send { format!(" {}", describe_destination(&details.environment, config)) } else { String::new() };

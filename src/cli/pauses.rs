@@ -162,15 +162,15 @@ fn format_pauses(output: &OutputStyle, pauses: &[PauseResponse]) -> String {
         return "nothing is paused\n".into();
     }
     let to_row = |pause: &PauseResponse| {
-        let name_suffix = pause.name.as_ref().map(|name_suffix| format!(" {name_suffix}")).unwrap_or_default();
+        let name_suffix = pause.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
         let forced_note = if pause.forced { " (forced)" } else { "" };
         let held_text = match pause.held {
-            Some(held_text) if pause.held_at_least => format!("{held_text} or more"),
-            Some(held_text) => held_text.to_string(),
+            Some(count) if pause.held_at_least => format!("{count} or more"),
+            Some(count) => count.to_string(),
             None => String::new(),
         };
-        let until_text = pause.until.as_ref().map(|until_text| format!(", until {until_text}")).unwrap_or_default();
-        let reason_text = pause.why.as_ref().map(|reason_text| format!(": {reason_text}")).unwrap_or_default();
+        let until_text = pause.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
+        let reason_text = pause.why.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
         vec![
             pause.id.clone(),
             format!("{}{name_suffix}{forced_note}", pause.what),
@@ -186,9 +186,8 @@ fn format_pauses(output: &OutputStyle, pauses: &[PauseResponse]) -> String {
 impl PauseResponse {
     /// Formats the pause's target as arguments for `resume`.
     fn to_resume_args(&self) -> String {
-        let name_arg = self.name.as_ref().map(|name_arg| format!(" {name_arg}")).unwrap_or_default();
-        let tenant_flag =
-            self.tenant.as_ref().map(|tenant_flag| format!(" --tenant {tenant_flag}")).unwrap_or_default();
+        let name_arg = self.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+        let tenant_flag = self.tenant.as_ref().map(|tenant| format!(" --tenant {tenant}")).unwrap_or_default();
         format!("{}{name_arg}{tenant_flag}", self.what)
     }
 }

@@ -153,22 +153,22 @@ impl SetArgs {
     /// Returns `preferences` with this change applied, as a request body. A concurrent change may be overwritten.
     fn apply_to(&self, preferences: PreferencesResponse) -> Value {
         let PreferencesResponse { mut every, mut categories, .. } = preferences;
-        let switches = match self.category.as_str() {
+        let channel_choices = match self.category.as_str() {
             "every" => &mut every,
             category => categories.entry(category.to_owned()).or_default(),
         };
         let channels = match self.channel.as_str() {
             "push" => {
-                switches.remove(ChannelKind::Expo.name());
+                channel_choices.remove(ChannelKind::Expo.name());
                 ChannelKind::DIRECT_PUSH.map(ChannelKind::name).to_vec()
             }
             channel => vec![channel],
         };
         for channel in channels {
             match self.to {
-                PreferenceSwitch::On => switches.insert(channel.to_owned(), true),
-                PreferenceSwitch::Off => switches.insert(channel.to_owned(), false),
-                PreferenceSwitch::Default => switches.remove(channel),
+                PreferenceSwitch::On => channel_choices.insert(channel.to_owned(), true),
+                PreferenceSwitch::Off => channel_choices.insert(channel.to_owned(), false),
+                PreferenceSwitch::Default => channel_choices.remove(channel),
             };
         }
         categories.retain(|_, choices| !choices.is_empty());
@@ -240,7 +240,9 @@ fn format_cell(
     channel: &str,
 ) -> String {
     let Some(is_enabled) = effective.channels.get(channel) else { return String::new() };
-    let has_choice = |switches: &BTreeMap<String, bool>| switches.contains_key(channel) || switches.contains_key("all");
+    let has_choice = |channel_choices: &BTreeMap<String, bool>| {
+        channel_choices.contains_key(channel) || channel_choices.contains_key("all")
+    };
     let is_explicit = !effective.required
         && (has_choice(&preferences.every) || preferences.categories.get(&effective.category).is_some_and(has_choice));
     let (colour, label) = if *is_enabled { (Colour::Green, "on") } else { (Colour::Red, "off") };

@@ -137,7 +137,7 @@ fn format_erasure(erasure: &Value) -> String {
     text
 }
 
-/// One page of an export, or all pages merged. Values stay raw JSON text so that the caller's numbers keep every digit.
+/// One page of an export, or all pages merged. Values stay raw JSON text so that large numbers do not lose precision.
 #[derive(Default, Deserialize, Serialize)]
 struct PersonalDataExport {
     recipient: Option<Box<RawValue>>,

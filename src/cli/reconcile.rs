@@ -1,4 +1,5 @@
-//! The `reconcile` command: reads provider logs locally, fetches the intents from the server, and compares the two.
+//! The `reconcile` command: reads provider logs locally, fetches the notifications (intents) from the server, and
+//! compares the two.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -67,11 +68,9 @@ impl TimeArg {
 }
 
 fn parse_time(text: &str) -> Result<TimeArg, &'static str> {
-    // Also accept the format used in the "possibly lost from … to …" message.
-    let absolute_time = text
-        .replace(" UTC", "Z")
-        .parse::<Timestamp>()
-        .map(|absolute_time| TimeArg::At(UnixMs(absolute_time.as_millisecond())));
+    // Also accept a " UTC" suffix, so that times can be pasted from the store's "possibly lost from … to …" message.
+    let absolute_time =
+        text.replace(" UTC", "Z").parse::<Timestamp>().map(|timestamp| TimeArg::At(UnixMs(timestamp.as_millisecond())));
     let parse_relative_time = || {
         if text == "now" { Ok(ConfigDuration::from_secs(0)) } else { text.parse::<ConfigDuration>() }
             .map(|span| TimeArg::Ago(span.0))
@@ -173,7 +172,7 @@ fn resolve_logs(args: &ReconcileArgs, config: &Config, scope: &ReconcileScope) -
     })
 }
 
-/// Prints the saved reports. Exits with 3 if the latest one has findings or failed.
+/// Prints the saved reports. Returns [`Exit::Findings`] if the latest one has findings or failed.
 async fn show_saved_reports(output: &OutputStyle, client: &Client) -> anyhow::Result<Exit> {
     let body = client.get(REPORTS_PATH).await?.error_for_status()?.body;
     let reports: Vec<ReconcileReport> = serde_json::from_value(body["data"].clone())?;

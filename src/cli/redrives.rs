@@ -75,8 +75,8 @@ pub async fn create(context: &CommandContext, args: &BulkRedriveArgs) -> anyhow:
     apply_action_and_watch(context, &args.server, id, args.yes.then_some("start")).await
 }
 
-/// Applies `action`, if any, then follows the redrive until it stops. Exits with 3 if the redrive skipped some dead
-/// letters.
+/// Applies `action`, if any, then follows the redrive until it stops. Returns [`Exit::Findings`] if the redrive skipped
+/// some dead letters.
 pub async fn apply_action_and_watch(
     context: &CommandContext,
     server: &ServerArgs,

@@ -140,14 +140,15 @@ impl RestoreHoldRunner<'_> {
         if classes.iter().all(|class| configured_classes.contains(class.as_str())) {
             return Ok(());
         }
-        let held = self.store_access.fetch_all_held(first_page).await?;
-        let held: BTreeSet<&str> = held.counted.iter().map(|count| count.class.as_str()).collect();
-        let is_known = |class: &&String| configured_classes.contains(class.as_str()) || held.contains(class.as_str());
+        let held_view = self.store_access.fetch_all_held(first_page).await?;
+        let held_classes: BTreeSet<&str> = held_view.counted.iter().map(|count| count.class.as_str()).collect();
+        let is_known =
+            |class: &&String| configured_classes.contains(class.as_str()) || held_classes.contains(class.as_str());
         let Some(unknown_class) = classes.iter().find(|class| !is_known(class)) else { return Ok(()) };
         let join_names = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(", ");
         let message = format!(
             "--class: unknown class \"{unknown_class}\"; classes with held deliveries: {}; configured classes: {}",
-            join_names(&held),
+            join_names(&held_classes),
             join_names(&configured_classes)
         );
         Err(CommandError::new(Exit::Usage, message).into())
@@ -360,8 +361,7 @@ fn format_delivery_count(count: u64) -> String {
     plural(count, "delivery", "deliveries")
 }
 
-/// Describes when released deliveries are sent. While this command has a single-node store open, no server is running
-/// on it.
+/// Describes when released deliveries are sent. With direct store access, no worker may be running yet.
 fn describe_send_time(store_access: &StoreAccess) -> &'static str {
     match store_access {
         StoreAccess::Api(_) => "sending starts now",

@@ -52,8 +52,8 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
     let saves_local_files = !args.ephemeral && args.roles.has(Role::Api);
     let local_dir = Some(LocalDir::from_config(&config)).filter(|_| saves_local_files);
     let on_listening = |address: SocketAddr| match &local_dir {
-        // With Redis, other nodes may be using the store whether or not this one starts, so the address is saved as
-        // soon as the server listens. A SQLite file has one owner, which saves its address only after startup succeeds.
+        // Redis is shared, so the address is saved as soon as the server listens. With SQLite it is saved only after
+        // startup succeeds, because another server may own the file.
         Some(local_dir) if config.store.kind == StoreKind::Redis => saved_address.save(local_dir, address),
         _ => {}
     };
@@ -315,18 +315,10 @@ mod tests {
     #[test]
     fn curl_example_contains_the_key_or_its_location() {
         let url = "http://127.0.0.1:8090";
-        let render = |key, with_printed_key, key_file: Option<&str>, has_bootstrap_key| {
+        let render = |key, is_first_start, key_file: Option<&str>, has_bootstrap_key| {
             let key_file = key_file.map(str::to_owned);
-            StartupInfo {
-                url,
-                is_first_start: with_printed_key,
-                key,
-                setup_token: None,
-                key_file,
-                has_bootstrap_key,
-                roles: Roles::ALL,
-            }
-            .format_banner(&PLAIN_OUTPUT)
+            StartupInfo { url, is_first_start, key, setup_token: None, key_file, has_bootstrap_key, roles: Roles::ALL }
+                .format_banner(&PLAIN_OUTPUT)
         };
         let with_printed_key = render(Some("blf_live_x"), true, Some(".belfry/api-key"), false);
         assert!(

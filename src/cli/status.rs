@@ -123,7 +123,7 @@ pub fn format_notification(style: &OutputStyle, notification: &NotificationView)
     // The response to a send request does not name a provider yet.
     let has_providers = notification.deliveries.iter().any(|delivery| !delivery.provider.is_empty());
     let has_devices = notification.deliveries.iter().any(|delivery| delivery.device.is_some());
-    let row = |delivery: &DeliveryView| {
+    let to_row = |delivery: &DeliveryView| {
         let mut row = vec![delivery.id.clone(), delivery.channel.clone()];
         row.extend(has_devices.then(|| delivery.destination()));
         row.extend(has_providers.then(|| delivery.provider.clone()));
@@ -133,7 +133,7 @@ pub fn format_notification(style: &OutputStyle, notification: &NotificationView)
         ]);
         row
     };
-    let rows: Vec<Vec<String>> = notification.deliveries.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = notification.deliveries.iter().map(to_row).collect();
     let columns = [
         ("DELIVERY", true),
         ("CHANNEL", true),

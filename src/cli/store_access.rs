@@ -1,5 +1,4 @@
-//! Access for installation-wide commands: through the API while a server holds the store, otherwise directly to the
-//! store.
+//! How administrative commands reach the store: through the API while a server has it locked, otherwise directly.
 
 use belfry_core::ports::StoreError;
 

@@ -4,8 +4,8 @@ use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::system::{SystemClock, SystemTasks};
 use sd_notify::NotifyState;
 
-/// Sends a status to systemd. Errors are ignored: they surface anyway, because systemd stops a service that sends no
-/// status.
+/// Sends a status to systemd. Errors are ignored, because systemd itself detects a missing status and stops the
+/// service.
 fn notify(state: &[NotifyState<'_>]) {
     sd_notify::notify(state).ok();
 }

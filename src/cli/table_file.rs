@@ -35,7 +35,7 @@ pub struct TableArgs {
 }
 
 impl TableArgs {
-    /// Returns the given flags as the reader's options, by name.
+    /// Returns the flags that were set, as (option name, value) pairs for the table reader.
     fn option_pairs(&self) -> Vec<(&'static str, String)> {
         // Commas separate the mappings, so remove them from column names. This is safe because column names are matched
         // without punctuation.
@@ -63,7 +63,7 @@ impl TableArgs {
         Ok(options)
     }
 
-    /// Returns the flags as a query string with its question mark, or nothing if there are none.
+    /// Returns the flags as a query string with a leading `?`, or an empty string if none is set.
     ///
     /// # Errors
     /// As [`Self::to_options`].
@@ -95,7 +95,7 @@ pub fn file_error(path: &Path, reason: impl std::fmt::Display) -> CommandError {
 
 impl TableFile {
     /// # Errors
-    /// The path is not that of a readable regular file.
+    /// The path is not a readable regular file.
     pub fn open(path: &Path) -> Result<Self, CommandError> {
         let map_io_error = |error: std::io::Error| file_error(path, error);
         // Checked before opening, because opening a pipe blocks until it has a writer.

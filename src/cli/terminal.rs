@@ -200,7 +200,7 @@ pub fn wrap_text(text: &str, max_width: Option<usize>, indent: usize) -> String 
     lines.join(&format!("\n{}", " ".repeat(indent)))
 }
 
-/// Prints to standard output, returning an error if the reader has gone away.
+/// Prints to standard output, returning an error instead of panicking if the pipe is closed.
 ///
 /// # Errors
 /// Standard output is closed.
@@ -220,7 +220,7 @@ pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
     print_json_text(&text)
 }
 
-/// Like [`print_json`], but takes JSON text, so that numbers keep all their digits.
+/// Like [`print_json`], but takes JSON text, so that large numbers do not lose precision.
 ///
 /// # Errors
 /// Standard output is closed.

@@ -28,7 +28,7 @@ pub struct NotificationView {
     pub deliveries: Vec<DeliveryView>,
     #[serde(default)]
     pub left_out: Vec<SkippedDeviceView>,
-    /// For a digest: the items that it contains.
+    /// For a digest: the ids of the notifications that it contains.
     #[serde(default)]
     pub gathered: Vec<String>,
     pub workflow: Option<WorkflowStepView>,

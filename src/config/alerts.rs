@@ -45,7 +45,7 @@ pub struct MaxQueueAges {
 #[serde(deny_unknown_fields)]
 pub struct AlertTarget {
     pub provider: String,
-    /// Given inline or read from `address_file`. Held as a secret because a chat address is one.
+    /// Given inline or read from `address_file`. Treated as a secret, because a chat webhook URL grants access.
     #[serde(skip_serializing)]
     pub address: Option<SecretString>,
     pub address_file: Option<PathBuf>,
@@ -103,8 +103,8 @@ impl Config {
         self.alerts.to.values().any(|target| target.provider == provider)
     }
 
-    /// Warns if all alerts go through one mail server that also sends notifications, since it cannot report its own
-    /// failure.
+    /// Warns if all alerts go through one mail server that also sends notifications: an alert about its failure could
+    /// not be sent.
     pub(super) fn single_alert_provider_warning(&self) -> Option<ConfigWarning> {
         let provider = &self.alerts.to.values().next()?.provider;
         let is_email = self.providers.get(provider)?.sends_on(ChannelKind::Email);

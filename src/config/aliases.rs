@@ -7,9 +7,9 @@ use figment::value::{Dict, Value};
 
 use super::problem::{ConfigProblem, Origin};
 
-/// A key with two names.
+/// A key that has both a legacy and a current name.
 pub(super) struct Alias {
-    /// The dotted key of the table that holds it, in current names. `*` matches any name.
+    /// The dotted path of the table that contains the key, using current names. `*` matches any name.
     pub table_pattern: &'static str,
     pub legacy_name: &'static str,
     pub current_name: &'static str,
@@ -89,7 +89,7 @@ pub(super) fn current_key(key: &str) -> String {
     translate_key(key, |alias| alias.current_name)
 }
 
-/// Returns the dotted `key` in legacy names, which JSON output uses so that programs that read it keep working.
+/// Returns the dotted `key` in legacy names, which JSON output uses for backward compatibility.
 #[must_use]
 pub fn legacy_key(key: &str) -> String {
     translate_key(key, |alias| alias.legacy_name)

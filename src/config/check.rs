@@ -229,7 +229,7 @@ impl ConfigValidator<'_> {
         }
     }
 
-    /// Rejects senders for unknown classes: they would never be chosen, and nobody would notice.
+    /// Rejects SMS senders that are configured for an unknown class, since they would silently never be used.
     fn check_senders(&mut self, config: &Config, name: &str, provider: &ProviderConfig) {
         let mut classes = provider.settings.sms_scope().into_iter().flat_map(|scope| scope.sender_classes);
         let key = format!("providers.{name}.senders");
@@ -253,7 +253,7 @@ impl ConfigValidator<'_> {
             self.report(&prefix, "the name \"outbox\" is reserved for the built-in outbox; choose another name");
             return;
         }
-        // The built-in outbox under its own name takes its settings from `[outbox]`.
+        // The provider named `outbox` is the built-in one, which takes its settings from `[outbox]`.
         if name == OUTBOX_PROVIDER && provider.rate_limit.is_some() {
             self.report(
                 &format!("{prefix}.rate_limit"),

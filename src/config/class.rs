@@ -318,7 +318,7 @@ impl ClassConfig {
         }
     }
 
-    /// Rejects default preferences that turn off a required class, since such a class cannot be turned off.
+    /// Rejects default preferences that turn off a required class.
     fn validate_defaults(&self) -> Option<(String, String)> {
         let is_invalid = self.required && self.defaults.to_toggles().disables_any();
         let problem = "must not turn off a required class: remove defaults, or set required = false";

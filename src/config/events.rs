@@ -95,7 +95,7 @@ impl Default for SinkConfig {
     }
 }
 
-/// Whether `text` is a name that can be passed to every supported broker.
+/// Whether `text` is acceptable as a stream, queue, topic or group name for every supported broker.
 fn is_valid_broker_resource_name(text: &str) -> bool {
     (1..=249).contains(&text.len()) && !text.contains(char::is_control)
 }
@@ -189,7 +189,8 @@ impl Config {
     fn check_source(&self, name: &str, source: &SourceConfig) -> Vec<KeyCheck> {
         let (transport_kind, mut checks) =
             self.check_source_or_sink(&source.transport, &source.tenant, &source.environment);
-        let mut plain = source.plain.iter().flat_map(|plain| [&plain.id, &plain.kind].into_iter().chain(&plain.time));
+        let mut plain_pointers =
+            source.plain.iter().flat_map(|plain| [&plain.id, &plain.kind].into_iter().chain(&plain.time));
         let has_consumer_groups =
             !matches!(transport_kind, Some(TransportKind::Amqp | TransportKind::Postgres | TransportKind::Sqs));
         let reads_same_queue = |other_source: &&SourceConfig| {
@@ -231,7 +232,11 @@ impl Config {
                 "must be from 1s to 5m",
             ),
             (source.id_from.iter().all(|pointer| pointer.starts_with('/')), "id_from", EXPECTED_JSON_POINTER),
-            (plain.all(|pointer| pointer.starts_with('/')), "plain", "each must be a JSON pointer such as \"/id\""),
+            (
+                plain_pointers.all(|pointer| pointer.starts_with('/')),
+                "plain",
+                "each must be a JSON pointer such as \"/id\"",
+            ),
         ]);
         checks
     }

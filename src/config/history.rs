@@ -55,12 +55,13 @@ impl HistoryConfig {
     }
 
     pub(super) fn has_same_settings(&self, other: &Self) -> bool {
-        let plain = |config: &Self| (config.move_after, config.move_records, config.max_connections, config.abandoned);
+        let plain_settings =
+            |config: &Self| (config.move_after, config.move_records, config.max_connections, config.abandoned);
         expose(self.url.as_ref()) == expose(other.url.as_ref())
             && expose(self.password.as_ref()) == expose(other.password.as_ref())
             && self.ca == other.ca
             && self.adopt == other.adopt
-            && plain(self) == plain(other)
+            && plain_settings(self) == plain_settings(other)
     }
 
     /// Returns each invalid key with what is expected.
@@ -78,11 +79,12 @@ impl HistoryConfig {
         ];
         let mut problems: Vec<(&str, &str)> =
             checks.into_iter().filter(|(passed, ..)| !passed).map(|(_, key, message)| (key, message)).collect();
-        if let Some(Err(invalid)) = self.postgres_options().map(|options| options.validate())
-            && problems.iter().all(|(key, _)| *key != invalid.field)
+        if let Some(Err(option_error)) = self.postgres_options().map(|options| options.validate())
+            && problems.iter().all(|(key, _)| *key != option_error.field)
         {
-            let key = if invalid.field == "url" && self.url_file.is_some() { "url_file" } else { invalid.field };
-            problems.push((key, invalid.reason));
+            let key =
+                if option_error.field == "url" && self.url_file.is_some() { "url_file" } else { option_error.field };
+            problems.push((key, option_error.reason));
         }
         problems.into_iter().map(|(key, message)| (format!("history.{key}"), message.to_owned())).collect()
     }

@@ -151,7 +151,7 @@ pub struct Config {
     /// Where each key's value came from, by dotted key.
     #[serde(skip)]
     origins: BTreeMap<String, Origin>,
-    /// The kinds of provider that this configuration could choose from.
+    /// The provider kinds that were available when this configuration was loaded.
     #[serde(skip)]
     registry: &'static [RegisteredKind],
 }

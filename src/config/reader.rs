@@ -90,7 +90,7 @@ impl ConfigReader {
     fn recover_from_error(&mut self, path: &[String], kind: &Kind) -> bool {
         let (key, is_whole_value) = key_without_indexes(&self.tree, path);
         match kind {
-            // The reported key is that of the list, so the message has to name the key of the entry.
+            // The problem is reported under the list's key, so the message must name the unknown key in the entry.
             Kind::UnknownField(name, known_keys) if !is_whole_value => {
                 self.report(
                     &key,
@@ -173,7 +173,8 @@ impl ConfigReader {
     }
 }
 
-/// Returns the dotted key without list indexes (a list is replaced as a whole), and whether `path` had none.
+/// Returns `path` as a dotted key that ends at the first list, since lists are replaced as a whole. The flag is false
+/// if `path` pointed inside that list.
 fn key_without_indexes(tree: &Dict, path: &[String]) -> (String, bool) {
     for end in 1..=path.len() {
         let key = path[..end].join(".");
@@ -184,8 +185,8 @@ fn key_without_indexes(tree: &Dict, path: &[String]) -> (String, bool) {
     (path.join("."), true)
 }
 
-/// Names of providers, classes and environments are restricted because they are used in metric labels and environment
-/// variable names.
+/// Whether `name` is valid for a provider, class or environment. Names are restricted because they are used in metric
+/// labels and environment variable names.
 fn is_valid_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'_';
     name.len() <= 64 && name.bytes().all(is_allowed) && name.starts_with(|first: char| first.is_ascii_lowercase())

@@ -46,8 +46,7 @@ pub(super) fn validate_channel(
         return Some(("weights", format!("lists \"{name}\", which is not one of the channel's providers")));
     }
     let failover_keys = [("weights", !channel.weights.is_empty()), ("slow_after", channel.slow_after.is_some())];
-    let (key, _) =
-        failover_keys.into_iter().find(|(_, failover_keys)| *failover_keys && !FAILOVER_CHANNELS.contains(&kind))?;
+    let (key, _) = failover_keys.into_iter().find(|(_, is_set)| *is_set && !FAILOVER_CHANNELS.contains(&kind))?;
     Some((key, "applies only to email and sms, whose providers can fail over to each other".into()))
 }
 

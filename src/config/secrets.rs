@@ -132,7 +132,7 @@ impl SectionLoader<'_> {
     }
 
     fn load_password(&mut self, key: &str, password: &mut Option<SecretString>, file: Option<&Path>) {
-        // Descend into the nested table, so that error messages show the key as it is written there.
+        // For a dotted key, load it as part of its nested table, so that error messages use the key's short name.
         if let Some((table, key)) = key.rsplit_once('.') {
             let section = format!("{}.{table}", self.section);
             let mut loader = SectionLoader { section, origin_of: self.origin_of, problems: &mut *self.problems };
@@ -183,7 +183,7 @@ impl SectionLoader<'_> {
         }
     }
 
-    /// Reads a file without the white space around its lines, which is never part of a token, key or certificate.
+    /// Reads a file and trims each line, since surrounding whitespace is never part of a token, key or certificate.
     fn read_file(&mut self, key: &str, path: &Path) -> Option<SecretString> {
         self.read_trimmed_file(key, path, file::trim_lines)
     }

@@ -85,7 +85,7 @@ impl Config {
         AllowedSenders(self.senders.values().map(to_grant).collect())
     }
 
-    /// Returns what providers need to send as those senders.
+    /// Returns the DKIM keys and SMS sender ids that providers need to send on behalf of brands.
     #[must_use]
     pub fn brand_senders(&self) -> BrandSenders {
         BrandSenders {

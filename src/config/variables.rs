@@ -28,25 +28,26 @@ pub(super) fn classify_variable(name: &str) -> VariableKind {
     let Some(short_name) = name.strip_prefix(VARIABLE_PREFIX).filter(|short_name| !short_name.is_empty()) else {
         return VariableKind::Ignored;
     };
-    let is_service_link = |prefix: &str| {
+    let matches_kubernetes_variable = |prefix: &str| {
         short_name.strip_prefix(prefix).is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('_'))
     };
-    if KNOWN_VARIABLES.contains(&name) || KUBERNETES_SERVICE_SUFFIXES.into_iter().any(is_service_link) {
+    if KNOWN_VARIABLES.contains(&name) || KUBERNETES_SERVICE_SUFFIXES.into_iter().any(matches_kubernetes_variable) {
         return VariableKind::Ignored;
     }
-    let mistyped_as = |name: String| VariableKind::Mistyped(format!("unknown variable; did you mean {name}?"));
+    let mistyped_with_suggestion =
+        |name: String| VariableKind::Mistyped(format!("unknown variable; did you mean {name}?"));
     if short_name.contains("__") {
-        return mistyped_as(format!("{ENV_PREFIX}{short_name}"));
+        return mistyped_with_suggestion(format!("{ENV_PREFIX}{short_name}"));
     }
     let section_and_key = short_name
         .split_once('_')
         .filter(|(section_name, _)| SECTIONS.contains(&current_key(&section_name.to_lowercase()).as_str()));
     if let Some((section_name, key)) = section_and_key {
-        return mistyped_as(format!("{ENV_PREFIX}{section_name}__{key}"));
+        return mistyped_with_suggestion(format!("{ENV_PREFIX}{section_name}__{key}"));
     }
     let known_short_names = KNOWN_VARIABLES.map(|variable| variable[VARIABLE_PREFIX.len()..].to_lowercase());
     match closest_match(short_name, known_short_names.iter().map(String::as_str)) {
-        Some(suggestion) => mistyped_as(format!("{VARIABLE_PREFIX}{}", suggestion.to_uppercase())),
+        Some(suggestion) => mistyped_with_suggestion(format!("{VARIABLE_PREFIX}{}", suggestion.to_uppercase())),
         None => VariableKind::Unknown,
     }
 }

@@ -28,7 +28,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 
 /// How long a write stays in the write-behind buffer when [`Guard::DurableBeforeReply`] is disabled.
 const WRITE_BEHIND_DELAY: Duration = Duration::from_secs(1);
-/// Maximum claims to list; more than any scenario creates.
+/// Limit for listing active claims. No scenario creates this many.
 const MAX_ACTIVE_CLAIMS: u32 = 100;
 
 pub struct FaultyStore {
@@ -123,8 +123,8 @@ impl DeliveryStore for FaultyStore {
             return Ok(self.write_behind(batch));
         }
         let result = self.inner.accept(batch).await;
-        // Block only if the fault is set for this point, so that the response still gets through if the node's worker
-        // has reached a later fault point meanwhile.
+        // Block only if the pending fault is for this point. If the node's worker has meanwhile stopped the node at a
+        // later fault point, the caller must still get its response.
         self.lifecycle.checkpoint_if_pending(FaultPoint::Committed).await;
         result
     }

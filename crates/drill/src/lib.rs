@@ -3,8 +3,8 @@
 //! recipient received. Each fault is run twice: once with all guards on, and once without the guard that protects
 //! against that fault.
 //!
-//! Guards can be switched off only here. The switches are wrappers around the ports, defined in this crate, which no
-//! server code can reference.
+//! A guard is a mechanism that prevents lost or duplicated messages. Guards can be disabled only through this crate's
+//! wrappers around the store and provider traits, which no server code can reference.
 
 mod faulty_store;
 mod guarantees;
@@ -37,7 +37,8 @@ use thiserror::Error;
 pub use guard::Guard;
 pub use scenario::{Class, DrillScenario, Fault, Hop, SCENARIOS};
 
-/// An empty store as seen by two nodes, plus the content validator and renderer.
+/// The dependencies of one run: an empty store with one handle for each of the two nodes, plus the content validator
+/// and renderer.
 pub struct DrillDeps {
     pub node_stores: [Arc<dyn DeliveryStore>; 2],
     pub paces: Arc<dyn PaceStore>,
@@ -114,7 +115,7 @@ impl ScenarioReport {
 
     /// Whether the run was correct with the guard on and incorrect with it off, which shows that the guard is needed.
     #[must_use]
-    pub fn shows_damage(&self) -> bool {
+    pub fn fails_only_without_guard(&self) -> bool {
         self.with.is_correct() && !self.without.is_correct()
     }
 }

@@ -40,8 +40,8 @@ impl NodeLifecycle {
         Self { pending_fault: Mutex::new(pending_fault), stop_state: watch::Sender::new(None) }
     }
 
-    /// Signals that a task has reached `point`. If the pending fault is set for this point it triggers, once. Then
-    /// waits while the node is stopped.
+    /// Signals that a task has reached `point`. Triggers the pending fault (at most once) if it is set for this point,
+    /// then waits while the node is stopped.
     pub async fn checkpoint(&self, point: FaultPoint) {
         {
             let mut pending_fault = self.pending_fault.lock().unwrap_or_else(PoisonError::into_inner);

@@ -130,7 +130,7 @@ impl DrillNode {
         Self { name, lifecycle, tasks, store, intake, disabled_guard, engine_deps, engine: Mutex::default() }
     }
 
-    /// Starts the engine claiming deliveries; if `all_roles` is set, it also sweeps and purges.
+    /// Starts the delivery engine. With `all_roles`, it also reclaims expired leases and purges expired records.
     pub fn start_engine(&self, all_roles: bool) {
         let engine_roles = EngineRoles { work: true, sweep: all_roles, purge: all_roles };
         let settings = EngineSettings {
@@ -214,7 +214,7 @@ impl DrillNode {
         let caller =
             Caller { tenant: TENANT.into(), environment: ENVIRONMENT.into(), namespace, key_id: API_KEY_ID.into() };
         let unique_field =
-            request.unique_key.map(|unique_field| format!(r#""unique":"{unique_field}","#)).unwrap_or_default();
+            request.unique_key.map(|unique_key| format!(r#""unique":"{unique_key}","#)).unwrap_or_default();
         let body =
             format!(r#"{{"class":"{}",{unique_field}{}}}"#, request.class.name(), request.route.request_fields());
         let arrival = Arrival { key: request.idempotency_key.clone(), via: EntryPoint::Http, traceparent: None };

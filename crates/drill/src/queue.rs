@@ -22,7 +22,7 @@ pub struct MockQueue {
     pub disabled_guard: Option<Guard>,
     /// The lifecycle of the consuming node.
     pub lifecycle: Arc<NodeLifecycle>,
-    /// The notification id that each delivered event should produce.
+    /// The notification id that each event handed to a consumer should produce.
     pub expected_ids: Vec<NotificationId>,
 }
 

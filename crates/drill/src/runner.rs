@@ -74,7 +74,7 @@ pub async fn run_scenario(
     })
 }
 
-/// Returns where and how the first node stops, if the fault triggers by itself.
+/// Returns where and how the first node stops, or `None` if the scenario does not stop it at a fault point.
 fn fault_trigger(scenario: &DrillScenario) -> Option<(FaultPoint, StopKind)> {
     Some(match (scenario.fault, scenario.class) {
         (Fault::ProxyRetries, _) => (FaultPoint::Committed, StopKind::Suspended),
@@ -197,9 +197,9 @@ impl ScenarioRunner<'_> {
             self.node_a.lifecycle.resume();
             Ok::<_, DrillError>(retry_result)
         };
-        let (original_submission, retry_result) = tokio::join!(original_submission, retry_submission);
+        let (original_id, retry_result) = tokio::join!(original_submission, retry_submission);
         self.record_acknowledged(retry_result?);
-        self.record_acknowledged(original_submission);
+        self.record_acknowledged(original_id);
         Ok(())
     }
 
@@ -267,8 +267,8 @@ impl ScenarioRunner<'_> {
     }
 
     /// Submits a notification and waits until the first node has claimed its delivery and stopped. Normally the node
-    /// claims the delivery while accepting it. If the fault stops the node right after the claim, the engine is started
-    /// afterwards instead, because the caller would otherwise get no response.
+    /// claims the delivery while accepting it. For a fault right after the claim, the engine starts only after the
+    /// submission, because the node would otherwise stop before it responds.
     async fn run_worker_until_fault(&mut self) -> Result<(), DrillError> {
         if self.scenario.fault == Fault::KilledBeforeCall {
             self.submit(false, 0).await;

@@ -5,7 +5,7 @@ use serde::{Serialize, Serializer};
 
 use crate::Guard;
 
-macro_rules! named {
+macro_rules! named_enum {
     ($(#[$doc:meta])* $kind:ident { $($member:ident = $name:literal $(=> $label:literal)?,)+ }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ macro_rules! named {
                 match self { $(Self::$member => $name),+ }
             }
 
-            /// The text shown to people; the name, unless the variant has its own.
+            /// The display text. Defaults to the name if the variant has no label.
             #[must_use]
             pub const fn label(self) -> &'static str {
                 match self { $(Self::$member => [$($label,)? $name][0]),+ }
@@ -45,7 +45,7 @@ macro_rules! named {
     };
 }
 
-named!(
+named_enum!(
     /// A stage on a notification's path.
     Hop {
         App = "app",
@@ -59,7 +59,7 @@ named!(
     }
 );
 
-named!(
+named_enum!(
     /// The delivery guarantee: `SendThenRecord` is at least once, and `RecordThenSend` is at most once.
     Class {
         SendThenRecord = "send_then_record" => "at_least_once",
@@ -67,7 +67,7 @@ named!(
     }
 );
 
-named!(
+named_enum!(
     /// The fault to inject.
     Fault {
         DoubleTap = "a double tap" => "double submit",
@@ -98,7 +98,7 @@ pub struct DrillScenario {
     pub hop: Hop,
     pub fault: Fault,
     pub class: Class,
-    /// The guard that prevents the damage. It is disabled in the second run.
+    /// The guard that protects against the fault. It is disabled in the second run.
     pub guard: Guard,
     pub route: DrillRoute,
 }

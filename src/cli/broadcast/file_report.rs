@@ -22,7 +22,7 @@ pub struct AudienceWarning {
 impl AudienceWarning {
     pub fn to_text(&self) -> String {
         let more_rows_suffix = if self.rows > 1 { format!(" and {} more", self.rows - 1) } else { String::new() };
-        let column_prefix = self.column.as_ref().map(|column_prefix| format!("{column_prefix} ")).unwrap_or_default();
+        let column_prefix = self.column.as_ref().map(|column| format!("{column} ")).unwrap_or_default();
         format!("warning: line {}{more_rows_suffix}: {column_prefix}{}\n", self.line, self.detail)
     }
 }

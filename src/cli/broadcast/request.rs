@@ -72,7 +72,8 @@ impl CreateBroadcastArgs {
         &self.server
     }
 
-    /// Returns the idempotency key. A derived key is always visible ASCII: other names, and long ones, are hashed.
+    /// Returns the idempotency key. By default it is derived from the name, which is hashed if it is long or not
+    /// visible ASCII.
     pub fn idempotency_key(&self) -> String {
         match &self.key {
             Some(key) => key.clone(),

@@ -99,11 +99,11 @@ const MAX_REPORTED_PROBLEMS: usize = 20;
 
 impl RowProblem {
     pub fn to_text(&self) -> String {
-        // These pointers refer to the request that the server builds from the row, which the user never sees.
+        // Omit the JSON pointers: they refer to a request that the server builds from the row and the user never sees.
         if let Some(rest) = self.detail.strip_prefix("has no address in /to") {
             return format!("  line {}: has no address for the broadcast's channel{rest}\n", self.line);
         }
-        let field_prefix = self.field.as_ref().map(|field_prefix| format!("{field_prefix} ")).unwrap_or_default();
+        let field_prefix = self.field.as_ref().map(|field| format!("{field} ")).unwrap_or_default();
         format!("  line {}: {field_prefix}{}\n", self.line, self.detail)
     }
 }
@@ -192,12 +192,12 @@ impl UploadResponse {
 
 pub fn format_broadcast(broadcast: &BroadcastResponse) -> String {
     let reason_text =
-        broadcast.why.as_ref().map(|reason_text| format!(" ({})", describe_reason(reason_text))).unwrap_or_default();
+        broadcast.why.as_ref().map(|reason| format!(" ({})", describe_reason(reason))).unwrap_or_default();
     let uploading_note = if broadcast.uploading { ", an audience is being uploaded" } else { "" };
     let estimated_end_text = broadcast
         .estimated_end
         .as_ref()
-        .map(|estimated_end_text| format!(", estimated to finish at {estimated_end_text}"))
+        .map(|end_time| format!(", estimated to finish at {end_time}"))
         .unwrap_or_default();
     let counts = &broadcast.progress;
     let breakdown = join_parts([

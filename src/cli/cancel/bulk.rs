@@ -70,7 +70,7 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     }
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let export_writer = args.export.as_deref().map(ExportWriter::create).transpose()?;
-    let pause_note = if args.pause { Some(create_pause(&client, args, filter).await?) } else { None };
+    let pause = if args.pause { Some(create_pause(&client, args, filter).await?) } else { None };
     let reason = args.why.as_deref();
     let mut canceller = BulkCanceller { client: &client, filter, reason, dry_run: true, interrupt_signal: None };
     let mut expected_count = None;
@@ -78,7 +78,7 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
         let dry_run_result = canceller.cancel_all(args.cursor.clone(), None).await?;
         eprint!("{}Cancel? [y/N] ", dry_run_result.totals.to_text(true));
         if !read_confirmation()? {
-            let pause_note = if pause_note.is_some() { "; the pause is still in effect" } else { "" };
+            let pause_note = if pause.is_some() { "; the pause is still in effect" } else { "" };
             return Err(CommandError::new(Exit::Failed, format!("nothing was cancelled{pause_note}")).into());
         }
         expected_count = Some(dry_run_result.totals.notifications);
@@ -96,7 +96,7 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
         })?),
         None => None,
     };
-    print_report(context, args, &result, (pause_note.as_ref(), exported_row_count))
+    print_report(context, args, &result, (pause.as_ref(), exported_row_count))
 }
 
 fn print_report(
@@ -141,7 +141,7 @@ fn print_report(
 }
 
 impl BulkCanceller<'_> {
-    /// Processes all remaining pages. `expected_count` is the expected number of notifications.
+    /// Processes all remaining pages. `expected_count` is the number of notifications for the progress bar.
     ///
     /// # Errors
     /// The message says how far the cancellation got and how to continue.
@@ -211,7 +211,7 @@ impl BulkCanceller<'_> {
         CommandError { message, ..error }
     }
 
-    /// Returns the digests containing this notification that may have reached a recipient or still may.
+    /// Returns the ids of the digests that contain this notification and may have arrived or are still being sent.
     async fn possibly_sent_digests<'v>(
         &self,
         notification: &'v NotificationView,

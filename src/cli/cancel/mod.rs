@@ -165,9 +165,9 @@ impl CancelTotals {
             }
         };
         let verb = if dry_run { "would be" } else { "is" };
-        let pause_notes =
+        let format_pause_note =
             |id| format!("The broadcast {id} {verb} paused; abort it with: belfry broadcast abort {id}\n");
-        let pause_notes: String = self.paused_broadcasts.iter().map(pause_notes).collect();
+        let pause_notes: String = self.paused_broadcasts.iter().map(format_pause_note).collect();
         let triggers_note = match self.cancelled_triggers.len() {
             0 => String::new(),
             count => {

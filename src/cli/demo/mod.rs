@@ -21,7 +21,8 @@ use scenarios::{DemoClient, DuplicateCounts, DuplicateScenario};
 mod intent;
 mod scenarios;
 
-/// The built-in templates that the demo sends, besides those in the folder. More would not fit its table.
+/// The built-in templates that the demo sends, besides those in the folder. Limited to four so that the results table
+/// fits a terminal.
 const DEMO_TEMPLATES: [&str; 4] = ["login_code", "order_shipped", "receipt", "weekly_digest"];
 
 #[derive(Args)]

@@ -175,8 +175,8 @@ impl DemoClient {
         Ok(DuplicateCounts { sent: keys.len(), detected: replayed_items.count() })
     }
 
-    /// Sends the request and disconnects without reading the response, like a client that timed out. Waits until the
-    /// response is available: the server may drop a request whose client has gone, and then no response would be lost.
+    /// Sends the request and disconnects without reading the response, like a client that timed out. It disconnects
+    /// only once the response has arrived, because the server may otherwise abandon the request without processing it.
     async fn send_and_drop_response(&self, intent: &DemoIntent) -> anyhow::Result<()> {
         let body = intent.body();
         let request_head = format!(
@@ -220,7 +220,7 @@ impl DemoClient {
         Ok(result.with_context(|| format!("{} was not sent within {SEND_TIMEOUT:?}", intent.template))??)
     }
 
-    /// Returns the intent's outcome, counting the outbox messages for its address, which nothing else is sent to.
+    /// Returns the intent's outcome. Each intent has its own address, so its messages are counted by outbox address.
     pub async fn fetch_outcome(&self, intent: &DemoIntent) -> anyhow::Result<IntentOutcome> {
         let notification_response = self.wait_until_sending_finished(intent).await?;
         let encoded_address = intent.address.replace('+', "%2B");

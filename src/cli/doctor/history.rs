@@ -14,7 +14,8 @@ use crate::config::Config;
 const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing installation, but the store is new. \
      Correct history.url or the [store] section. If the store was lost, see docs/history.md#replace-a-lost-store";
 
-/// Connects as a node does at startup, which creates missing tables, but does not pair the store with the database.
+/// Connects to the history database and creates missing tables, as a node does at startup, but does not record it as
+/// this store's database (pairing).
 /// Returns `None` if history is off.
 pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
     let probe_result = match PostgresHistory::new(&config.history.postgres_options()?) {

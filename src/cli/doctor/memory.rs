@@ -1,4 +1,4 @@
-//! Projects Redis's memory from the recent rate of notifications and workflows.
+//! Estimates Redis's future memory use from the recent rate of notifications and workflows.
 //! The sizes are explained in `docs/sizing.md`.
 
 use std::time::Duration;
@@ -72,9 +72,9 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
         Some(ClassLoad { per_second, content_retention: class.content_retention, dedup_window: class.dedup_window })
     });
     let loads: Vec<ClassLoad> = loads.collect();
-    // Triggers are not counted by class, so assume the longest deduplication window in use for every workflow.
-    let window_in_use = loads.iter().map(|load| load.dedup_window).max();
-    let lifetime = window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
+    // Trigger rates are not broken down by class, so assume the longest deduplication window in use for all.
+    let longest_window_in_use = loads.iter().map(|load| load.dedup_window).max();
+    let lifetime = longest_window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
     let workflows = WorkflowLoad {
         triggers_per_second: rates.workflow_triggers,
         runs_per_second: rates.workflow_runs,
@@ -98,11 +98,11 @@ impl Projection {
     /// Returns the steady-state memory use, if each record stays in Redis for `record_lifetime`.
     fn steady_bytes(&self, record_lifetime: Duration, tombstone_bytes: f64) -> f64 {
         let class_bytes = |load: &ClassLoad| {
-            let with_content = load.content_retention.min(record_lifetime);
-            let as_tombstone = load.dedup_window.max(self.record_retention).saturating_sub(record_lifetime);
-            let byte_seconds = with_content.as_secs_f64() * BYTES_WITH_CONTENT
-                + record_lifetime.saturating_sub(with_content).as_secs_f64() * BYTES_WITHOUT_CONTENT
-                + as_tombstone.as_secs_f64() * tombstone_bytes;
+            let time_with_content = load.content_retention.min(record_lifetime);
+            let time_as_tombstone = load.dedup_window.max(self.record_retention).saturating_sub(record_lifetime);
+            let byte_seconds = time_with_content.as_secs_f64() * BYTES_WITH_CONTENT
+                + record_lifetime.saturating_sub(time_with_content).as_secs_f64() * BYTES_WITHOUT_CONTENT
+                + time_as_tombstone.as_secs_f64() * tombstone_bytes;
             load.per_second * byte_seconds
         };
         self.loads.iter().map(class_bytes).sum::<f64>() + self.workflows.steady_bytes()
@@ -152,11 +152,11 @@ impl Projection {
         let mut message =
             format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_required_memory());
         // The estimate assumes that no record expires before memory is full.
-        let time_to_fill = |bytes_each: f64| {
-            let bytes_per_second = bytes_each * self.per_second() + self.workflows.bytes_per_second();
+        let time_to_fill = |bytes_per_notification: f64| {
+            let bytes_per_second = bytes_per_notification * self.per_second() + self.workflows.bytes_per_second();
             format_time(limit.saturating_sub(used) as f64 / bytes_per_second)
         };
-        let (required_bytes, bytes_each, advice) = match self.has_history {
+        let (required_bytes, bytes_per_notification, advice) = match self.has_history {
             true => (self.bytes_with_history(), BYTES_PER_MOVED_RECORD, "Add memory"),
             false => (self.bytes_without_history(), BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
         };
@@ -167,7 +167,7 @@ impl Projection {
         let problem = if servers.iter().any(is_nearly_full) {
             format!("A server has used more than {:.0}% of its memory", MAX_MEMORY_FRACTION * 100.0)
         } else if required_bytes > limit as f64 * MAX_MEMORY_FRACTION {
-            format!("Memory may run out in {}", time_to_fill(bytes_each))
+            format!("Memory may run out in {}", time_to_fill(bytes_per_notification))
         } else {
             if self.has_history && self.bytes_without_history() > limit as f64 {
                 message += &format!(" A Postgres outage would fill Redis in {}.", time_to_fill(BYTES_WITH_CONTENT));
@@ -198,7 +198,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     /// Returns the projection for the default retention periods.
-    fn at_rate(per_second: f64, has_history: bool) -> Projection {
+    fn projection_at_rate(per_second: f64, has_history: bool) -> Projection {
         Projection {
             loads: vec![ClassLoad { per_second, content_retention: 3 * DAY, dedup_window: 15 * DAY }],
             workflows: WorkflowLoad::default(),
@@ -220,12 +220,12 @@ mod tests {
     #[test]
     fn projections_match_the_sizing_guide() {
         let gigabytes = |bytes: f64| format!("{:.1}", bytes / 1e9);
-        assert_eq!(gigabytes(at_rate(10.0, false).bytes_without_history()), "15.8");
-        assert_eq!(gigabytes(at_rate(10.0, true).bytes_with_history()), "0.8");
+        assert_eq!(gigabytes(projection_at_rate(10.0, false).bytes_without_history()), "15.8");
+        assert_eq!(gigabytes(projection_at_rate(10.0, true).bytes_with_history()), "0.8");
         let short_retention = Projection {
             loads: vec![ClassLoad { per_second: 3_000.0, content_retention: Duration::ZERO, dedup_window: 3 * DAY }],
             record_retention: Duration::from_secs(3_600),
-            ..at_rate(0.0, false)
+            ..projection_at_rate(0.0, false)
         };
         assert_eq!(gigabytes(short_retention.bytes_without_history()), "61.7");
     }
@@ -233,17 +233,25 @@ mod tests {
     #[test]
     fn a_rate_that_fits_only_with_history_is_a_finding_without_it() {
         let servers = [server(24, 1_024)];
-        let without_history = at_rate(10.0, false).assess(&servers);
+        let without_history = projection_at_rate(10.0, false).assess(&servers);
         assert_result(&without_history, CheckVerdict::Finding, "14.7 GiB (742.5 MiB with [history])");
         assert_result(&without_history, CheckVerdict::Finding, "Memory may run out in about 17 hours");
-        assert_result(&at_rate(10.0, true).assess(&servers), CheckVerdict::Good, "would fill Redis in about 17 hours");
-        assert_result(&at_rate(20.0, true).assess(&servers), CheckVerdict::Finding, "run out in about 10 days");
+        assert_result(
+            &projection_at_rate(10.0, true).assess(&servers),
+            CheckVerdict::Good,
+            "would fill Redis in about 17 hours",
+        );
+        assert_result(
+            &projection_at_rate(20.0, true).assess(&servers),
+            CheckVerdict::Finding,
+            "run out in about 10 days",
+        );
     }
 
     #[test]
     fn triggers_and_runs_need_memory_even_with_history() {
         let workflows = WorkflowLoad { triggers_per_second: 10.0, runs_per_second: 10.0, lifetime: 15 * DAY };
-        let result = Projection { workflows, ..at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
+        let result = Projection { workflows, ..projection_at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
         assert_result(&result, CheckVerdict::Finding, "864000 workflow triggers and 864000 runs a day");
         assert_result(&result, CheckVerdict::Finding, "23.6 GiB with history");
         assert_result(&result, CheckVerdict::Finding, "22.9 GiB is for the triggers and runs");
@@ -252,7 +260,7 @@ mod tests {
 
     #[test]
     fn one_nearly_full_primary_is_a_finding_even_without_traffic() {
-        let idle = Projection { loads: Vec::new(), ..at_rate(0.0, true) };
+        let idle = Projection { loads: Vec::new(), ..projection_at_rate(0.0, true) };
         assert_result(&idle.assess(&[server(10, 100), server(10, 100)]), CheckVerdict::Good, "No notifications");
         assert_result(&idle.assess(&[server(10, 100), server(90, 100)]), CheckVerdict::Finding, "more than 80%");
     }
@@ -260,6 +268,10 @@ mod tests {
     #[test]
     fn without_a_limit_the_projection_is_a_note() {
         let servers = [ServerMemory { used: MIB, limit: None }];
-        assert_result(&at_rate(10.0, false).assess(&servers), CheckVerdict::Note, "864000 notifications a day");
+        assert_result(
+            &projection_at_rate(10.0, false).assess(&servers),
+            CheckVerdict::Note,
+            "864000 notifications a day",
+        );
     }
 }

@@ -72,8 +72,8 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     }));
     let open_result = open_store(&config).await;
     let history_check = history::check_database(&config, &open_result).await;
-    // Use the store's lock to tell whether a server is using it, because the process that responds at the address may
-    // be a different server.
+    // The store's lock shows whether a server is using the store. A response at the listen address does not, because it
+    // may come from a server on another store.
     match open_result {
         open_result if config.store.kind == StoreKind::Redis => {
             checks.push(server::check_redis_node(&config).await);

@@ -59,8 +59,8 @@ pub(super) async fn history_problem(config: &Config) -> Option<String> {
     check["detail"].as_str().map(str::to_owned)
 }
 
-/// Builds the result for a ready server. A server stays ready while its sources and sinks are unavailable, so those are
-/// checked separately.
+/// Builds the result for a ready server. Readiness ignores unavailable event sources and sinks, so they are reported
+/// here.
 fn ready_result(response: &ApiResponse, message: String) -> CheckResult {
     let checks = response.body["checks"].as_array().into_iter().flatten();
     let failing_checks =
@@ -100,8 +100,8 @@ fn has_restore_hold(response: &ApiResponse) -> bool {
     parse_readiness(response).is_some_and(|readiness| readiness.ready && readiness.has_restore_hold())
 }
 
-/// Handles the case that no server has this store open. Another program may be using the address, or a server may be
-/// running here on a different store.
+/// Checks the listen address when no server has this store open: another program, or a server on a different store, may
+/// be using it.
 pub(super) async fn check_without_server(config: &Config) -> CheckResult {
     if LocalDir::from_config(config).read_server_url().is_some()
         && let Ok((client, response)) = request_readiness(config).await

@@ -45,9 +45,9 @@ pub struct TempDrillEnvironment {
     /// Prefix of all Redis keys, and the name of the temporary directory.
     prefix: String,
     catalog: Arc<TemplateCatalog>,
-    /// Stops when the drill ends. `None` if the user supplied a Redis server or none is needed.
+    /// The temporary Redis server, which stops on drop. `None` if the user supplied a Redis server or none is needed.
     redis_server: Option<TempRedisServer>,
-    /// Declared after `redis_server`, which runs in this directory, so that it is dropped later.
+    /// Declared after `redis_server` so that the server stops before its directory is removed.
     folder: TempFolder,
     open_stores: Mutex<Vec<Stores>>,
     /// Number of runs so far.

@@ -85,7 +85,7 @@ pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<E
     let table = DrillTable { output: context.output, seed };
     let follow = args.follow && context.output.format == Format::Json;
     let is_stopping = AtomicBool::new(false);
-    let mut running = Box::pin(run_scenarios(&table, &drill, &environment, &scenarios, follow, &is_stopping));
+    let mut scenarios_future = Box::pin(run_scenarios(&table, &drill, &environment, &scenarios, follow, &is_stopping));
     let stop = |cause| {
         is_stopping.store(true, Ordering::SeqCst);
         Err(CommandError::new(Exit::Failed, cause).into())
@@ -95,13 +95,13 @@ pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<E
         // The drill's resources are still cleaned up below.
         _ = sigterm.recv() => stop("terminated"),
         _ = tokio::signal::ctrl_c() => stop("interrupted"),
-        result = &mut running => result,
+        result = &mut scenarios_future => result,
     };
     if is_stopping.load(Ordering::SeqCst) && args.redis.is_some() {
         // The writes of a cancelled scenario could reach the user's Redis after the cleanup, so let it finish.
-        tokio::time::timeout(STOP_TIMEOUT, &mut running).await.ok();
+        tokio::time::timeout(STOP_TIMEOUT, &mut scenarios_future).await.ok();
     }
-    drop(running);
+    drop(scenarios_future);
     let store_name = environment.store_name();
     drop(drill);
     let cleanup_result = match Arc::into_inner(environment) {
@@ -119,8 +119,8 @@ pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<E
     Ok(if guarantees_held { Exit::Ok } else { Exit::Findings })
 }
 
-/// Returns the embedded defaults. From the user's configuration, only the connection settings for a `--redis` server
-/// are used.
+/// Builds the drill's configuration from the embedded defaults. The user's configuration supplies only the connection
+/// settings for a `--redis` server.
 fn drill_config(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<Config> {
     let mut config = Config::load(&ConfigSources::default())?;
     if let Some(url) = &args.redis {
@@ -179,13 +179,14 @@ fn tested_guards(reports: &[ScenarioReport]) -> impl Iterator<Item = Guard> {
 
 /// Returns the guards that made no difference in any of their scenarios.
 fn guards_without_effect(reports: &[ScenarioReport]) -> impl Iterator<Item = Guard> {
-    tested_guards(reports).filter(|guard| !reports.iter().any(|report| report.guard == *guard && report.shows_damage()))
+    tested_guards(reports)
+        .filter(|guard| !reports.iter().any(|report| report.guard == *guard && report.fails_only_without_guard()))
 }
 
 fn report_json(reports: &[ScenarioReport], seed: u64, store_name: &str, elapsed: Duration) -> Value {
-    let guard = |guard: Guard| {
-        let shows_damage = reports.iter().any(|report| report.guard == guard && report.shows_damage());
-        json!({ "guard": guard.name(), "off": guard.disabled_behaviour(), "shows_damage": shows_damage })
+    let guard_json = |guard: Guard| {
+        let is_needed = reports.iter().any(|report| report.guard == guard && report.fails_only_without_guard());
+        json!({ "guard": guard.name(), "off": guard.disabled_behaviour(), "shows_damage": is_needed })
     };
     json!({
     "ok": reports.iter().all(ScenarioReport::guarantees_held),
@@ -193,6 +194,6 @@ fn report_json(reports: &[ScenarioReport], seed: u64, store_name: &str, elapsed:
     "store": store_name,
     "took_ms": u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
     "rows": reports,
-    "guards": tested_guards(reports).map(guard).collect::<Vec<_>>(),
+    "guards": tested_guards(reports).map(guard_json).collect::<Vec<_>>(),
     })
 }

@@ -79,7 +79,7 @@ impl DrillTable {
         let with_guard_cell = self.output.paint(with_guard_colour, &with_guard_cell);
         let without_guard_colour = if report.without.is_correct() { Colour::Yellow } else { Colour::Red };
         let without_guard_cell = self.output.paint(without_guard_colour, &format!("{:>9}", report.without.received));
-        let remark = match (report.with.broken.as_slice(), report.without.broken.first()) {
+        let result_text = match (report.with.broken.as_slice(), report.without.broken.first()) {
             ([], Some(violation)) => violation.clone(),
             ([], None) if report.without.received == 1 => "no damage shown".to_owned(),
             ([], None) => "unexpected number of copies".to_owned(),
@@ -87,10 +87,10 @@ impl DrillTable {
         };
         if is_narrow {
             let available_width = self.output.width.map(|width| width.saturating_sub(4).max(16));
-            let second_line = wrap_text(&format!("{}: {remark}", report.guard.label()), available_width, 4);
+            let second_line = wrap_text(&format!("{}: {result_text}", report.guard.label()), available_width, 4);
             return format!("{with_guard_cell}{without_guard_cell}\n    {second_line}\n");
         }
-        format!("{with_guard_cell}{without_guard_cell}  {remark}\n")
+        format!("{with_guard_cell}{without_guard_cell}  {result_text}\n")
     }
 
     pub fn format_summary(&self, reports: &[ScenarioReport], elapsed: Duration) -> String {

@@ -58,24 +58,24 @@ pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
         };
         CommandError::new(Exit::Failed, format!("{} {problem}", path.display()))
     })?;
-    let is_enabled = args.smtp.is_some() || args.provider.is_some();
-    let template_files = write_config(context, &path, &section, is_enabled)
+    let is_provider_enabled = args.smtp.is_some() || args.provider.is_some();
+    let template_files = write_config(context, &path, &section, is_provider_enabled)
         .and_then(|templates_path| create_starter_template(&templates_path))
         .inspect_err(|_| {
             // Remove the new configuration file, so that the command can be run again with corrected flags.
             fs::remove_file(&path).ok();
         })?;
-    print_result(context, args, &path, &template_files, is_enabled.then_some(&section))?;
+    print_result(context, args, &path, &template_files, is_provider_enabled.then_some(&section))?;
     Ok(Exit::Ok)
 }
 
-/// Writes and checks the configuration, in which the provider is commented out unless `is_enabled`. Returns the path of
-/// the templates folder.
+/// Writes and validates the configuration. The provider's section is commented out unless `is_provider_enabled`.
+/// Returns the path of the templates folder.
 fn write_config(
     context: &CommandContext,
     path: &Path,
     section: &ProviderSection,
-    is_enabled: bool,
+    is_provider_enabled: bool,
 ) -> anyhow::Result<PathBuf> {
     let sources = ConfigSources { file: Some(path.to_owned()), ..context.sources.clone() };
     let write = |provider_text: &str| {
@@ -83,7 +83,7 @@ fn write_config(
             .with_context(|| format!("cannot write {}", path.display()))
     };
     let provider_text = section.to_toml();
-    if is_enabled {
+    if is_provider_enabled {
         write(&provider_text)?;
         match Config::load(&sources) {
             Ok(config) => return Ok(config.templates.path),
@@ -96,9 +96,9 @@ fn write_config(
     // The provider's section is commented out here, so ignore its environment variables, which alone would define an
     // incomplete provider.
     let mut sources = sources;
-    sources.env.retain(|name, _| !is_enabled || !name.starts_with("BELFRY__PROVIDERS__MAIN__"));
+    sources.env.retain(|name, _| !is_provider_enabled || !name.starts_with("BELFRY__PROVIDERS__MAIN__"));
     let templates_path = Config::load(&sources)?.templates.path;
-    if is_enabled {
+    if is_provider_enabled {
         write(&provider_text)?;
     }
     Ok(templates_path)
@@ -121,7 +121,7 @@ fn check_only_examples_are_invalid(mut errors: ConfigErrors, section: &ProviderS
     if errors.problems.is_empty() { Ok(()) } else { Err(errors.into()) }
 }
 
-/// Returns the files written, which are none if a template of that name exists.
+/// Creates the starter template unless it already exists, and returns the files written.
 fn create_starter_template(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     match create_template(dir, STARTER_TEMPLATE, None) {
         Err(ScaffoldError::AlreadyExists(_)) => Ok(Vec::new()),

@@ -45,7 +45,7 @@ pub(super) struct ProviderSection {
     pub channel: ChannelKind,
     settings: Vec<Setting>,
     secret_file_key: Option<&'static str>,
-    /// The flag that names the secret file: `--smtp` has its own.
+    /// The flag for the secret file: `--password-file` with `--smtp`, otherwise `--secret-file`.
     secret_flag: &'static str,
 }
 

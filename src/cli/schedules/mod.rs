@@ -180,12 +180,12 @@ pub async fn run(context: &CommandContext, command: &SchedulesCommand) -> anyhow
         SchedulesCommand::Pause(args) => post_action(context, &client_for(&args.server)?, &args.name, "pause").await,
         SchedulesCommand::Resume(args) => post_action(context, &client_for(&args.server)?, &args.name, "resume").await,
         SchedulesCommand::Remove(args) => {
-            let (client_for, path) = (client_for(&args.server)?, schedule_path(&args.name)?);
+            let (client, path) = (client_for(&args.server)?, schedule_path(&args.name)?);
             // Removal is idempotent, but warn: a mistyped name must not look as if a running schedule had been stopped.
-            if client_for.get(&path).await?.status == 404 {
+            if client.get(&path).await?.status == 404 {
                 eprintln!("No schedule has this name; see `belfry schedules list`");
             }
-            client_for.delete(&path).await?.error_for_status()?;
+            client.delete(&path).await?.error_for_status()?;
             match context.output.format {
                 Format::Json => print_json_text(&json!({ "removed": args.name }).to_string())?,
                 Format::Table => print(&format!("{} removed; it will not run again\n", args.name))?,
@@ -211,13 +211,13 @@ fn schedule_path(name: &str) -> Result<String, CommandError> {
 
 impl SetArgs {
     fn to_body(&self) -> Result<String, CommandError> {
-        let (member, path) = match (&self.trigger, &self.notification) {
+        let (body_field, path) = match (&self.trigger, &self.notification) {
             (Some(path), _) => ("trigger", path),
             (None, Some(path)) => ("notification", path),
             (None, None) => return Err(CommandError::new(Exit::Usage, "--notification or --workflow is required")),
         };
         let file_error =
-            |reason: String| CommandError::new(Exit::Usage, format!("--{member} {}: {reason}", path.display()));
+            |reason: String| CommandError::new(Exit::Usage, format!("--{body_field} {}: {reason}", path.display()));
         let text = file::read(path, file::MAX_SMALL_FILE_BYTES).map_err(|error| file_error(error.to_string()))?;
         // Keep the JSON exactly as written: a webhook payload is sent byte for byte.
         let notification: Box<serde_json::value::RawValue> =
@@ -243,7 +243,7 @@ impl SetArgs {
             }
         }
         let other_fields = other_fields.to_string();
-        Ok(format!("{{\"{member}\":{notification},{}", &other_fields[1..]))
+        Ok(format!("{{\"{body_field}\":{notification},{}", &other_fields[1..]))
     }
 }
 
@@ -312,7 +312,7 @@ fn format_list(output: &OutputStyle, schedules: &[ScheduleResponse], now: Timest
         let last_run_text = schedule
             .last_run
             .as_ref()
-            .map(|last_run_text| format!("{} {}", last_run_text.outcome, format_timestamp(last_run_text.due_at)));
+            .map(|last_run| format!("{} {}", last_run.outcome, format_timestamp(last_run.due_at)));
         let notification_labels = match &schedule.notification.workflow {
             Some(workflow) => [Some("workflow".to_owned()), Some(workflow.clone())],
             None => [Some(schedule.notification.class.clone()), schedule.notification.template.clone()],
@@ -348,7 +348,7 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleResponse, now: Times
         .notification
         .template
         .as_ref()
-        .map(|schedule| format!(", rendered from {schedule}"))
+        .map(|template| format!(", rendered from {template}"))
         .unwrap_or_default();
     let NotificationSummary { class, topic, workflow, .. } = &schedule.notification;
     text.push_str(&match (workflow, topic) {

@@ -15,6 +15,7 @@ use crate::cli::exit::{CommandError, Exit};
 /// flag are mapped.
 pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
     let has_device = args.device.is_some();
+    // Each entry is (JSON pointer, flag, whether the flag was given).
     let exact_mappings = [
         ("/class", "--class", args.class.is_some()),
         ("/to", "--to, --phone, --recipient, --device", false),
@@ -68,7 +69,7 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
     })
 }
 
-/// The fields of a JSON object, each as its original text so that numbers keep every digit.
+/// The fields of a JSON object, each as its original text so that large numbers do not lose precision.
 type RawFields = BTreeMap<String, Box<RawValue>>;
 
 /// Builds the JSON request body.
@@ -220,7 +221,7 @@ fn parse_fields(source: &str, text: &str) -> Result<RawFields, CommandError> {
     serde_json::from_str(text).map_err(|error| CommandError::new(Exit::Usage, format!("{source}: {error}")))
 }
 
-/// Reads a text file, or standard input for `-`, of at most the size of the API's largest body.
+/// Reads a text file, or standard input for `-`. The size limit is the API's maximum body size.
 fn read_input(flag: &str, source: &str) -> Result<String, CommandError> {
     const MAX_INPUT_MIB: u64 = 16;
     const MAX_INPUT_BYTES: u64 = MAX_INPUT_MIB * 1024 * 1024;
@@ -323,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn data_keeps_every_digit() {
+    fn numbers_in_data_keep_their_precision() {
         let data_json = r#"{"big":18446744073709551616,"small":-0.0,"far":1e400}"#;
         assert_eq!(body_for(&["--data", data_json]), format!("{{\"data\":{data_json}}}"));
         let file = tempfile::NamedTempFile::new().unwrap();
@@ -356,7 +357,7 @@ mod tests {
 
     #[test]
     fn field_errors_name_the_flag_unless_the_field_came_from_json() {
-        let parse_args = |parse_args: &[&str]| TestCli::parse_from(std::iter::once(&"send").chain(parse_args)).args;
+        let parse_args = |flags: &[&str]| TestCli::parse_from(std::iter::once(&"send").chain(flags)).args;
         let flag_args = parse_args(&["--phone", "1"]);
         for (pointer, flag) in [
             ("/to/phone", Some("--phone")),

@@ -56,7 +56,7 @@ pub struct Difference {
     pub why: String,
 }
 
-/// Whether the delivery was sent, to the outbox or for real, individually or in a digest.
+/// Whether the delivery was sent (to the outbox or a real provider) or merged into a digest.
 fn was_sent(delivery: &DeliveryView) -> bool {
     delivery.may_have_arrived || delivery.folded_into.is_some()
 }
@@ -76,15 +76,15 @@ pub fn compare_row(
     };
     let matching_deliveries: Vec<_> = notifications
         .iter()
-        .flat_map(|found_notification| {
-            found_notification.deliveries.iter().filter(matches_row).map(move |delivery| (found_notification, delivery))
+        .flat_map(|notification| {
+            notification.deliveries.iter().filter(matches_row).map(move |delivery| (notification, delivery))
         })
         .collect();
     matched_delivery_ids.extend(matching_deliveries.iter().map(|(_, delivery)| delivery.id.clone()));
     let belfry_count = matching_deliveries
         .iter()
         .filter(|(_, delivery)| was_sent(delivery))
-        .map(|(found_notification, _)| &found_notification.id)
+        .map(|(notification, _)| &notification.id)
         .collect::<HashSet<_>>()
         .len();
     let is_waiting =
@@ -112,12 +112,12 @@ pub fn compare_row(
         (first_match, None) => (DifferenceKind::OldSentMore, first_match, count_summary),
     };
     let (MessageLookup::Key(name) | MessageLookup::Reference(name)) = &sent_message.message.lookup;
-    let notification = example.map(|(found_notification, _)| found_notification.id.clone());
+    let notification = example.map(|(notification, _)| notification.id.clone());
     Some(Difference { kind, line: Some(sent_message.line), name: Some(name.clone()), notification, why: reason })
 }
 
-/// Returns a difference if Belfry sent deliveries that no row covers. A digest is not expected in the list; its items
-/// are.
+/// Returns a difference if Belfry sent deliveries that no row covers. Digests are skipped, because the old system's
+/// list is expected to contain their individual items.
 pub fn find_unlisted_deliveries(
     notification: &NotificationView,
     matched_delivery_ids: &HashSet<String>,

@@ -1,4 +1,4 @@
-//! The `shadow compare` command: compares what Belfry decided, while sending nothing, with what another system sent.
+//! The `shadow compare` command: compares what Belfry would have sent with what the old system actually sent.
 
 mod diff;
 mod rows;
@@ -67,14 +67,14 @@ pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &Shadow
     let (mut report, mut matched_ids) = (ShadowReport::default(), HashSet::new());
     let mut progress = Progress::new("messages", Some(sent_messages.len()));
     let mut results = stream::iter(&sent_messages)
-        .map(|sent| find_notifications_for_row(&client, sent))
+        .map(|sent_message| find_notifications_for_row(&client, sent_message))
         .buffered(MAX_CONCURRENT_SEARCHES)
         .enumerate();
     while let Some((row_index, result)) = results.next().await {
-        let (sent, notifications) = result?;
-        let difference = diff::compare_row(sent, &notifications, &mut matched_ids);
-        report.rows += sent.count;
-        report.agreeing += if difference.is_none() { sent.count } else { 0 };
+        let (sent_message, notifications) = result?;
+        let difference = diff::compare_row(sent_message, &notifications, &mut matched_ids);
+        report.rows += sent_message.count;
+        report.agreeing += if difference.is_none() { sent_message.count } else { 0 };
         report.differences.extend(difference);
         progress.update(row_index + 1, None);
     }
@@ -108,7 +108,7 @@ async fn find_notifications_for_row<'a>(
         MessageLookup::Key(key) => ("keys".to_owned(), json!([key])),
         MessageLookup::Reference(reference) => ("reference".to_owned(), json!(reference)),
     }]);
-    // nodemailer's `to` may include a display name.
+    // Some senders, such as nodemailer, log `to` as `Name <address>`.
     let strip_display_name =
         |to: &str| to.strip_suffix('>').and_then(|part| part.rsplit_once('<')).map_or(to, |(_, part)| part).to_owned();
     filter.extend(sent_message.message.to.iter().map(|to| ("address".to_owned(), json!(strip_display_name(to)))));
@@ -133,8 +133,7 @@ async fn for_each_matching_notification(
     loop {
         let response = client.with_retries(|| client.post("/v1/notifications/search", None, body.to_string())).await?;
         let flag_for_field = |pointer: &str| {
-            flag_for_pointer(pointer)
-                .filter(|flag_for_field| ["--from", "--until", "--class"].contains(&flag_for_field.as_str()))
+            flag_for_pointer(pointer).filter(|flag| ["--from", "--until", "--class"].contains(&flag.as_str()))
         };
         let mut page: Page = response.error_for_status_with_flags(&flag_for_field)?.parse("a page of notifications")?;
         let next_cursor = page.next_cursor.take();

@@ -77,7 +77,7 @@ pub fn read_sent_list(path: &Path) -> Result<Vec<SentMessage>, CommandError> {
 fn parse_message(header: Option<&Header>, row: &Row) -> Result<LoggedMessage, &'static str> {
     let read_cell =
         |name: &str| Some(row.cell(header?.column_index(name)?)).filter(|text| !text.is_empty()).map(str::to_owned);
-    let name =
+    let lookup =
         read_cell("key").map(MessageLookup::Key).or_else(|| read_cell("reference").map(MessageLookup::Reference));
     let channels = match read_cell("channel").map(|name| name.to_ascii_lowercase()).as_deref() {
         None => Vec::new(),
@@ -88,5 +88,5 @@ fn parse_message(header: Option<&Header>, row: &Row) -> Result<LoggedMessage, &'
                 .map_err(|_| "has an unknown channel; expected a channel such as email, sms, apns or push")?,
         ],
     };
-    Ok(LoggedMessage { lookup: name.ok_or("has neither key nor reference")?, channels, to: read_cell("to") })
+    Ok(LoggedMessage { lookup: lookup.ok_or("has neither key nor reference")?, channels, to: read_cell("to") })
 }

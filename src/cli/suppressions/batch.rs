@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::rows::SuppressionRequest;
 
-/// Size of a full batch's request bodies: about 50,000 addresses.
+/// Total request body size at which a batch is full: about 50,000 addresses.
 const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 /// Among the rows for one suppression, the one that expires last; the first such row wins a tie.

@@ -22,7 +22,8 @@ const KIND_BY_SUBSTRING: &[(&str, Option<SuppressionKind>)] = &[
     ("manual", Some(SuppressionKind::Manual)),
     ("block", Some(SuppressionKind::Manual)),
 ];
-/// Words that name a kind only when they stand alone, unlike in "too hard to read" or "customer request".
+/// Words that imply a kind only if they are the entire reason, so that they do not match in "too hard to read" or
+/// "customer request".
 const KIND_BY_WHOLE_WORD: &[(&str, SuppressionKind)] = &[
     // Like a manual suppression, an SMS STOP blocks every class.
     ("stop", SuppressionKind::Manual),
@@ -63,8 +64,8 @@ pub fn is_temporary(text: &str) -> bool {
         | [b'4', b'.', b'0'..=b'9', b'.', b'0'..=b'9', ..] => true,
         _ => {
             let key = column_name::comparison_key(text);
-            let mut endings = TEMPORARY_WORDS.iter().filter_map(|word| key.strip_prefix(*word));
-            endings.any(|ending| matches!(ending, "" | "bounce" | "bounced" | "fail" | "failure" | "error"))
+            let mut suffixes = TEMPORARY_WORDS.iter().filter_map(|word| key.strip_prefix(*word));
+            suffixes.any(|suffix| matches!(suffix, "" | "bounce" | "bounced" | "fail" | "failure" | "error"))
         }
     }
 }

@@ -116,21 +116,21 @@ struct SuppressionList {
 }
 
 pub async fn run(context: &CommandContext, command: &SuppressionsCommand) -> anyhow::Result<Exit> {
-    let client = |server: &ServerArgs| Ok::<_, anyhow::Error>(Client::discover(server, &context.load_config()?)?);
+    let client_for = |server: &ServerArgs| Ok::<_, anyhow::Error>(Client::discover(server, &context.load_config()?)?);
     match command {
         SuppressionsCommand::List { limit, cursor, server } => {
-            let response = fetch_page(&client(server)?, (*limit).into(), cursor.as_deref()).await?;
+            let response = fetch_page(&client_for(server)?, (*limit).into(), cursor.as_deref()).await?;
             print_page(context, &response)?;
         }
         SuppressionsCommand::Check { addressee, server } => {
-            let response = client(server)?
+            let response = client_for(server)?
                 .post(&format!("{SUPPRESSIONS_PATH}/check"), None, addressee.to_request_body().to_string())
                 .await?;
             print_page(context, &response.error_for_status_with_flags(&flag_for_pointer)?)?;
         }
         SuppressionsCommand::Add(args) => {
             let response =
-                client(&args.server)?.post(SUPPRESSIONS_PATH, None, args.to_request_body().to_string()).await?;
+                client_for(&args.server)?.post(SUPPRESSIONS_PATH, None, args.to_request_body().to_string()).await?;
             let response = response.error_for_status_with_flags(&flag_for_pointer)?;
             let already_existed = response.status != reqwest::StatusCode::CREATED;
             print_suppression(
@@ -140,11 +140,11 @@ pub async fn run(context: &CommandContext, command: &SuppressionsCommand) -> any
             )?;
         }
         SuppressionsCommand::Remove { what, channel, server } => {
-            let client = client(server)?;
+            let client = client_for(server)?;
             return remove(context, &client, what, channel_for(what, channel.as_deref())).await;
         }
-        SuppressionsCommand::Import(args) => return import::run(context, args, &client(args.server())?).await,
-        SuppressionsCommand::Export { server } => export(&client(server)?).await?,
+        SuppressionsCommand::Import(args) => return import::run(context, args, &client_for(args.server())?).await,
+        SuppressionsCommand::Export { server } => export(&client_for(server)?).await?,
     }
     Ok(Exit::Ok)
 }
@@ -155,7 +155,7 @@ impl AddressArgs {
     }
 }
 
-/// Returns the channel given with `--channel`, or else the one that the address looks like, as `import` does.
+/// Returns the channel given with `--channel`, or else infers it from the address's format, as `import` does.
 fn channel_for<'a>(address: &str, channel_flag: Option<&'a str>) -> &'a str {
     let is_phone_number = phone::is_international(address) || phone::is_national(address);
     channel_flag.unwrap_or(if is_phone_number { "sms" } else { "email" })

@@ -11,7 +11,7 @@ use super::super::client::ApiResponse;
 use super::super::exit::{CommandError, Exit};
 use super::super::terminal::{Format, print, print_json};
 
-/// Maximum number of invalid rows that are reported individually, and of columns and warnings.
+/// Maximum number of entries in each of the report's lists: invalid rows, columns and warnings.
 const MAX_REPORTED: usize = 100;
 
 /// A warning with its first line and the number of rows that it applies to.
@@ -28,7 +28,7 @@ pub struct ImportReport {
     existing_count: usize,
     /// Number of rows skipped because another row in the same batch sets the same suppression.
     pub duplicate_count: usize,
-    /// Number of valid rows that do not ask for a suppression.
+    /// Number of valid rows skipped because they do not call for a suppression.
     pub skipped_count: usize,
     invalid_count: usize,
     /// Line number and error message of the invalid rows that will be printed. A heap, because requests complete out of

@@ -59,7 +59,7 @@ pub struct SuppressionRequest {
     pub category: Option<String>,
     pub until: Option<Timestamp>,
     pub note: Option<String>,
-    /// Invalid optional cells, each as a column name and what was done about it.
+    /// Warnings about invalid optional cells. Each names the column and the fallback that was used.
     pub warnings: Vec<String>,
 }
 
@@ -183,7 +183,7 @@ impl<'o> RowParser<'o> {
     }
 }
 
-/// Puts a note on one line and cuts it to the length that the API accepts.
+/// Collapses a note to one line and truncates it to the API's maximum length.
 fn to_note(text: &str) -> String {
     let words = text.split(|c: char| c.is_control() || c.is_whitespace()).filter(|word| !word.is_empty());
     let line = words.take(MAX_NOTE_CHARS).collect::<Vec<_>>().join(" ");

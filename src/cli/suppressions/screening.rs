@@ -1,5 +1,5 @@
-//! Finds the rows of an export that should not become permanent suppressions: contacts who have not opted out, and
-//! temporary failures.
+//! Finds the rows of an imported provider export that should not become permanent suppressions: contacts who have not
+//! opted out, and temporary failures.
 
 use belfry_core::text::column_name;
 use belfry_domain::ChannelKind;
@@ -12,7 +12,7 @@ use super::rows::SuppressionRequest;
 
 /// The label under which the import report lists a column that is used to filter rows.
 const STATUS_LABEL: &str = "status";
-/// Columns besides the kind and the reason in which providers classify a failure.
+/// Names of the columns, other than `kind` and `reason`, in which providers classify a failure.
 const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "bouncetype", "severity"];
 /// Kinds that clearly mean a permanent suppression, unlike `bounce` or `blocked`.
 const PERMANENT_KINDS: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
@@ -63,20 +63,20 @@ impl RowScreen {
     }
 
     pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
-        let describe = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
+        let format_warning = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
         let cell = |field: &str| header.column_index(field).map_or("", |index| row.cell(index));
-        let answers = || {
+        let opt_out_values = || {
             let columns = self.opt_outs.iter();
             columns
                 .filter(move |column| applies_to(&header.columns[column.index].name, request.channel))
                 .filter_map(move |column| Some((column.index, column.has_opted_out(row)?)))
         };
-        let has_opted_out = answers().any(|(_, has_opted_out)| has_opted_out);
+        let has_opted_out = opt_out_values().any(|(_, has_opted_out)| has_opted_out);
         // An address that bounced or complained is suppressed although its owner never opted out.
         let has_other_cause = matches!(request.kind, SuppressionKind::HardBounce | SuppressionKind::Complaint)
             || kinds::parse(cell("kind")).or_else(|| kinds::parse(cell("reason"))).is_some();
-        if let Some((index, _)) = answers().next().filter(|_| !has_opted_out && !has_other_cause) {
-            return Verdict::Skip { warning: describe(index, NOT_OPTED_OUT_WARNING) };
+        if let Some((index, _)) = opt_out_values().next().filter(|_| !has_opted_out && !has_other_cause) {
+            return Verdict::Skip { warning: format_warning(index, NOT_OPTED_OUT_WARNING) };
         }
         let mut warnings = Vec::new();
         if request.until.is_some() {
@@ -87,13 +87,13 @@ impl RowScreen {
                 || matches!(request.kind, SuppressionKind::Unsubscribe | SuppressionKind::Complaint)
                 || PERMANENT_KINDS.contains(&column_name::comparison_key(cell("kind")).as_str());
             if !is_permanent {
-                return Verdict::Skip { warning: describe(index, TEMPORARY_SKIPPED_WARNING) };
+                return Verdict::Skip { warning: format_warning(index, TEMPORARY_SKIPPED_WARNING) };
             }
-            warnings.push(describe(index, TEMPORARY_KEPT_WARNING));
+            warnings.push(format_warning(index, TEMPORARY_KEPT_WARNING));
         }
         let expiries =
             self.ignored_expiry_columns.iter().copied().filter(|index| time::read(row.cell(*index)).is_some());
-        warnings.extend(expiries.map(|index| describe(index, IGNORED_EXPIRY_WARNING)));
+        warnings.extend(expiries.map(|index| format_warning(index, IGNORED_EXPIRY_WARNING)));
         Verdict::Import { warnings }
     }
 }
@@ -138,7 +138,7 @@ mod tests {
         screen_with(&Options::default(), columns, cells)
     }
 
-    fn imported(warnings: &[String]) -> Verdict {
+    fn import_verdict(warnings: &[String]) -> Verdict {
         Verdict::Import { warnings: warnings.to_vec() }
     }
 
@@ -155,11 +155,11 @@ mod tests {
             ("Unsubscribed,Reason", "false,550 no such user"),
             ("SMS Opt Out", "false"),
         ] {
-            assert_eq!(screen(columns, cells), imported(&[]), "{columns}");
+            assert_eq!(screen(columns, cells), import_verdict(&[]), "{columns}");
         }
         let mut options = Options::default();
         options.set("map", "Unsubscribed=ignore").unwrap();
-        assert_eq!(screen_with(&options, "Unsubscribed", "false"), imported(&[]));
+        assert_eq!(screen_with(&options, "Unsubscribed", "false"), import_verdict(&[]));
     }
 
     #[test]
@@ -173,19 +173,22 @@ mod tests {
             let warning = format!("{column} {TEMPORARY_SKIPPED_WARNING}");
             assert_eq!(screen(columns, cells), Verdict::Skip { warning });
         }
-        assert_eq!(screen("kind,reason", "manual,452 full"), imported(&[format!("reason {TEMPORARY_KEPT_WARNING}")]));
-        assert_eq!(screen("reason,until", "452 full,2098-01-01"), imported(&[]));
+        assert_eq!(
+            screen("kind,reason", "manual,452 full"),
+            import_verdict(&[format!("reason {TEMPORARY_KEPT_WARNING}")])
+        );
+        assert_eq!(screen("reason,until", "452 full,2098-01-01"), import_verdict(&[]));
         for reason in ["550 no such user", "Microsoft complaint", "temporary opt-out", "40300"] {
-            assert_eq!(screen("reason", reason), imported(&[]), "{reason}");
+            assert_eq!(screen("reason", reason), import_verdict(&[]), "{reason}");
         }
     }
 
     #[test]
     fn an_ignored_expiry_date_is_a_warning() {
         for column in ["Expiration Date", "Blocked until", "Ablaufdatum"] {
-            assert_eq!(screen(column, "2098-01-01"), imported(&[format!("{column} {IGNORED_EXPIRY_WARNING}")]));
-            assert_eq!(screen(column, ""), imported(&[]));
+            assert_eq!(screen(column, "2098-01-01"), import_verdict(&[format!("{column} {IGNORED_EXPIRY_WARNING}")]));
+            assert_eq!(screen(column, ""), import_verdict(&[]));
         }
-        assert_eq!(screen("Created", "2027-01-01"), imported(&[]));
+        assert_eq!(screen("Created", "2027-01-01"), import_verdict(&[]));
     }
 }

@@ -1,5 +1,5 @@
-//! The first pass over an import file. It counts the rows and infers the date format, which a single row may not
-//! reveal.
+//! The first pass over an import file. It counts the rows and infers whether dates are day-first or month-first, which
+//! one date alone can leave ambiguous.
 
 use belfry_tables::Item;
 use belfry_tables::values::ConventionEvidence;
@@ -23,8 +23,8 @@ impl Survey {
                 Item::Header(header) => until_column = header.column_index("until"),
                 Item::Row(row) => {
                     rows += 1;
-                    if let Some(reading) = until_column.and_then(|index| time::read(row.cell(index))) {
-                        date_order.observe(row.line, &reading);
+                    if let Some(parsed_time) = until_column.and_then(|index| time::read(row.cell(index))) {
+                        date_order.observe(row.line, &parsed_time);
                     }
                 }
                 Item::BadRow(_) => rows += 1,
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_other_dates_of_the_column_decide_the_order_of_day_and_month() {
+    fn date_order_is_inferred_from_unambiguous_dates_in_the_column() {
         for (second_row, date_order) in [
             ("25/04/2098,", Some(DateOrder::DayFirst)),
             ("04/25/2098 14:40,", Some(DateOrder::MonthFirst)),

@@ -97,15 +97,15 @@ fn usage_error(problem: &PreviewError) -> anyhow::Error {
 }
 
 pub fn run(context: &CommandContext, command: &TemplatesCommand) -> anyhow::Result<Exit> {
-    let folder = |folder_arg: &Option<PathBuf>| -> anyhow::Result<PathBuf> {
+    let resolve_folder = |folder_arg: &Option<PathBuf>| -> anyhow::Result<PathBuf> {
         folder_arg.clone().map_or_else(|| Ok(context.load_config()?.templates.path), Ok)
     };
     let load_catalog = |folder: PathBuf| TemplateCatalog::load_with_built_in(&folder).map_err(compile_error);
     match command {
-        TemplatesCommand::List => list::run(context, &load_catalog(folder(&None)?)?),
-        TemplatesCommand::New(args) => new::run(context, &folder(&None)?, args),
+        TemplatesCommand::List => list::run(context, &load_catalog(resolve_folder(&None)?)?),
+        TemplatesCommand::New(args) => new::run(context, &resolve_folder(&None)?, args),
         TemplatesCommand::Lint { folder: folder_arg } => {
-            let folder = folder(folder_arg)?;
+            let folder = resolve_folder(folder_arg)?;
             let classes = context.load_config()?.unsubscribe_by_class();
             let findings = match (folder_arg, TemplateCatalog::is_missing_default_dir(&folder)) {
                 // Without a custom templates folder, lint the built-in templates.
@@ -114,18 +114,27 @@ pub fn run(context: &CommandContext, command: &TemplatesCommand) -> anyhow::Resu
             };
             print_findings(context, &findings)
         }
-        TemplatesCommand::Preview(args) => print_preview(context, &load_catalog(folder(&None)?)?, args),
+        TemplatesCommand::Preview(args) => print_preview(context, &load_catalog(resolve_folder(&None)?)?, args),
         TemplatesCommand::Diff(args) => match &args.from {
-            Some(from) => print_diff(context, &load_catalog(from.clone())?, &load_catalog(folder(&args.to)?)?, args),
+            Some(from) => {
+                print_diff(context, &load_catalog(from.clone())?, &load_catalog(resolve_folder(&args.to)?)?, args)
+            }
             None if args.locale.is_some() || args.input.time_zone.is_some() || args.input.fields.is_some() => {
                 Err(CommandError::new(Exit::Usage, "--locale, --time-zone and --data require --from").into())
             }
-            None => {
-                build_runtime()?.block_on(remote::diff(context, &folder(&args.to)?, args.name.as_deref(), &args.server))
-            }
+            None => build_runtime()?.block_on(remote::diff(
+                context,
+                &resolve_folder(&args.to)?,
+                args.name.as_deref(),
+                &args.server,
+            )),
         },
-        TemplatesCommand::Push(args) => build_runtime()?.block_on(remote::push(context, &folder(&args.folder)?, args)),
-        TemplatesCommand::Pull(args) => build_runtime()?.block_on(remote::pull(context, &folder(&args.folder)?, args)),
+        TemplatesCommand::Push(args) => {
+            build_runtime()?.block_on(remote::push(context, &resolve_folder(&args.folder)?, args))
+        }
+        TemplatesCommand::Pull(args) => {
+            build_runtime()?.block_on(remote::pull(context, &resolve_folder(&args.folder)?, args))
+        }
     }
 }
 
@@ -139,7 +148,7 @@ fn print_findings(context: &CommandContext, findings: &[LintFinding]) -> anyhow:
         Format::Json => print_json(&json!({ "findings": findings.iter().map(finding_to_json).collect::<Vec<_>>() }))?,
         Format::Table if findings.is_empty() => print("no problems found\n")?,
         Format::Table => {
-            let level = |level: LintLevel| match level {
+            let format_level = |level: LintLevel| match level {
                 LintLevel::Info => context.output.paint(Colour::Faint, "info"),
                 LintLevel::Warning => context.output.paint(Colour::Yellow, "warning"),
                 LintLevel::Error => context.output.paint(Colour::Red, "error"),
@@ -148,7 +157,7 @@ fn print_findings(context: &CommandContext, findings: &[LintFinding]) -> anyhow:
                 .iter()
                 .map(|finding| {
                     vec![
-                        level(finding.level),
+                        format_level(finding.level),
                         finding_location(finding),
                         finding.rule.to_owned(),
                         finding.message.clone(),

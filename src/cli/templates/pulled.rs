@@ -23,8 +23,9 @@ impl PulledFolder {
         let Ok(files) = check_submitted_files(name, files) else { bail!("the server sent invalid files for `{name}`") };
         for (path, content) in files {
             let path = if path.starts_with(SHARED) { path } else { format!("{name}/{path}") };
-            if let Some((other, _)) = self.files.get(&path).filter(|(_, other_content)| *other_content != content) {
-                bail!("`{other}` and `{name}` have different versions of {path}; pull them into separate folders");
+            if let Some((other_name, _)) = self.files.get(&path).filter(|(_, other_content)| *other_content != content)
+            {
+                bail!("`{other_name}` and `{name}` have different versions of {path}; pull them into separate folders");
             }
             self.files.insert(path, (name.to_owned(), content));
         }
@@ -43,9 +44,13 @@ impl PulledFolder {
         let changed_files: Vec<_> =
             self.files.iter().filter(|(path, (_, content))| local_files.get(*path) != Some(content)).collect();
         let replaced_paths = changed_files.iter().map(|(path, _)| *path).filter(|path| folder.join(path).exists());
-        let lost_paths: Vec<&str> = replaced_paths.chain(stale_paths.iter().copied()).map(String::as_str).collect();
-        if !force && !lost_paths.is_empty() {
-            bail!("nothing was written; add --force to replace or delete these files:\n  {}", lost_paths.join("\n  "));
+        let conflicting_paths: Vec<&str> =
+            replaced_paths.chain(stale_paths.iter().copied()).map(String::as_str).collect();
+        if !force && !conflicting_paths.is_empty() {
+            bail!(
+                "nothing was written; add --force to replace or delete these files:\n  {}",
+                conflicting_paths.join("\n  ")
+            );
         }
         for (path, (name, content)) in changed_files {
             let template_path = if path.starts_with(SHARED) { path.as_str() } else { &path[name.len() + 1..] };

@@ -100,14 +100,14 @@ async fn stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>
 /// Returns the body of a successful response, or an error that locates each problem as `name/file:line:column`.
 fn body_or_template_errors(name: &str, response: ApiResponse) -> Result<Value, CommandError> {
     let errors = response.body["errors"].as_array().cloned().unwrap_or_default();
-    let describe = |error: &Value| {
+    let format_error = |error: &Value| {
         let location = error["file"].as_str().map(|file| format!("/{file}:{}:{}", error["line"], error["column"]));
         format!("\n  {name}{}: {}", location.unwrap_or_default(), error["detail"].as_str().unwrap_or_default())
     };
     response.error_for_status().map(|response| response.body).map_err(|error| {
         let message = match errors.is_empty() {
             true => format!("{name}: {}", error.message),
-            false => errors.iter().map(describe).fold(format!("{name} was rejected:"), |text, line| text + &line),
+            false => errors.iter().map(format_error).fold(format!("{name} was rejected:"), |text, line| text + &line),
         };
         CommandError { message, ..error }
     })
@@ -155,7 +155,7 @@ fn format_pushed(name: &str, result: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut output = format!("{name}  {}  {}\n", text(&result["version"]), text(&result["state"]));
     for finding in result["lint"].as_array().into_iter().flatten().filter(|finding| finding["level"] != "info") {
-        let [level, file, message] = ["level", "file", "message"].map(|member| text(&finding[member]));
+        let [level, file, message] = ["level", "file", "message"].map(|field| text(&finding[field]));
         let line = if finding["line"] == 0 { String::new() } else { format!(":{}", finding["line"]) };
         output += &format!("  {level}: {file}{line}: {message}\n");
     }
@@ -201,8 +201,8 @@ pub async fn diff(
     server: &ServerArgs,
 ) -> anyhow::Result<Exit> {
     let (mut local, client) = (read_local(folder)?, connect(context, server)?);
-    let published = stored_names(&client, "live").await?;
-    let mut names: BTreeSet<String> = published.iter().chain(local.keys()).cloned().collect();
+    let published_names = stored_names(&client, "live").await?;
+    let mut names: BTreeSet<String> = published_names.iter().chain(local.keys()).cloned().collect();
     if let Some(name) = name {
         if !names.contains(name) {
             return Err(
@@ -214,7 +214,7 @@ pub async fn diff(
     let mut changes = Vec::new();
     for name in names {
         let mut new_files = local.remove(&name).unwrap_or_default();
-        let remote = fetch(&client, &name, if published.contains(&name) { "live" } else { "base" }).await?;
+        let remote = fetch(&client, &name, if published_names.contains(&name) { "live" } else { "base" }).await?;
         // The server does not return the shared files of its own templates folder, so exclude them from the comparison.
         if remote.as_ref().is_some_and(|remote| remote.source != "stored") {
             new_files.retain(|path, _| !path.starts_with(SHARED));

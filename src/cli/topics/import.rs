@@ -57,7 +57,7 @@ struct LineMessage {
 struct Report {
     rows: usize,
     added: usize,
-    /// Rows whose recipient was a subscriber before, or is in an earlier row.
+    /// Number of rows whose recipient was already subscribed, or appears in an earlier row.
     already_subscribed: usize,
     invalid: usize,
     errors: Vec<LineMessage>,
@@ -136,14 +136,16 @@ impl Import<'_> {
         }
     }
 
-    /// Subscribes the current chunk. The server rejects the whole request if one id is invalid, such as that of another
-    /// region's recipient, so the request is then sent again without those ids.
+    /// Subscribes the current chunk. If the server rejects some ids (for example, recipients of another region), the
+    /// whole request fails, so it is retried without them.
     async fn send_chunk(&mut self) -> Result<(), CommandError> {
         let (client, path, mut rows) = (self.client, self.path.clone(), std::mem::take(&mut self.chunk));
         while !rows.is_empty() {
             let body = json!({"add": rows.iter().map(|(_, id)| id).collect::<Vec<_>>()}).to_string();
             let response = client.with_retries(|| client.post(&path, None, body.clone())).await?;
-            if response.status == StatusCode::UNPROCESSABLE_ENTITY && self.drop_refused(&mut rows, &response.body) {
+            if response.status == StatusCode::UNPROCESSABLE_ENTITY
+                && self.remove_rejected_rows(&mut rows, &response.body)
+            {
                 continue;
             }
             let added_count = response.error_for_status()?.body["added"].as_u64().unwrap_or(0);
@@ -157,21 +159,21 @@ impl Import<'_> {
     }
 
     /// Reports and removes the rows that the server's error refers to, and returns whether there were any.
-    fn drop_refused(&mut self, rows: &mut Vec<(u64, String)>, problem: &Value) -> bool {
-        let mut refused = BTreeSet::new();
+    fn remove_rejected_rows(&mut self, rows: &mut Vec<(u64, String)>, problem: &Value) -> bool {
+        let mut rejected_indexes = BTreeSet::new();
         for error in problem["errors"].as_array().into_iter().flatten() {
             let index = error["pointer"].as_str().and_then(|pointer| pointer.strip_prefix("/add/")?.parse().ok());
             if let Some(index) = index.filter(|index: &usize| *index < rows.len())
-                && refused.insert(index)
+                && rejected_indexes.insert(index)
             {
                 self.report
                     .reject(rows[index].0, format!("recipient {}", error["detail"].as_str().unwrap_or_default()));
             }
         }
-        for index in refused.iter().rev() {
+        for index in rejected_indexes.iter().rev() {
             rows.remove(*index);
         }
-        !refused.is_empty()
+        !rejected_indexes.is_empty()
     }
 }
 

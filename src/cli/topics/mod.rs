@@ -135,9 +135,11 @@ pub async fn run(context: &CommandContext, command: &TopicsCommand) -> anyhow::R
                 json_cells(item, &["recipient", "muted"])
             })
         }
-        TopicsCommand::Add(args) => change(context, &connect(&args.target.server)?, args, ("add", "added")).await,
+        TopicsCommand::Add(args) => {
+            change_subscribers(context, &connect(&args.target.server)?, args, ("add", "added")).await
+        }
         TopicsCommand::Remove(args) => {
-            change(context, &connect(&args.target.server)?, args, ("remove", "removed")).await
+            change_subscribers(context, &connect(&args.target.server)?, args, ("remove", "removed")).await
         }
         TopicsCommand::Import(args) => import::run(context, &connect(&args.target.server)?, args).await,
         TopicsCommand::Mute(args) => set_muted(context, &connect(&args.target.server)?, args, true).await,
@@ -159,17 +161,17 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
     Listing::fetch(client, &path, args.limit).await?.print(context, "topics", headers, |item| json_cells(item, fields))
 }
 
-async fn change(
+async fn change_subscribers(
     context: &CommandContext,
     client: &Client,
     args: &ChangeArgs,
     (request_field, response_field): (&str, &str),
 ) -> anyhow::Result<Exit> {
     let body = json!({request_field: args.recipients}).to_string();
-    let name_recipient =
+    let recipient_for_pointer =
         |pointer: &str| args.recipients.get(pointer.rsplit('/').next()?.parse::<usize>().ok()?).cloned();
     let response = client.post(&args.target.subscribers_path(), None, body).await?;
-    let response = response.error_for_status_with_flags(&name_recipient)?;
+    let response = response.error_for_status_with_flags(&recipient_for_pointer)?;
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,
         Format::Table => {

@@ -72,7 +72,7 @@ impl<'a> Explainer<'a> {
         Self { output, client, time_zone, fetched_runs: BTreeSet::new() }
     }
 
-    /// Explains a run and, if it was added to a batch, the run that continues the batch. That run may belong to another
+    /// Explains a run and, if a batch step merged it into another run, that run too, which may belong to another
     /// trigger.
     async fn explain_with_batch(&mut self, run: &Value) -> anyhow::Result<String> {
         let mut text = self.explain(run).await?;
@@ -140,8 +140,9 @@ fn join_items(array: &Value) -> Option<String> {
 
 /// Describes an object of counts, such as `2 batched, 1 completed`. Returns `None` if all are zero.
 pub(super) fn describe_counts(counts: &Value) -> Option<String> {
-    let nonzero = counts.as_object()?.iter().filter(|(_, count)| count.as_u64().is_some_and(|count| count > 0));
-    let parts: Vec<String> = nonzero.map(|(name, count)| format!("{count} {}", name.replace('_', " "))).collect();
+    let nonzero_counts = counts.as_object()?.iter().filter(|(_, count)| count.as_u64().is_some_and(|count| count > 0));
+    let parts: Vec<String> =
+        nonzero_counts.map(|(name, count)| format!("{count} {}", name.replace('_', " "))).collect();
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
@@ -183,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trigger_says_who_was_left_out_and_which_topics_were_empty() {
+    fn trigger_summary_lists_skipped_recipients_and_empty_topics() {
         let trigger = json!({
             "id": "trg_1", "workflow": "comment", "state": "running", "created_at": "2026-01-05T10:00:00.000Z",
             "requested_by": "key_1", "topics": ["doc-7", "doc-8"], "runs": {"batched": 2}, "runs_without_address": 0,

@@ -36,14 +36,14 @@ fn usage_error(problem: String) -> CommandError {
 pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let is_file = args.workflow.components().count() > 1 || args.workflow.is_file();
-    let in_folder =
+    let path_in_workflows_folder =
         || config.workflows.path.join(format!("{}.toml", args.workflow.to_string_lossy().trim_end_matches(".toml")));
-    let path = if is_file { args.workflow.clone() } else { in_folder() };
+    let path = if is_file { args.workflow.clone() } else { path_in_workflows_folder() };
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
     let workflow = load_file(&path, &classes).map_err(|problems| usage_error(problems.join("\n  ")))?;
     let default_scenario = || path.with_file_name("scenarios").join(path.file_name().unwrap_or_default());
-    let mut report =
-        play_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario)).map_err(usage_error)?;
+    let mut report = simulate_scenario_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario))
+        .map_err(usage_error)?;
     let templates = args.templates.as_ref().unwrap_or(&config.templates.path);
     report.render(&TemplateCatalog::load_with_built_in(templates).map_err(crate::cli::templates::compile_error)?);
     match context.output.format {
@@ -53,12 +53,12 @@ pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     Ok(if report.problems.is_empty() { Exit::Ok } else { Exit::Findings })
 }
 
-fn play_file(workflow: &Workflow, path: &Path) -> Result<Report, String> {
+fn simulate_scenario_file(workflow: &Workflow, path: &Path) -> Result<Report, String> {
     let scenario = Scenario::parse(&read_document(path, MAX_SCENARIO_BYTES)?);
     scenario.and_then(|scenario| play(workflow, &scenario)).map_err(|problem| format!("{}: {problem}", path.display()))
 }
 
-/// Formats a time as the recipient's clock shows it. Seconds are left out if they are zero.
+/// Formats a time in the recipient's time zone. Seconds are left out if they are zero.
 fn local_time(workflow: &Workflow, time_zone: Option<&str>, at: UnixMs) -> String {
     let Some(local) = workflow.zone_for(time_zone).to_local_time(at) else { return rfc3339(at) };
     let text = local.to_string().replace('T', " ");

@@ -69,7 +69,7 @@ pub enum FailedRunAction {
 
 impl FailedRunAction {
     /// Returns the last segment of the action's URL path, and the past-tense verb for the output.
-    const fn names(self) -> (&'static str, &'static str) {
+    const fn path_segment_and_verb(self) -> (&'static str, &'static str) {
         match self {
             Self::Redrive => ("redrive", "redriven"),
             Self::Discard => ("discard", "discarded"),
@@ -132,8 +132,9 @@ impl FailedRunArgs {
     /// message, so it is never selected by default.
     fn selects(&self, run: &Value) -> bool {
         let code = run["error"]["code"].as_str();
-        let has_error = self.error.as_deref().map_or(code != Some("restored"), |error_code| code == Some(error_code));
-        has_error && run["workflow"].as_str() == self.workflow.as_deref()
+        let matches_error_code =
+            self.error.as_deref().map_or(code != Some("restored"), |error_code| code == Some(error_code));
+        matches_error_code && run["workflow"].as_str() == self.workflow.as_deref()
     }
 
     async fn selected_runs(&self, client: &Client) -> Result<Vec<RunId>, CommandError> {
@@ -155,10 +156,10 @@ pub async fn apply(
     args: &FailedRunArgs,
     action: FailedRunAction,
 ) -> anyhow::Result<Exit> {
-    let (runs, (segment, participle)) = (args.selected_runs(client).await?, action.names());
+    let (runs, (path_segment, past_tense)) = (args.selected_runs(client).await?, action.path_segment_and_verb());
     let (mut progress, mut skipped) = (Progress::new("runs", Some(runs.len())), Vec::new());
     for (index, run) in runs.iter().enumerate() {
-        let path = format!("/v1/runs/{run}/{segment}");
+        let path = format!("/v1/runs/{run}/{path_segment}");
         let response = client.with_retries(|| client.post(&path, None, String::new())).await?;
         if [StatusCode::CONFLICT, StatusCode::NOT_FOUND].contains(&response.status) {
             skipped.push(json!({"id": run.to_string(), "detail": response.body["detail"]}));
@@ -170,12 +171,12 @@ pub async fn apply(
     progress.finish();
     let done_count = runs.len() - skipped.len();
     match context.output.format {
-        Format::Json => print_json(&json!({participle: done_count, "skipped": skipped}))?,
+        Format::Json => print_json(&json!({past_tense: done_count, "skipped": skipped}))?,
         Format::Table => {
             for run in &skipped {
                 print(&format!("{}\n", json_cells(run, &["id", "detail"]).join(": ")))?;
             }
-            print(&format!("{} {participle}.\n", plural(done_count, "run", "runs")))?;
+            print(&format!("{} {past_tense}.\n", plural(done_count, "run", "runs")))?;
         }
     }
     Ok(if skipped.is_empty() { Exit::Ok } else { Exit::Findings })
@@ -186,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_that_failed_after_a_restore_are_selected_only_by_name() {
+    fn runs_that_failed_after_a_restore_are_selected_only_by_error_code() {
         let args = |error: Option<&str>| FailedRunArgs {
             runs: Vec::new(),
             workflow: Some("comment".into()),

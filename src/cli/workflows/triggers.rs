@@ -118,7 +118,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
 }
 
 impl SharedTriggerArgs {
-    /// Posts a trigger that has `own_fields` besides these flags, and prints the result.
+    /// Posts a trigger built from these flags and the command-specific `own_fields`, and prints the result.
     ///
     /// # Errors
     /// A flag is invalid, or the server is unavailable or refuses the request.
@@ -201,13 +201,13 @@ fn describe_cancellation(counts: &CancelCounts) -> String {
         plural(counts.runs_cancelled, "run", "runs"),
         plural(counts.batch_items_removed, "item", "items")
     );
-    for (count, singular, several, remark) in [
+    for (count, singular, plural_form, remark) in [
         (counts.unfinished_fan_outs, "trigger was", "triggers were", "still creating runs; those are covered too"),
         (counts.runs_pending, "run", "runs", "will be ended in the background; a send in progress may complete"),
         (counts.runs_already_ended, "run", "runs", "had already ended"),
     ] {
         if count > 0 {
-            text.push_str(&format!("{} {remark}.\n", plural(count, singular, several)));
+            text.push_str(&format!("{} {remark}.\n", plural(count, singular, plural_form)));
         }
     }
     text

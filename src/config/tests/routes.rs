@@ -6,7 +6,7 @@ use belfry_domain::ChannelKind;
 
 use super::{Config, ConfigDir, ConfigErrors, Origin};
 
-/// Loads an email channel with these routes. Provider `b` has another sender than `a`, and `c` has the same.
+/// Loads an email channel with these routes. Providers `a` and `c` share a sender; `b` has a different one.
 fn load(routes: &str) -> Result<Config, ConfigErrors> {
     let smtp = |from: &str| format!("{{ kind = 'smtp', url = 'smtp://127.0.0.1:25', from = '{from}@example.com' }}");
     let providers = format!("[providers]\na = {}\nb = {}\nc = {}", smtp("shop"), smtp("news"), smtp("shop"));
@@ -68,7 +68,7 @@ fn an_unknown_key_in_a_route_is_named() {
 }
 
 #[test]
-fn a_listed_provider_with_an_invalid_section_is_not_called_unknown() {
+fn a_listed_provider_with_an_invalid_section_is_not_reported_as_unknown() {
     for (section, key) in [("kind = 'sendgird'", "providers.a.kind"), ("kind = 'graph', from = 'a@b.c'", "providers.a")]
     {
         let text = format!("providers.a = {{ {section} }}\nchannels.email.providers = ['a']");

@@ -1,4 +1,4 @@
-//! Tests with suppression lists as people and providers write them.
+//! Tests parsing of suppression lists in realistic spreadsheet and provider export formats.
 
 use belfry_tables::{Item, Items};
 
@@ -39,7 +39,7 @@ fn mia_request(extra_fields: &Value) -> Value {
 }
 
 #[test]
-fn an_address_is_found_however_it_is_written() {
+fn addresses_are_parsed_from_varied_formats() {
     for file in [
         "address\nmia@example.org\n",
         "E-Mail\r\nmia@example.org\r\n",
