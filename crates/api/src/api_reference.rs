@@ -30,7 +30,7 @@ async fn page() -> Response {
         ("content-security-policy", CONTENT_SECURITY_POLICY),
         ("referrer-policy", "no-referrer"),
         ("cross-origin-opener-policy", "same-origin"),
-        // Also keeps the page, with an API key typed into it, out of the browser's back/forward cache.
+        // `no-store` also keeps the page, which may hold a typed API key, out of the browser's back/forward cache.
         ("cache-control", "no-store"),
     ];
     (headers, Html(PAGE)).into_response()
@@ -40,7 +40,7 @@ async fn main_script() -> Response {
     ([(header::CONTENT_TYPE, "text/javascript"), (header::CACHE_CONTROL, "no-cache")], MAIN_SCRIPT).into_response()
 }
 
-/// Serves the viewer as it is embedded, or decompresses it piece by piece for a client that does not accept gzip.
+/// Serves the viewer's script gzipped, or decompresses it as a stream for a client that does not accept gzip.
 async fn viewer_script(request_headers: HeaderMap) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/javascript"),

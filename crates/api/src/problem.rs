@@ -29,7 +29,7 @@ macro_rules! codes {
 
             /// Returns what the problem means and what to do about it, for the documentation.
             #[must_use]
-            pub const fn about(self) -> &'static str { match self { $(Self::$variant => concat!($($doc),+)),+ } }
+            pub const fn description(self) -> &'static str { match self { $(Self::$variant => concat!($($doc),+)),+ } }
         }
     };
 }
@@ -61,15 +61,15 @@ codes! {
     NotAcceptable = "not_acceptable", NOT_ACCEPTABLE, "Only JSON responses are available";
     /// The body did not arrive in time.
     RequestTimeout = "request_timeout", REQUEST_TIMEOUT, "Timed out reading the body";
-    /// The current state of the delivery or broadcast does not allow this action; `detail` names the state. A delivery
-    /// that is waiting or being sent is already in flight.
-    NotInThisState = "not_in_this_state", CONFLICT, "Not allowed in the current state";
+    /// The current state of the delivery or broadcast does not allow this action; `detail` names the state. For
+    /// example, a delivery that is waiting or being sent cannot be redriven or sent again.
+    InvalidState = "not_in_this_state", CONFLICT, "Not allowed in the current state";
     /// Another send has been started in the meantime; `detail` gives the current send number. Read the delivery again
     /// before deciding.
-    SendMoved = "send_moved", CONFLICT, "The delivery's send number has changed";
-    /// The current hold is not the one that `restored_at` names; `detail` identifies the current one. Read it again
+    SendNumberConflict = "send_moved", CONFLICT, "The delivery's send number has changed";
+    /// `restored_at` does not match the current post-restore hold, which `detail` identifies. Read the hold again
     /// before deciding.
-    HoldMoved = "hold_moved", CONFLICT, "A different hold is in effect";
+    RestoreHoldConflict = "hold_moved", CONFLICT, "A different hold is in effect";
     /// The message cannot be sent again: its content is no longer stored, or it is a login code, which has to be
     /// requested again.
     ContentPurged = "content_purged", CONFLICT, "The content is no longer available";
@@ -87,8 +87,8 @@ codes! {
     TooManyBroadcasts = "too_many_broadcasts", CONFLICT, "Too many broadcasts";
     /// The maximum number of stored templates has been reached; delete some with `purge=true`.
     TooManyTemplates = "too_many_templates", CONFLICT, "Too many templates";
-    /// The template's version is not the one that `expected` names, because someone else changed it; `detail` gives the
-    /// current one. Nothing was done. Read the template again before deciding.
+    /// The template's version does not match `expected`, because someone else changed the template; `detail` gives the
+    /// current version. Nothing was done. Read the template again before deciding.
     VersionConflict = "version_conflict", CONFLICT, "The template has changed";
     /// The body is larger than allowed, counted after decompression.
     BodyTooLarge = "body_too_large", PAYLOAD_TOO_LARGE, "The body is too large";
@@ -104,34 +104,34 @@ codes! {
     /// One or more fields are invalid; `errors` lists all of them.
     Invalid = "invalid", UNPROCESSABLE_ENTITY, "The request is not valid";
     /// The idempotency key or `unique` value was already used with a different request. `detail` says which of the two,
-    /// and `errors` lists the parts that differ, while that is still known. A new intent needs a new key. For an action
-    /// on a delivery: the key was used for another action or with another body, and nothing was done.
+    /// and `errors` lists the differing fields if the original's record is still stored. A new intent needs a new key.
+    /// For an action on a delivery: the key was used for another action or with another body, and nothing was done.
     KeyReused = "key_reused", UNPROCESSABLE_ENTITY, "The idempotency key or `unique` value was used for a different request";
     /// `intent_at` is older than the deduplication window, so it is no longer possible to tell whether the request is a
     /// duplicate. It is not accepted.
-    TooOldToKnow = "too_old_to_know", UNPROCESSABLE_ENTITY, "Too old to check for duplicates";
+    OutsideDedupWindow = "too_old_to_know", UNPROCESSABLE_ENTITY, "Too old to check for duplicates";
     /// Some of the request's destinations were rejected and the others were accepted; `errors` lists the rejected ones
     /// by position.
     PartlyRefused = "partly_refused", FAILED_DEPENDENCY, "Some destinations were rejected";
-    /// The key exceeded the rate limit `[http.rate_limit]`, as counted by this node; each batch item counts as a call.
-    /// Nothing was done. Send the same request, with the same key, again after Retry-After.
+    /// The API key exceeded the rate limit `[http.rate_limit]`, as counted by this node; each batch item counts as a
+    /// call. Nothing was done. Retry with the same Idempotency-Key after Retry-After.
     RateLimited = "rate_limited", TOO_MANY_REQUESTS, "Too many requests";
-    /// The number of codes that `[codes]` allows for one recipient and purpose has been reached. Codes already sent
+    /// The `[codes]` limit on login codes per recipient and purpose has been reached. Codes already sent
     /// stay valid. Request again after Retry-After.
     TooManyCodes = "too_many_codes", TOO_MANY_REQUESTS, "Too many codes";
-    /// Too many wrong codes were tried for this recipient and purpose; no code is sent before Retry-After.
+    /// Too many wrong login codes were tried for this recipient and purpose; no code is sent before Retry-After.
     CodesLocked = "codes_locked", TOO_MANY_REQUESTS, "Codes are locked";
     /// An unexpected error occurred and was logged.
     Internal = "internal", INTERNAL_SERVER_ERROR, "Internal error";
-    /// The store is unavailable or too slow. The request is not known to have taken effect. Send the same request, with
-    /// the same key, again after Retry-After.
+    /// The store is unavailable or too slow. The request is not known to have taken effect. Retry with the same
+    /// Idempotency-Key after Retry-After.
     StoreUnavailable = "store_unavailable", SERVICE_UNAVAILABLE, "The store is unavailable";
     /// Request bodies in flight have used up `http.body_memory_mib`, or too many streams are open. Send the request
     /// again after Retry-After.
     Busy = "busy", SERVICE_UNAVAILABLE, "The server is busy";
 }
 
-/// An API error. The outermost middleware writes its response body, because it knows the request's path.
+/// An API error. The outermost middleware writes its response body, because the body includes the request's path.
 #[derive(Clone, Debug)]
 pub struct Problem {
     pub code: Code,
@@ -154,8 +154,8 @@ impl Problem {
         self
     }
 
-    /// Builds the problem for invalid fields. If one of the errors says that the request belongs to another region,
-    /// that takes precedence.
+    /// Builds the problem for invalid fields. Returns `misdirected` instead if one of the errors says that the request
+    /// belongs to another region.
     #[must_use]
     pub fn invalid(errors: Vec<FieldProblem>) -> Self {
         if let Some(home) = find_home_region(&errors) {

@@ -1,5 +1,5 @@
 //! Routes with their OpenAPI descriptions. A description is built only when the document is requested, because the
-//! schemas take more memory than everything else on an idle node. `OpenApiRouter` would build them with the router.
+//! schemas take more memory than everything else on an idle node. utoipa's `OpenApiRouter` would build them at startup.
 
 use axum::Router;
 use axum::handler::Handler;

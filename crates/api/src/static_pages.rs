@@ -54,7 +54,7 @@ pub async fn problems_page() -> Response {
          an <code>application/problem+json</code> whose <code>code</code> is one of these.</p>",
     );
     for code in Code::ALL {
-        let (name, title, description) = (code.name(), to_html(code.title()), to_html(code.about()));
+        let (name, title, description) = (code.name(), to_html(code.title()), to_html(code.description()));
         let status = code.status().as_u16();
         // Writing to a String cannot fail.
         write!(html, "<h2 id=\"{name}\"><code>{name}</code> ({status})</h2><p>{title}.</p><p>{description}</p>")

@@ -1,4 +1,4 @@
-//! The activity list: filtered notifications, their live tail, and their recipients and subjects.
+//! The activity list: filtered notifications, polling for new ones (the live tail), and their recipients and subjects.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use belfry_admin::content::MAX_SUMMARIES;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::notifications::Id;
-use belfry_api::notifications::filters::other_address_hashes;
+use belfry_api::notifications::filters::address_variant_hashes;
 use belfry_api::notifications::lists::{LIST_PARAMETERS, SEARCH_FIELDS, load_page, parse_search};
 use belfry_api::notifications::view::{NotificationList, NotificationView};
 use belfry_api::problem::{Code, Problem};
@@ -29,7 +29,7 @@ const ACTIVITY_FIELDS: &[&str] = &["provider", "head", "refresh"];
 
 struct ActivityRequest {
     query: SearchQuery,
-    other_address_hashes: Vec<String>,
+    address_variant_hashes: Vec<String>,
     /// Whether the request has a filter that could identify a person, which requires the support permission.
     has_support_filter: bool,
     known_head: Option<String>,
@@ -40,7 +40,7 @@ struct ActivityRequest {
 pub(crate) struct ActivityPage {
     #[serde(flatten)]
     page: NotificationList,
-    /// The id of the newest notification, whether or not it matches.
+    /// The id of the newest notification, whether or not it matches the filters.
     head: String,
     /// Whether the search was skipped, because nothing has arrived since the request's `head`.
     unchanged: bool,
@@ -81,7 +81,7 @@ pub(crate) async fn list(
         let provider = object.text("provider", single_line(255), problems);
         Some(ActivityRequest {
             query: SearchQuery { provider, ..parse_search(&api, &auth.caller, object, problems) },
-            other_address_hashes: other_address_hashes(&api, object),
+            address_variant_hashes: address_variant_hashes(&api, object),
             has_support_filter: object.members().any(|(name, _)| !is_for_any_role(name)),
             known_head: object.get("head").and_then(|node| node.text()).map(str::to_owned),
             refresh_ids: parse_ids(object, "refresh", problems),
@@ -102,7 +102,7 @@ pub(crate) async fn list(
     let page = if is_unchanged {
         NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
     } else {
-        load_page(&api, request.query, &request.other_address_hashes).await?.0
+        load_page(&api, request.query, &request.address_variant_hashes).await?.0
     };
     let refreshed = if request.refresh_ids.is_empty() {
         Vec::new()

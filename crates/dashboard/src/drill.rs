@@ -1,4 +1,4 @@
-//! Endpoints to start a drill and follow its progress.
+//! Endpoints to start a drill (a fault-injection test) and follow its progress.
 
 use axum::Json;
 use axum::extract::{Extension, Request, State};
@@ -32,5 +32,5 @@ pub(crate) async fn start(
     if api.call_store("drill", admin.start_drill(&session.name, hop)).await? {
         return Ok(());
     }
-    Err(Problem::new(Code::NotInThisState, "A drill is already running. Only one can run at a time."))
+    Err(Problem::new(Code::InvalidState, "A drill is already running. Only one can run at a time."))
 }

@@ -1,4 +1,4 @@
-//! Lists a lane's stuck and retrying deliveries across all tenants, using the due index.
+//! Lists a lane's stuck and retrying deliveries across all tenants, using the store's index by due time.
 
 use std::time::Duration;
 
@@ -59,9 +59,9 @@ pub(crate) async fn list_due(
     })))
 }
 
-/// Truncates a page at a boundary between due times. Returns the due time to continue after and whether it is crowded,
-/// or `None` on the last page. A due time is crowded if its deliveries fill a whole page. The rest of them are then
-/// skipped, so that a million deliveries with the same `send_at` take one page.
+/// Truncates a page at a boundary between due times. Returns `(due time to continue after, is_crowded)`, or `None` on
+/// the last page. `is_crowded` means that deliveries with that due time overflow a whole page. The overflow is skipped,
+/// so that a million deliveries with the same `send_at` take one page.
 fn truncate_page(due_deliveries: &mut Vec<(Delivery, Notification)>) -> Option<(UnixMs, bool)> {
     let next_due_at = due_deliveries.get(usize::from(PAGE_SIZE))?.0.due_at;
     let earlier_count = due_deliveries.partition_point(|(delivery, _)| delivery.due_at < next_due_at);

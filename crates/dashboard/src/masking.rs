@@ -1,5 +1,5 @@
-//! Masks personal data for roles without the support permission. Callers may use addresses as recipient names and can
-//! put anything in metadata.
+//! Masks personal data for roles without the support permission. Recipient ids are masked and metadata is removed,
+//! because API clients can put personal data in either.
 
 use axum::body::{Body, to_bytes};
 use axum::http::header;
@@ -15,7 +15,7 @@ pub(crate) fn is_authored_content(route: &str) -> bool {
     ["/v1/brands", "/v1/templates"].iter().any(|prefix| route.starts_with(prefix))
 }
 
-/// Masks any JSON response, so that a route added to the allowlist is covered automatically.
+/// Masks any JSON response, so that an API route newly exposed to the dashboard is covered automatically.
 pub(crate) async fn mask_response(response: Response) -> Result<Response, Problem> {
     if response.headers().get(header::CONTENT_TYPE).is_none_or(|content_type| content_type != "application/json") {
         return Ok(response);

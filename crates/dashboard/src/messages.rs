@@ -103,30 +103,30 @@ fn finding_json(finding: &LintFinding) -> Value {
 }
 
 pub(crate) async fn list_templates(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
-    let content = admin.deps.node_services.template_catalog();
+    let catalog = admin.deps.node_services.template_catalog();
     let unsubscribe_by_class =
         (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect();
     run_blocking(move || {
-        let findings = lint_catalog(&content, &unsubscribe_by_class);
+        let findings = lint_catalog(&catalog, &unsubscribe_by_class);
         let describe = |name: &str| {
-            let meta = content.meta(name)?;
+            let meta = catalog.meta(name)?;
             let lint = Value::from_iter(findings.iter().filter(|finding| finding.template == name).map(finding_json));
             let (description, channels, locale) = (&meta.description, &meta.channels, &meta.locale);
             Some(
                 json!({"name": name, "description": description, "channels": channels, "locale": locale, "lint": lint}),
             )
         };
-        content.names().filter_map(describe).collect()
+        catalog.names().filter_map(describe).collect()
     })
     .await
 }
 
 /// Renders a template's sample for each locale and channel.
 pub(crate) async fn render_samples(admin: AdminExtension, Id(name): Id<String>) -> JsonResult {
-    let content = admin.deps.node_services.template_catalog();
+    let catalog = admin.deps.node_services.template_catalog();
     run_blocking(move || {
         let render_locale = |locale: String| {
-            let by_channel = preview::render_samples(&content, &name, &locale).into_iter().flatten();
+            let by_channel = preview::render_samples(&catalog, &name, &locale).into_iter().flatten();
             (
                 locale,
                 Value::from_iter(by_channel.map(|(channel, rendered)| {
@@ -134,12 +134,13 @@ pub(crate) async fn render_samples(admin: AdminExtension, Id(name): Id<String>) 
                 })),
             )
         };
-        content.locales(&name).into_iter().map(render_locale).collect()
+        catalog.locales(&name).into_iter().map(render_locale).collect()
     })
     .await
 }
 
-/// Sends a template's sample to the signed-in user. The only allowed address is the user's name.
+/// Sends a template's sample to the signed-in user. The user name is used as the email address; no other address is
+/// allowed.
 pub(crate) async fn send_test_email(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -154,13 +155,13 @@ pub(crate) async fn send_test_email(
         traceparent: None,
     };
     let locale = api
-        .parse_fields(request, &["locale"], |accepted, problems| {
-            accepted.required_text("locale", single_line(35), problems)
+        .parse_fields(request, &["locale"], |object, problems| {
+            object.required_text("locale", single_line(35), problems)
         })
         .await?;
-    let (content, intake) = (admin.deps.node_services.template_catalog(), &api.deps.intake);
-    let sample = content.sample(&name, Some(&locale)).ok_or_else(Problem::not_found)?;
-    let class = content.meta(&name).and_then(|meta| meta.class.as_deref()).unwrap_or("transactional");
+    let (catalog, intake) = (admin.deps.node_services.template_catalog(), &api.deps.intake);
+    let sample = catalog.sample(&name, Some(&locale)).ok_or_else(Problem::not_found)?;
+    let class = catalog.meta(&name).and_then(|meta| meta.class.as_deref()).unwrap_or("transactional");
     let fields = json!({"class": class, "template": name, "channels": ["email"], "to": {"email": session.name, "locale": locale}});
     let request_json = format!("{{\"data\":{sample},{}", &fields.to_string()[1..]);
     let brands = &api.call_store("brand", intake.load_brands(&auth.caller, [].into())).await?;

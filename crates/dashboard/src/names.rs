@@ -26,8 +26,8 @@ pub(crate) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRe
     Ok(Json(json!({"names": find_names(&api, &auth.caller.owner(), ids).await})))
 }
 
-/// Returns the names of those ids that have one. A name that cannot be read is left out, since the id can be shown
-/// instead.
+/// Returns display names by id. An id whose name is missing or cannot be read is omitted; the dashboard then shows the
+/// id.
 pub(crate) async fn find_names(api: &Api, owner: &Owner, ids: BTreeSet<String>) -> BTreeMap<String, String> {
     let lookups = ids.into_iter().map(|id| async move { find_name(api, owner, &id).await.map(|name| (id, name)) });
     join_all(lookups).await.into_iter().flatten().collect()

@@ -37,7 +37,7 @@ fn has_provider(policy: &Policy, channel: &str) -> bool {
 }
 
 /// Resends a code on another channel. Uses only the recipient's stored addresses, never one from this request;
-/// otherwise anyone who deceives support could take over the account.
+/// otherwise anyone who deceives a support agent could take over the account.
 pub(crate) async fn resend_on_channel(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,

@@ -41,8 +41,11 @@ pub(crate) async fn read_first_steps(
     let (notifications, keys, has_template, has_brand, users) = api.call_store("read", reads).await?;
     let policy = (deps.policy)();
     // The in-app inbox needs no external provider, so it does not count as a configured provider.
-    let mut routes =
-        policy.routes.iter().filter(|(channel, _)| **channel != ChannelKind::Inbox).flat_map(|(_, all)| all);
+    let mut routes = policy
+        .routes
+        .iter()
+        .filter(|(channel, _)| **channel != ChannelKind::Inbox)
+        .flat_map(|(_, channel_routes)| channel_routes);
     let has_provider = routes.any(|route| route.provider != OUTBOX_PROVIDER && route.provider != UNSERVED_PROVIDER);
     Ok(Json(json!({
         "notification": !notifications.records.is_empty(),

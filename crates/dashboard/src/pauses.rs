@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::Json;
 use axum::extract::{Request, State};
-use belfry_api::pauses::HoldingView;
+use belfry_api::pauses::PauseWithCountView;
 use belfry_api::problem::Problem;
 use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
@@ -40,7 +40,7 @@ impl UnfinishedBroadcasts {
         held.map(|unfinished| &unfinished.broadcast).collect()
     }
 
-    /// Like [`find_names`], but also knows the unfinished broadcasts of other owners.
+    /// Like [`find_names`], but also resolves the ids of other owners' unfinished broadcasts.
     async fn find_names(&self, api: &Api, owner: &Owner, mut ids: BTreeSet<String>) -> BTreeMap<String, String> {
         let mut names = BTreeMap::new();
         for UnfinishedBroadcast { broadcast, .. } in &self.broadcasts {
@@ -61,12 +61,12 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
         return Ok(Json(json!({"data": [], "names": {}})));
     }
     let (unfinished, mut ids, mut rows) = (UnfinishedBroadcasts::load(&api).await, BTreeSet::new(), Vec::new());
-    for mut counted in pauses {
-        ids.insert(counted.record.set_by.clone());
-        ids.extend(counted.record.pause.target.name().map(str::to_owned));
-        counted.is_lower_bound |= !unfinished.is_complete;
-        let unsent_rows = count_unsent_rows(&unfinished.held_by(&api, &counted.record.pause));
-        let mut row = json!(HoldingView::new(&api, counted));
+    for mut counted_pause in pauses {
+        ids.insert(counted_pause.record.set_by.clone());
+        ids.extend(counted_pause.record.pause.target.name().map(str::to_owned));
+        counted_pause.is_lower_bound |= !unfinished.is_complete;
+        let unsent_rows = count_unsent_rows(&unfinished.held_by(&api, &counted_pause.record.pause));
+        let mut row = json!(PauseWithCountView::new(&api, counted_pause));
         row["unsent_rows"] = json!(unsent_rows);
         rows.push(row);
     }
@@ -77,21 +77,22 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
 pub(crate) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let record = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
-    let (waiting, unfinished) = join(api.deps.pauses.preview_pause(record), UnfinishedBroadcasts::load(&api)).await;
-    let pause = &waiting.record.pause;
+    let (counted_pause, unfinished) =
+        join(api.deps.pauses.preview_pause(record), UnfinishedBroadcasts::load(&api)).await;
+    let pause = &counted_pause.record.pause;
     let ids = BTreeSet::from_iter(pause.target.name().map(str::to_owned));
     let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;
-    let held = unfinished.held_by(&api, pause);
-    let unsent_rows = count_unsent_rows(&held);
-    let broadcasts = Value::from_iter(held.iter().map(|broadcast| {
+    let held_broadcasts = unfinished.held_by(&api, pause);
+    let unsent_rows = count_unsent_rows(&held_broadcasts);
+    let broadcasts = Value::from_iter(held_broadcasts.iter().map(|broadcast| {
         let (state, unsent_rows) = (broadcast.state.name(), broadcast.remaining_rows());
         json!({"id": broadcast.id, "name": broadcast.name, "state": state, "unsent_rows": unsent_rows})
     }));
     Ok(Json(json!({
-        "held": waiting.held_count,
-        "at_least": waiting.is_lower_bound || !unfinished.is_complete,
+        "held": counted_pause.held_count,
+        "at_least": counted_pause.is_lower_bound || !unfinished.is_complete,
         "unsent_rows": unsent_rows,
-        "total": waiting.held_count + unsent_rows,
+        "total": counted_pause.held_count + unsent_rows,
         "broadcasts": broadcasts,
         "names": names,
     })))

@@ -4,7 +4,8 @@ use belfry_admin::users::DashboardPermission;
 
 type RoutesByPermission = &'static [(DashboardPermission, &'static [&'static str])];
 
-/// Routes that need no reason. Those that can show addresses or subjects write their own audit entry.
+/// Routes for which the user need not give a reason. Those that can show addresses or subjects write their own audit
+/// entry.
 const UNAUDITED_ROUTES: RoutesByPermission = &[
     (
         DashboardPermission::View,
@@ -79,7 +80,7 @@ const UNAUDITED_ROUTES: RoutesByPermission = &[
     (DashboardPermission::Administer, &["GET /admin/api/users", "GET /admin/api/audit", "GET /v1/keys"]),
 ];
 
-/// Routes that require a reason and are written to the audit log.
+/// Routes that require the user to give a reason and are written to the audit log.
 const AUDITED_ROUTES: RoutesByPermission = &[
     (DashboardPermission::View, &["POST /admin/api/password"]),
     (
@@ -170,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn trigger_data_is_guarded_like_a_message_and_sessions_cannot_trigger() {
+    fn trigger_data_needs_the_same_permission_as_a_message_and_sessions_cannot_trigger_workflows() {
         let message_permission = required_permission("POST /admin/api/messages/{id}");
         assert!(message_permission.is_some_and(|(_, is_audited)| is_audited));
         assert!(required_permission("GET /v1/triggers/{id}/data") == message_permission);

@@ -108,7 +108,8 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     })))
 }
 
-/// Returns the active suppressions of a recipient's stored addresses and of those that their latest notifications used.
+/// Returns the active suppressions of a recipient's stored addresses and of the addresses in their latest
+/// notifications.
 async fn find_suppressions(
     api: &Api,
     owner: &Owner,

@@ -1,5 +1,5 @@
-//! Reconciliation endpoints for the dashboard and for `belfry reconcile`. Like a relay's log, a reconciliation covers
-//! all tenants, so the command needs an operator key.
+//! Reconciliation endpoints for the dashboard and for `belfry reconcile`. A reconciliation compares against a
+//! provider's log, which covers all tenants, so the command needs an operator key.
 
 use axum::extract::{RawQuery, Request, State};
 use axum::routing::{get, post};
@@ -26,7 +26,7 @@ pub(crate) fn routes() -> Router<SharedApi> {
 }
 
 /// Checks for an operator key and returns the reconciliation service. A session's key counts as an operator key on the
-/// routes that the allowlist permits.
+/// routes that [`crate::permissions`] allows.
 fn reconcile_service(
     api: &SharedApi,
     admin: &AdminExtension,
@@ -85,7 +85,7 @@ async fn request_run(
         (reconcile_service(&api, &admin, &auth)?, api.parse_fields(request, &["from", "until"], parse).await?);
     let is_queued = api.call_store("reconcile", service.request_run(period, &auth.caller.key_id)).await?;
     let detail = "Too many reconciliation runs are waiting. Check that a node has the scheduler role.";
-    is_queued.then_some(()).ok_or_else(|| Problem::new(Code::NotInThisState, detail))
+    is_queued.then_some(()).ok_or_else(|| Problem::new(Code::InvalidState, detail))
 }
 
 async fn read_scope(State(api): State<SharedApi>, admin: AdminExtension, auth: Authorized<CanAdmin>) -> JsonResult {
@@ -112,7 +112,7 @@ async fn save_report(
     let (service, report) =
         (reconcile_service(&api, &admin, &auth)?, parse_body::<ReconcileReport>(&api, request).await?);
     // Clamp to now: a report dated in the future would stay at the top of the list.
-    let asked_at = report.requested_at.min(to_timestamp(api.deps.clock.now()));
-    let report = ReconcileReport { requested_by: auth.caller.key_id.clone(), requested_at: asked_at, ..report };
+    let requested_at = report.requested_at.min(to_timestamp(api.deps.clock.now()));
+    let report = ReconcileReport { requested_by: auth.caller.key_id.clone(), requested_at, ..report };
     Ok(Json(json!({"id": api.call_store("reconcile", service.save_report(&report)).await?})))
 }

@@ -59,7 +59,8 @@ async fn load_inputs(api: &Api, id: NotificationId) -> Result<Option<RenderInput
     Ok(inputs_json.and_then(|inputs_json| serde_json::from_str(&inputs_json).ok()))
 }
 
-/// Returns the caps that apply to a delivery, each with its ledger. Caps on a number prefix need `phone_number`.
+/// Returns the caps that apply to a delivery, each with the [`CapLimit`] that identifies its usage ledger. Caps on a
+/// number prefix need `phone_number`.
 fn applicable_caps(
     api: &Api,
     (delivery, notification): (&Delivery, &Notification),
@@ -97,12 +98,12 @@ pub(crate) async fn notification_details(
         if deliveries.iter().any(|delivery| delivery.state.is_waiting()) { load_inputs(&api, id).await? } else { None };
     let (view_context, mut by_delivery) = (wait_context(&api).await, Map::new());
     for delivery in &deliveries {
-        let waits = if delivery.state.is_waiting() {
+        let rules = if delivery.state.is_waiting() {
             blocking_rules(&api, &admin, (delivery, &notification), inputs.as_ref(), &view_context).await?
         } else {
             Vec::new()
         };
-        by_delivery.insert(delivery.id.to_string(), json!({"lease_ms": delivery.lease.as_millis(), "waits": waits}));
+        by_delivery.insert(delivery.id.to_string(), json!({"lease_ms": delivery.lease.as_millis(), "waits": rules}));
     }
     let duplicates = Value::from_iter(
         duplicates
@@ -154,7 +155,7 @@ async fn blocking_rules(
 }
 
 /// The deliveries whose caps to check, and the phone number that the user searched for. The number is needed because a
-/// login code's own number is purged with its content.
+/// login code's phone number is purged together with its content.
 struct CapQuery {
     deliveries: Vec<DeliveryId>,
     phone_number: Option<String>,

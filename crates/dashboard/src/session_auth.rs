@@ -33,7 +33,7 @@ const SEND_ROUTES: [&str; 5] = [
     "/v1/topics/{topic}/notifications",
 ];
 /// Request fields whose values are written to the audit log. None is a secret, and none is an address unless a caller
-/// uses addresses as recipient names.
+/// uses addresses as recipient ids.
 const AUDITED_FIELDS: &[&str] = &[
     "what",
     "name",
@@ -129,8 +129,8 @@ fn record_send_outcome(admin: &Admin, route: &str, bearer: &str, response: &Resp
         admin.record_duplicate(&sender());
     }
     if let Some(problem) = response.extensions().get::<Problem>().filter(|_| response.status().is_client_error()) {
-        // Omit errors whose pointer looks like an address: an unknown field is reported under the name that the caller
-        // used, which may be one.
+        // Omit errors whose pointer looks like an address: an unknown field is reported by its name, and a caller may
+        // have used an address as a field name.
         let fields = problem
             .errors
             .iter()
@@ -185,7 +185,7 @@ async fn handle_session_request(
     let (key, reason) = match authorize(api, &session, route, &parts) {
         Ok(authorized) => authorized,
         Err(reason) => {
-            // Log the route, not the path: a path that sessions may not call can contain an address.
+            // Log the route template, not the path: the path of a disallowed route can contain an address.
             admin.audit_denial(DeniedActor::User(&session.name), &format!("{} {route}", parts.method), reason).await;
             return Err(Problem::new(Code::Forbidden, reason));
         }

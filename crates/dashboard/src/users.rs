@@ -39,7 +39,7 @@ fn parse_new_password(object: &ObjectReader<'_, '_>, problems: &mut Problems) ->
     })
 }
 
-/// Runs a store call with a longer timeout, for calls that queue to hash a password.
+/// Runs a store call with a longer timeout, for calls that wait in the password hashing queue.
 async fn with_hashing_timeout<T: Send>(
     api: &SharedApi,
     call: impl Future<Output = Result<T, StoreError>>,
@@ -53,7 +53,7 @@ async fn with_hashing_timeout<T: Send>(
 async fn apply_user_change(api: &SharedApi, admin: &Admin, user_change: UserChange) -> Result<(), Problem> {
     with_hashing_timeout(api, admin.change_user(user_change))
         .await?
-        .map_or(Ok(()), |reason| Err(Problem::new(Code::NotInThisState, reason)))
+        .map_or(Ok(()), |reason| Err(Problem::new(Code::InvalidState, reason)))
 }
 
 fn wrong_credentials() -> Problem {
@@ -92,7 +92,8 @@ pub(crate) fn session_cookie(api: &SharedApi, token: &str, max_age: Duration) ->
     build_cookie(api, &format!("{SESSION_COOKIE}{token}; Path=/; SameSite=Strict"), max_age)
 }
 
-/// Returns the name of the known-browser cookie. Each user has their own, because several users may share a browser.
+/// Returns the name of the cookie that marks a browser as previously used for sign-in. The name is per user, because
+/// several users may share a browser.
 fn known_browser_cookie_name(name: &str) -> String {
     format!("belfry_known_{}=", &secret::hash(name)[..8])
 }
@@ -132,7 +133,7 @@ fn client_address(admin: &Admin, request: &Request) -> ClientAddress {
     admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(lines).join(","))
 }
 
-/// Signs a user in. Given the setup link's token or an operator key, first makes that user an admin. Requiring JSON
+/// Signs a user in. With the setup link's token or an operator key, the user is first made an admin. Requiring JSON
 /// prevents cross-origin form posts.
 pub(crate) async fn log_in(
     State(api): State<SharedApi>,
@@ -209,17 +210,12 @@ pub(crate) async fn change_password(
     let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
         Some((object.required_text("old", single_line(256), problems)?, parse_new_password(object, problems)?))
     };
-    let (current_credential, new_credential) = api.parse_fields(request, &["old", "password"], parse).await?;
-    let current_credential =
-        verify_password(&api, &admin, LoginRequester::Trusted, &session.name, current_credential).await?;
-    let new_credential = with_hashing_timeout(&api, admin.set_password(current_credential, new_credential))
+    let (current_password, new_password) = api.parse_fields(request, &["old", "password"], parse).await?;
+    let current_proof = verify_password(&api, &admin, LoginRequester::Trusted, &session.name, current_password).await?;
+    let new_proof = with_hashing_timeout(&api, admin.set_password(current_proof, new_password))
         .await?
         .ok_or_else(wrong_credentials)?;
-    Ok(no_content_with_cookies([known_browser_cookie(
-        &api,
-        &session.name,
-        &admin.issue_browser_token(&new_credential),
-    )]))
+    Ok(no_content_with_cookies([known_browser_cookie(&api, &session.name, &admin.issue_browser_token(&new_proof))]))
 }
 
 pub(crate) async fn list(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {

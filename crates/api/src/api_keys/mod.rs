@@ -1,4 +1,4 @@
-//! API key management endpoints, so that keys can be created and revoked while a server owns the store.
+//! API key management endpoints, so that keys can be created and revoked while a running server has the store open.
 //!
 //! The scope of an `admin` key: an operator key manages every tenant; a `live` key manages its whole tenant; any other
 //! key manages only its own tenant and environment, because a `test` key must never lead to real sending. Keys outside
@@ -39,7 +39,7 @@ pub(super) fn routes() -> Routes {
 /// A key to create. Omitted fields, except `can`, default to those of the calling key.
 #[derive(ToSchema)]
 #[schema(as = NewKey)]
-pub struct KeyAsked {
+pub struct NewKeyRequest {
     /// A display name for key lists.
     #[schema(min_length = 1, max_length = 100, nullable = false, required = false)]
     pub name: Option<String>,
@@ -202,7 +202,7 @@ pub async fn list(
         text.parse::<u16>().ok().filter(|limit| (1..=MAX_KEY_PAGE_SIZE).contains(limit))
     });
     params.finish()?;
-    // Without `cursor` or `limit`, return all keys: such a caller would not fetch further pages.
+    // Without `cursor` or `limit`, return all keys, because a caller that sends neither does not paginate.
     let is_paged = cursor.is_some() || limit.is_some();
     let tenant = (!auth.key.is_operator).then_some(auth.key.tenant.as_str());
     let mut keys = Vec::new();
@@ -231,7 +231,7 @@ pub async fn list(
     path = "/v1/keys",
     tag = "keys",
     operation_id = "create_key",
-    request_body = KeyAsked,
+    request_body = NewKeyRequest,
     responses(
         (status = 201, description = "The API key was created and can be used immediately.", body = CreatedKey),
         BodyProblems
@@ -280,15 +280,15 @@ pub async fn revoke(
 ) -> Result<Response, Problem> {
     let found_key = api.call_store("by_id", api.deps.api_keys.find_key_by_id(&id)).await?;
     let found_key = found_key.filter(|key| can_manage(&auth.key, &key.tenant, &key.environment));
-    let key_before = found_key.ok_or_else(Problem::not_found)?;
+    let key_before_revocation = found_key.ok_or_else(Problem::not_found)?;
     if !api.call_store("revoke", api.deps.api_keys.revoke(&id, api.deps.clock.now())).await? {
         return Err(Problem::not_found());
     }
-    api.key_cache.evict(&key_before.hash);
+    api.key_cache.evict(&key_before_revocation.hash);
     let revoked_key =
         api.call_store("by_id", api.deps.api_keys.find_key_by_id(&id)).await?.ok_or_else(Problem::not_found)?;
     let mut response = Json(KeyView::new(&revoked_key)).into_response();
-    if key_before.revoked_at.is_some() {
+    if key_before_revocation.revoked_at.is_some() {
         mark_replayed(&mut response);
     }
     Ok(response)

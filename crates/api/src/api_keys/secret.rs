@@ -99,8 +99,8 @@ impl NewKey {
     }
 }
 
-/// Returns why `name` is not a valid tenant, environment or namespace, or `None` if it is valid. These names become
-/// part of keys and derived ids.
+/// Returns why `name` is not a valid tenant, environment or namespace, or `None` if it is valid. The format is strict
+/// because these names become part of keys and derived ids.
 #[must_use]
 pub fn name_error(name: &str) -> Option<&'static str> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'_';
@@ -108,8 +108,8 @@ pub fn name_error(name: &str) -> Option<&'static str> {
     (!is_valid).then_some("must be 1 to 64 lower-case letters, digits, \"-\" and \"_\"")
 }
 
-/// Returns why no key may be created for this environment, or `None` if one may. Nothing would restrict a mistyped
-/// environment, so its messages would really be sent.
+/// Returns why no key may be created for this environment, or `None` if one may. Unknown names are rejected because a
+/// mistyped environment has no restrictions and would send real messages.
 #[must_use]
 pub fn environment_error(environment: &str, configured_environments: &[String]) -> Option<String> {
     let is_known = [LIVE_ENVIRONMENT, TEST_ENVIRONMENT].contains(&environment)

@@ -14,7 +14,7 @@ use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
 
 use self::view::{BrandPage, BrandView, NewBrand};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{BodyProblems, ListProblems, NamedProblems, StoredProblems};
+use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::request::query::QueryParams;
@@ -106,7 +106,7 @@ async fn put(
     tag = "brands",
     operation_id = "brand",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The brand.", body = BrandView), StoredProblems),
+    responses((status = 200, description = "The brand.", body = BrandView), PathIdLookupProblems),
     security(("key" = []))
 )]
 async fn read(
@@ -154,7 +154,7 @@ async fn list(
     tag = "brands",
     operation_id = "remove_brand",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
-    responses((status = 204, description = "The brand was deleted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The brand was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 async fn remove(

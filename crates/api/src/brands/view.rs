@@ -92,7 +92,7 @@ impl From<Brand> for BrandView {
     }
 }
 
-/// Formats a mailbox so that it can be sent back unchanged: a name that could be read as a list is quoted.
+/// Formats a mailbox so that it is valid in a later request: a display name containing `,` or `;` is quoted.
 fn format_mailbox(Mailbox { name, email }: Mailbox) -> String {
     match name {
         Some(name) if name.contains([',', ';']) => format!("\"{name}\" <{}>", email.0),

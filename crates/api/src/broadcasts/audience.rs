@@ -13,7 +13,7 @@ use belfry_service::broadcasts::upload::{AudienceUpload, UploadError, UploadSumm
 use belfry_tables::{OPTION_NAMES, Options};
 
 use super::broadcast_error_problem;
-use super::view::{RecipientsAudience, UploadedView};
+use super::view::{AudienceUploadView, RecipientsAudience};
 use crate::notifications::Id;
 use crate::openapi::AudienceProblems;
 use crate::problem::{Code, Problem};
@@ -25,9 +25,9 @@ use crate::state::{Api, SharedApi};
 
 /// The query parameters of an upload.
 pub const UPLOAD_PARAMETERS: &[&str] = OPTION_NAMES;
-/// The first bytes of a workbook.
+/// The first bytes of an .xlsx workbook, which is a ZIP file.
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
-/// Memory for the parts of a workbook that are unpacked whole, such as its shared strings.
+/// Memory reserved for the parts of a workbook that are fully decompressed, such as its shared strings.
 const WORKBOOK_READER_BYTES: usize = 24 * 1024 * 1024;
 /// Media types of JSON records.
 const JSON_MEDIA_TYPES: &[&str] =
@@ -80,7 +80,7 @@ const MAX_PEEK_BYTES: usize = 1024;
         (String = "application/x-ndjson", example = "{\"id\":\"7\",\"to\":{\"email\":\"ann@example.com\"},\"data\":{\"first_name\":\"Ann\"}}\n")
     ), description = "The audience. A row can be at most 32 KiB, and a workbook at most 16 MiB."),
     responses(
-        (status = 200, description = "The upload is now the broadcast's audience.", body = UploadedView),
+        (status = 200, description = "The upload is now the broadcast's audience.", body = AudienceUploadView),
         AudienceProblems
     ),
     security(("key" = []))
@@ -90,7 +90,7 @@ pub async fn upload(
     auth: Authorized<CanSend>,
     Id(id): Id<BroadcastId>,
     request: Request,
-) -> Result<Json<UploadedView>, Problem> {
+) -> Result<Json<AudienceUploadView>, Problem> {
     let owner = auth.caller.owner();
     let options = read_options(request.uri(), request.headers())?;
     let has_json_type = is_json(request.headers());
@@ -102,7 +102,7 @@ pub async fn upload(
     let start_result = with_timeout(&api, start_result).await?.map_err(|error| upload_problem(&api, error))?;
     let mut audience_upload = start_result.ok_or_else(Problem::not_found)?;
     match stream_upload(&api, &mut audience_upload, body).await {
-        Ok(summary) => Ok(Json(UploadedView::new(summary, api.deps.clock.now()))),
+        Ok(summary) => Ok(Json(AudienceUploadView::new(summary, api.deps.clock.now()))),
         Err(problem) => {
             // If this cleanup fails too, the partial upload is removed when the next upload begins.
             drop(with_timeout(&api, audience_upload.abort()).await);
@@ -117,7 +117,7 @@ async fn use_stored_recipients(
     owner: &Owner,
     id: BroadcastId,
     mut body: StreamedBody,
-) -> Result<Json<UploadedView>, Problem> {
+) -> Result<Json<AudienceUploadView>, Problem> {
     let bytes = body.read_to_end(MAX_BODY_BYTES).await?;
     let filter = RecipientFilter::parse(&parse_json(&bytes)?).map_err(Problem::invalid)?;
     let summary = api
@@ -127,7 +127,7 @@ async fn use_stored_recipients(
         .await
         .map_err(|error| upload_problem(api, error))?;
     let summary = summary.ok_or_else(Problem::not_found)?;
-    Ok(Json(UploadedView::new(summary, api.deps.clock.now())))
+    Ok(Json(AudienceUploadView::new(summary, api.deps.clock.now())))
 }
 
 async fn stream_upload(

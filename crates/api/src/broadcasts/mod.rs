@@ -28,7 +28,7 @@ use view::{BroadcastList, BroadcastView, NewBroadcast, NewPreview, PreviewView};
 
 pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 
-/// Maximum size of a create request. Its content is combined with each row, for many rows at once.
+/// Maximum size of a create request. It is small because its content is combined with many rows in memory at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
 
 pub(super) fn routes() -> Routes {
@@ -74,9 +74,9 @@ pub async fn create(
         // deleted.
         Err(problems) => {
             let content = to_canonical_json(&parse_json(&body.bytes)?);
-            let earlier = api.deps.broadcasts.find_duplicate(&auth.caller, &key, &content);
-            let earlier = api.call_store("create_broadcast", earlier).await?;
-            CreateBroadcastOutcome::Replayed(Box::new(earlier.ok_or_else(|| Problem::invalid(problems))?))
+            let duplicate = api.deps.broadcasts.find_duplicate(&auth.caller, &key, &content);
+            let duplicate = api.call_store("create_broadcast", duplicate).await?;
+            CreateBroadcastOutcome::Replayed(Box::new(duplicate.ok_or_else(|| Problem::invalid(problems))?))
         }
     };
     let to_view = |broadcast| Json(BroadcastView::new(broadcast, api.deps.clock.now()));
@@ -244,18 +244,18 @@ async fn apply_action(
 
 pub fn broadcast_error_problem(error: BroadcastError) -> Problem {
     let (code, detail) = match error {
-        BroadcastError::NoAudience => (Code::NotInThisState, "The broadcast has no audience. Upload one first."),
+        BroadcastError::NoAudience => (Code::InvalidState, "The broadcast has no audience. Upload one first."),
         BroadcastError::Uploading => (
-            Code::NotInThisState,
+            Code::InvalidState,
             "The audience upload is in progress or was interrupted. Upload it again, or abort the broadcast.",
         ),
         BroadcastError::UploadSuperseded => (
-            Code::NotInThisState,
+            Code::InvalidState,
             "Another upload has begun, or the broadcast was started or aborted during this upload.",
         ),
-        BroadcastError::Running => (Code::NotInThisState, "The broadcast is running. Pause it first."),
-        BroadcastError::NotRunning => (Code::NotInThisState, "The broadcast has not been started."),
-        BroadcastError::Finished => (Code::NotInThisState, "The broadcast has finished. Create a new one."),
+        BroadcastError::Running => (Code::InvalidState, "The broadcast is running. Pause it first."),
+        BroadcastError::NotRunning => (Code::InvalidState, "The broadcast has not been started."),
+        BroadcastError::Finished => (Code::InvalidState, "The broadcast has finished. Create a new one."),
         BroadcastError::CleanupPending => (Code::Busy, "Earlier uploads are still being cleaned up."),
         BroadcastError::TooLarge => {
             (Code::BodyTooLarge, "An audience can have at most 12,800,000 rows, or fewer if the rows are large.")

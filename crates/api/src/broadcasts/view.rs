@@ -212,7 +212,7 @@ pub struct ChosenRecipients {
 /// The result of an audience upload.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = AudienceTaken)]
-pub struct UploadedView {
+pub struct AudienceUploadView {
     pub broadcast: BroadcastView,
     /// Columns that are used as template data.
     pub filling: Vec<String>,
@@ -221,7 +221,7 @@ pub struct UploadedView {
     /// Columns whose names resemble reserved column names and may be typos.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
-    pub perhaps: Vec<PerhapsView>,
+    pub perhaps: Vec<ColumnSuggestionView>,
     /// How each column was understood.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -267,7 +267,7 @@ pub struct WarningView {
 
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = PerhapsMeant)]
-pub struct PerhapsView {
+pub struct ColumnSuggestionView {
     pub column: String,
     pub meant: &'static str,
 }
@@ -391,7 +391,7 @@ impl WarningView {
     }
 }
 
-impl UploadedView {
+impl AudienceUploadView {
     pub fn new(summary: UploadSummary, now: UnixMs) -> Self {
         Self {
             broadcast: BroadcastView::new(summary.broadcast, now),
@@ -400,7 +400,7 @@ impl UploadedView {
             perhaps: summary
                 .suggestions
                 .into_iter()
-                .map(|(column, suggestion)| PerhapsView { column, meant: suggestion })
+                .map(|(column, suggestion)| ColumnSuggestionView { column, meant: suggestion })
                 .collect(),
             columns: ColumnView::from_columns(summary.columns),
             warnings: summary.warnings.into_iter().map(WarningView::new).collect(),

@@ -42,7 +42,7 @@ pub(super) fn parse_channel(text: &str) -> Result<String, &'static str> {
 
 #[derive(Default, Serialize, ToSchema)]
 #[schema(as = DeadLetter)]
-struct LetterView {
+struct DeadLetterView {
     /// The event's id (`evt_…`) or the delivery's id.
     id: String,
     /// `event` or `delivery`.
@@ -84,14 +84,14 @@ struct DeadEvent {
 
 #[derive(Serialize, ToSchema)]
 struct DeadLetterPage {
-    data: Vec<LetterView>,
+    data: Vec<DeadLetterView>,
     has_more: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     next_cursor: Option<String>,
 }
 
-impl From<DeadLetter> for LetterView {
+impl From<DeadLetter> for DeadLetterView {
     fn from(dead_letter: DeadLetter) -> Self {
         let base = Self {
             id: dead_letter.id().to_string(),
@@ -174,16 +174,16 @@ async fn list(
     tag = "dead-letters",
     operation_id = "dead_letter",
     params(("id" = String, Path)),
-    responses((status = 200, description = "The stored dead letter.", body = LetterView), ReadProblems),
+    responses((status = 200, description = "The stored dead letter.", body = DeadLetterView), ReadProblems),
     security(("key" = []))
 )]
 async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<DeadLetterId>,
-) -> Result<Json<LetterView>, Problem> {
+) -> Result<Json<DeadLetterView>, Problem> {
     let (dead_letters, owner) = (&api.services.dead_letters, auth.caller.owner());
-    let mut view = LetterView::from(
+    let mut view = DeadLetterView::from(
         api.call_store("dead_letters", dead_letters.get(&owner, id)).await?.ok_or_else(Problem::not_found)?,
     );
     if let DeadLetterId::Event(id) = id {
@@ -214,7 +214,7 @@ async fn remove(
 ) -> Result<StatusCode, Problem> {
     let DeadLetterId::Event(id) = id else {
         return Err(Problem::new(
-            Code::NotInThisState,
+            Code::InvalidState,
             "A delivery cannot be deleted. A parked delivery can be resolved instead.",
         ));
     };

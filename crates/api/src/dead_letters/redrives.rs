@@ -98,11 +98,11 @@ struct RedriveList {
 }
 
 impl From<Redrive> for RedriveView {
-    fn from(Redrive { id, created_by: by, created_at, filter, progress: course, .. }: Redrive) -> Self {
+    fn from(Redrive { id, created_by: by, created_at, filter, progress, .. }: Redrive) -> Self {
         let DeadLetterFilter { kind, source, class, channel, reason, since, ids } = filter;
-        let (RedriveOptions { include, canary_size: canary, rate }, state) = (course.options, course.state.name());
+        let (RedriveOptions { include, canary_size: canary, rate }, state) = (progress.options, progress.state.name());
         let RedriveCounts { found, verdicts, included: frozen, redriven, already_handled: already, skipped: left } =
-            course.counts;
+            progress.counts;
         let (ids, include) =
             (ids.iter().map(ToString::to_string).collect(), include.into_iter().map(RedriveVerdict::name).collect());
         let request =
@@ -205,7 +205,7 @@ async fn create(
             Err(Problem::new(Code::KeyReused, "This idempotency key was already used for a different redrive."))
         }
         CreateRedriveResult::TooMany(limit) => Err(Problem::new(
-            Code::NotInThisState,
+            Code::InvalidState,
             format!("{limit} redrives are already in progress. Abort one, or wait for one to finish."),
         )),
     }
@@ -326,7 +326,7 @@ async fn apply_command(
     {
         (true, redrive) => Ok(Json(redrive.into())),
         (false, redrive) => Err(Problem::new(
-            Code::NotInThisState,
+            Code::InvalidState,
             format!(
                 "The redrive's state is {}. Only a ready redrive can be started, and only one stopped after its \
                  canary can be resumed.",

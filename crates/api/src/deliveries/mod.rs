@@ -177,14 +177,14 @@ async fn apply_action(
             }
             Ok(response)
         }
-        ActionOutcome::KeyReused { verb: first_verb, differing_fields: differing } => {
-            Err(key_reused_problem(first_verb, verb, differing))
+        ActionOutcome::KeyReused { verb: first_action, differing_fields } => {
+            Err(key_reused_problem(first_action, verb, differing_fields))
         }
         ActionOutcome::NotFound => Err(Problem::not_found()),
-        ActionOutcome::InvalidState(state) => Err(Problem::new(Code::NotInThisState, wrong_state_detail(state))),
-        ActionOutcome::StaleSend { current_send: current } => Err(Problem::new(
-            Code::SendMoved,
-            format!("The delivery is now at send {current}. Fetch it again before deciding."),
+        ActionOutcome::InvalidState(state) => Err(Problem::new(Code::InvalidState, wrong_state_detail(state))),
+        ActionOutcome::StaleSend { current_send } => Err(Problem::new(
+            Code::SendNumberConflict,
+            format!("The delivery is now at send {current_send}. Fetch it again before deciding."),
         )),
         ActionOutcome::ContentPurged => Err(Problem::new(
             Code::ContentPurged,
@@ -195,14 +195,14 @@ async fn apply_action(
 
 /// Builds the error for a key reused with a different request. Treating that request as a duplicate would silently drop
 /// it.
-fn key_reused_problem(first_verb: &str, current_verb: &str, differing_pointers: &[&str]) -> Problem {
-    let verb_mismatch = format!("the key was used for `{first_verb}`, but this request is `{current_verb}`");
+fn key_reused_problem(first_action: &str, current_action: &str, differing_pointers: &[&str]) -> Problem {
+    let action_mismatch = format!("the key was used for `{first_action}`, but this request is `{current_action}`");
     let errors = differing_pointers.iter().map(|pointer| match *pointer {
-        "" => FieldProblem::new("", verb_mismatch.clone()),
+        "" => FieldProblem::new("", action_mismatch.clone()),
         pointer => FieldProblem::new(pointer, "differs from the first request"),
     });
     let detail = format!(
-        "No action was taken: this idempotency key was already used for a different `{first_verb}` request on this \
+        "No action was taken: this idempotency key was already used for a different `{first_action}` request on this \
          delivery."
     );
     Problem::new(Code::KeyReused, detail).with_errors(errors.collect())

@@ -50,12 +50,11 @@ pub async fn report_seen(
     match api.call_store("apply", api.services.deliveries.record_seen(id, &token)).await? {
         SeenResult::Recorded => Ok(StatusCode::NO_CONTENT),
         SeenResult::NotFound => Err(Problem::not_found()),
-        SeenResult::TooEarly => Err(Problem::new(
-            Code::NotInThisState,
-            "The delivery attempt has not been recorded yet. Retry in a moment.",
-        )),
+        SeenResult::TooEarly => {
+            Err(Problem::new(Code::InvalidState, "The delivery attempt has not been recorded yet. Retry in a moment."))
+        }
         SeenResult::InvalidState(state) => Err(Problem::new(
-            Code::NotInThisState,
+            Code::InvalidState,
             format!("The delivery's state is {}, so it cannot have been seen.", state.name()),
         )),
     }

@@ -202,7 +202,7 @@ fn flow_check(((side, name), state): (&(FlowSide, String), &FlowStatus)) -> Chec
     }
 }
 
-/// Reports an open circuit. Its messages wait or fail over, but it does not affect readiness.
+/// Reports an open circuit breaker. The provider's messages wait or fail over, but the node stays ready.
 fn circuit_check(circuit: &OpenCircuit) -> Check {
     let (name, service_note) = match circuit.service {
         Some(UpstreamService::REQUEST_SENDER) => ("sender", " from a sender that requests chose".to_owned()),

@@ -23,7 +23,7 @@ use crate::request::auth::CanReadOrSend;
 use crate::state::SharedApi;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Maximum streams per inbox on one node, so that one token cannot use up all stream slots.
+/// Maximum streams per inbox on one node, so that one token cannot exhaust the node's stream limit.
 const MAX_STREAMS_PER_INBOX: usize = 16;
 
 /// The inboxes that have open streams on this node.
@@ -54,7 +54,7 @@ impl InboxWatchers {
             .then(|| stamp_sender.subscribe())
     }
 
-    /// Polls all watched inboxes if a poll is due. The first stream to call this polls on behalf of all.
+    /// Polls all watched inboxes if a poll is due. The first stream to call this polls for all streams.
     async fn poll_changes(&self, api: &SharedApi) {
         let inboxes: Vec<Key> = {
             let (mut state, now) = (self.lock_state(), api.deps.clock.monotonic());

@@ -45,8 +45,8 @@ pub(super) fn routes() -> Routes {
         .with_undocumented("/notify/", axum::routing::post(notify))
 }
 
-/// Returns the API key given as the password of `Authorization: Basic`, which is all that some of these programs can
-/// send. Only applies to integration paths.
+/// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients
+/// support. Only applies to integration paths.
 pub(super) fn basic_auth_password(parts: &Parts) -> Option<String> {
     PATH_PREFIXES.iter().find(|prefix| parts.uri.path().starts_with(*prefix))?;
     let (scheme, credentials) = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;

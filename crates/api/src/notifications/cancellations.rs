@@ -24,8 +24,8 @@ const PAGE_SIZE: u16 = 100;
 /// Prefix of a cursor that points into a workflow's triggers, which are cancelled before its notifications.
 const TRIGGER_CURSOR_PREFIX: &str = "triggers.";
 const REQUEST_FIELDS: &[&str] = &["filter", "dry_run", "why", "cursor"];
-/// Human-readable explanation of why a corrected run needs new idempotency keys. Programs should use the accompanying
-/// code.
+/// Human-readable explanation of why resending a corrected campaign needs new idempotency keys. Programs should use
+/// [`CorrectedRunCode`].
 const NEEDS_NEW_KEYS_MESSAGE: &str = "Cancelled notifications are still deduplicated: a request with the same Idempotency-Key, or the same class \
      and unique, returns the original response and sends nothing. A corrected run needs new keys.";
 
@@ -89,7 +89,7 @@ pub enum CorrectedRunCode {
 
 struct BulkCancelRequest {
     query: SearchQuery,
-    other_address_hashes: Vec<String>,
+    address_variant_hashes: Vec<String>,
     /// The workflow whose triggers are yet to be cancelled, and the cursor to continue from.
     triggers: Option<(String, Option<Cursor>)>,
     dry_run: bool,
@@ -143,14 +143,14 @@ pub async fn cancel_many(
             }));
         }
     }
-    // Pause broadcasts first: notifications that they added later would be newer than every page and be missed.
+    // Pause broadcasts first. Pages run newest to oldest, so notifications that a broadcast adds later would be missed.
     let paused_broadcast_ids = api
         .call_store("write_broadcast", api.deps.broadcasts.pause_matching(&cancellation.query, cancellation.dry_run))
         .await?;
     let page_future = api.services.deliveries.cancel_page(
         &auth.caller,
         cancellation.query,
-        &cancellation.other_address_hashes,
+        &cancellation.address_variant_hashes,
         &cancellation.reason,
         cancellation.dry_run,
     );
@@ -182,8 +182,8 @@ fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCanc
     if filter.as_ref().is_none_or(|filter| filter.members().next().is_none()) {
         problems.add("/filter", "must contain at least one filter");
     }
-    let other_address_hashes =
-        filter.as_ref().map(|filter| filters::other_address_hashes(api, filter)).unwrap_or_default();
+    let address_variant_hashes =
+        filter.as_ref().map(|filter| filters::address_variant_hashes(api, filter)).unwrap_or_default();
     let has_one_filter = filter.as_ref().is_some_and(|filter| filter.members().count() == 1);
     let query = filter.map(|filter| filters::parse_body(api, caller, &filter, &mut problems));
     let dry_run = match object.get("dry_run").map(|node| &node.value) {
@@ -210,7 +210,7 @@ fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCanc
     match query {
         Some(query) if problems.is_empty() => Ok(BulkCancelRequest {
             query: SearchQuery { after, limit: PAGE_SIZE, ..query },
-            other_address_hashes,
+            address_variant_hashes,
             triggers,
             dry_run,
             reason,

@@ -163,7 +163,7 @@ pub struct Filter {
 
 /// Returns the alternative hashes under which records for the `address` filter may be stored, excluding the hash in the
 /// query itself.
-pub fn other_address_hashes(api: &Api, filters: &ObjectReader<'_, '_>) -> Vec<String> {
+pub fn address_variant_hashes(api: &Api, filters: &ObjectReader<'_, '_>) -> Vec<String> {
     let Some(text) = filters.get("address").and_then(|node| node.text()) else { return Vec::new() };
     address::all_hashes_inferring_channel(api.deps.intake.secret(), text).split_off(1)
 }

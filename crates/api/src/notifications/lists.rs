@@ -146,11 +146,11 @@ pub async fn search(
     let node = parse_json(&body.bytes)?;
     let mut problems = Problems::default();
     let object = ObjectReader::open(&node, "", SEARCH_FIELDS, &mut problems);
-    let other_address_hashes =
-        object.as_ref().map(|object| filters::other_address_hashes(&api, object)).unwrap_or_default();
+    let address_variant_hashes =
+        object.as_ref().map(|object| filters::address_variant_hashes(&api, object)).unwrap_or_default();
     let query = object.map(|object| parse_search(&api, &auth.caller, &object, &mut problems));
     match query {
-        Some(query) if problems.is_empty() => load_page(&api, query, &other_address_hashes).await,
+        Some(query) if problems.is_empty() => load_page(&api, query, &address_variant_hashes).await,
         _ => Err(Problem::invalid(problems.into_sorted())),
     }
 }
@@ -170,18 +170,18 @@ pub fn parse_search(api: &Api, caller: &Caller, object: &ObjectReader<'_, '_>, p
 pub async fn load_page(
     api: &Api,
     query: SearchQuery,
-    other_address_hashes: &[String],
+    address_variant_hashes: &[String],
 ) -> Result<Json<NotificationList>, Problem> {
     let searched_hash = query.address_hash.clone();
     let page =
-        api.call_store("search", search_all_spellings(&*api.deps.deliveries, query, other_address_hashes)).await?;
+        api.call_store("search", search_all_spellings(&*api.deps.deliveries, query, address_variant_hashes)).await?;
     let view_context = wait_context(api).await;
     let to_view = |record: &NotificationRecord| {
         let mut view = NotificationView::new(record, DetailLevel::Summary, &view_context);
         if let Some(hash) = &searched_hash {
             for (delivery_view, delivery) in view.deliveries.iter_mut().zip(&record.deliveries) {
                 delivery_view.matches =
-                    Some(delivery.address_hash == *hash || other_address_hashes.contains(&delivery.address_hash));
+                    Some(delivery.address_hash == *hash || address_variant_hashes.contains(&delivery.address_hash));
             }
         }
         view

@@ -144,7 +144,7 @@ async fn prepare_candidate(
     run_blocking(work).await
 }
 
-/// Loads the stored data of the recipients that the request names.
+/// Loads the stored recipients that the request refers to by id.
 async fn load_recipients(
     api: &SharedApi,
     caller: &Caller,
@@ -194,7 +194,7 @@ pub fn mark_replayed(response: &mut Response) {
     response.headers_mut().insert(HeaderName::from_static(IDEMPOTENCY_REPLAYED), HeaderValue::from_static("true"));
 }
 
-/// Converts the result of accepting a notification to a response body, and returns whether the request was a duplicate.
+/// Converts the result of accepting a notification to a response body and a flag that is true for a duplicate request.
 pub fn into_response_body(outcome: AcceptOutcome) -> Result<(Taken, bool), Problem> {
     match outcome {
         AcceptOutcome::Created(receipt) => Ok((Taken::Receipt(receipt), false)),
@@ -213,7 +213,7 @@ pub fn into_response_body(outcome: AcceptOutcome) -> Result<(Taken, bool), Probl
             Err(Problem::new(Code::KeyReused, detail).with_errors(errors.collect()))
         }
         AcceptOutcome::Refused(refusal) if refusal.too_old => {
-            Err(Problem::new(Code::TooOldToKnow, "The intent is older than the deduplication window.")
+            Err(Problem::new(Code::OutsideDedupWindow, "The intent is older than the deduplication window.")
                 .with_errors(refusal.errors))
         }
         // The request is valid and only timed out. Return a retryable error, so that a caller that drops rejected
@@ -290,8 +290,8 @@ pub async fn send_batch(
     Ok(Json(results).into_response())
 }
 
-/// Returns the number of calls that a batch counts as. A body without a list of items counts as one call and is
-/// rejected later.
+/// Returns how many calls a batch counts as against the rate limit. A body without a list of items counts as one call
+/// and is rejected later.
 async fn batch_cost(body: &BufferedBody) -> Result<u32, Problem> {
     let bytes = Arc::clone(&body.bytes);
     let work = move || Ok(batch::count_items(&bytes));

@@ -1,4 +1,4 @@
-//! Loads the brands and stored templates that a request body names.
+//! Loads the brands and stored templates that a request body refers to.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -13,7 +13,7 @@ use crate::openapi::closed_sets;
 /// One event in a delivery's timeline. Which optional fields are present depends on `what`.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[schema(as = TimelineEntry)]
-pub struct EntryView {
+pub struct TimelineEntryView {
     #[schema(format = DateTime)]
     pub at: String,
     /// The event type: `received` (the request), `attempt`, `lapsed` (the lease expired), `stale_report`, `deferred`,
@@ -96,14 +96,20 @@ pub struct EntryView {
     pub state: Option<StateName>,
 }
 
-impl EntryView {
+impl TimelineEntryView {
     fn merged_into_digest(digest_id: String, base: Self) -> Self {
         Self { what: "folded", into: Some(digest_id), ..base }
     }
 
     fn from_report(report: &DeliveryReport, base: Self) -> Self {
-        let DeliveryReport { status, reason: why, .. } = report;
-        Self { what: "receipt", receipt: Some(status.name()), why: Some(why.code), text: why.detail.clone(), ..base }
+        let DeliveryReport { status, reason, .. } = report;
+        Self {
+            what: "receipt",
+            receipt: Some(status.name()),
+            why: Some(reason.code),
+            text: reason.detail.clone(),
+            ..base
+        }
     }
 
     fn stop_requested(requester: String, reason: Option<String>, base: Self) -> Self {
@@ -118,21 +124,21 @@ impl EntryView {
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm per entry kind")]
     pub fn new(entry: &TimelineEntry) -> Self {
         let base = Self { at: rfc3339(entry.at), ..Self::default() };
-        let non_empty = |why: &String| (!why.is_empty()).then(|| why.clone());
+        let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
         match &entry.event {
-            TimelineEvent::Received { entry_point: via } => {
-                Self { what: "received", via: Some(EntryPoint::name(*via)), ..base }
+            TimelineEvent::Received { entry_point } => {
+                Self { what: "received", via: Some(EntryPoint::name(*entry_point)), ..base }
             }
-            TimelineEvent::Attempt { send, attempt, claim, outcome, reason: why, duration: took } => Self {
+            TimelineEvent::Attempt { send, attempt, claim, outcome, reason, duration } => Self {
                 what: "attempt",
                 send: Some(*send),
                 attempt: Some(*attempt),
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
                 outcome: Some(*outcome),
-                why: Some(why.code),
-                text: Some(why.detail.clone().unwrap_or_else(|| why.describe())),
-                took_ms: Some(u64::try_from(took.as_millis()).unwrap_or(u64::MAX)),
+                why: Some(reason.code),
+                text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
+                took_ms: Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)),
                 ..base
             },
             TimelineEvent::LeaseExpired { claim, may_have_sent } => Self {
@@ -142,25 +148,25 @@ impl EntryView {
                 may_have_sent: Some(*may_have_sent),
                 ..base
             },
-            TimelineEvent::StaleReport { claim, outcome, reason: why } => Self {
+            TimelineEvent::StaleReport { claim, outcome, reason } => Self {
                 what: "stale_report",
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
                 outcome: Some(*outcome),
-                why: Some(why.code),
-                text: Some(why.detail.clone().unwrap_or_else(|| why.describe())),
+                why: Some(reason.code),
+                text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
                 ..base
             },
-            TimelineEvent::Deferred { until, reason: why, cap, count: times } => Self {
+            TimelineEvent::Deferred { until, reason, cap, count } => Self {
                 what: "deferred",
                 until: Some(rfc3339(*until)),
-                deferred_for: Some(DeferReason::name(*why)),
+                deferred_for: Some(DeferReason::name(*reason)),
                 cap: cap.clone(),
-                times: (*times > 1).then_some(*times),
+                times: (*count > 1).then_some(*count),
                 ..base
             },
-            TimelineEvent::CapFull { cap, available_at: opens } => Self::cap_full(cap, &rfc3339(*opens), base),
-            TimelineEvent::MergedIntoDigest { digest_id: into } => Self::merged_into_digest(into.to_string(), base),
+            TimelineEvent::CapFull { cap, available_at } => Self::cap_full(cap, &rfc3339(*available_at), base),
+            TimelineEvent::MergedIntoDigest { digest_id } => Self::merged_into_digest(digest_id.to_string(), base),
             TimelineEvent::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..base },
             TimelineEvent::Escalated => Self { what: "escalated", ..base },
             TimelineEvent::FailedOver { from, to, cause, .. } => Self {
@@ -170,22 +176,22 @@ impl EntryView {
                 ..base
             },
             TimelineEvent::TokenChanged => Self { what: "readdressed", ..base },
-            TimelineEvent::StopRequested { actor: by, reason: why } => {
-                Self::stop_requested(by.clone(), non_empty(why), base)
+            TimelineEvent::StopRequested { actor, reason } => {
+                Self::stop_requested(actor.clone(), non_empty(reason), base)
             }
             TimelineEvent::Receipt { kind } => {
                 Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..base }
             }
             TimelineEvent::Reported(report) => Self::from_report(report, base),
-            TimelineEvent::Redriven { actor: by } => Self { what: "redriven", by: Some(by.clone()), ..base },
-            TimelineEvent::SentAgain { actor: by, send } => {
-                Self { what: "sent_again", by: Some(by.clone()), send: Some(*send), ..base }
+            TimelineEvent::Redriven { actor } => Self { what: "redriven", by: Some(actor.clone()), ..base },
+            TimelineEvent::SentAgain { actor, send } => {
+                Self { what: "sent_again", by: Some(actor.clone()), send: Some(*send), ..base }
             }
-            TimelineEvent::Resolved { actor: by, to, reason: why } => Self {
+            TimelineEvent::Resolved { actor, to, reason } => Self {
                 what: "resolved",
-                by: Some(by.clone()),
+                by: Some(actor.clone()),
                 resolution: Some(Resolution::name(*to)),
-                text: non_empty(why),
+                text: non_empty(reason),
                 ..base
             },
             TimelineEvent::Ended { state } => Self { what: "ended", state: Some(*state), ..base },

@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use super::schema::DeviceKind;
-use super::timeline::EntryView;
+use super::timeline::TimelineEntryView;
 use crate::openapi::closed_sets;
 use crate::workflows::run_view::SendingStep;
 
@@ -219,7 +219,7 @@ pub struct DeliveryView {
     /// The delivery's events, in order. Omitted in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub timeline: Option<Vec<EntryView>>,
+    pub timeline: Option<Vec<TimelineEntryView>>,
     /// The number of entries omitted from the middle of a long timeline.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -307,14 +307,14 @@ impl WaitContext {
         if let Some(restored_at) = self.restored_at.filter(|_| delivery.is_on_hold(self.restored_at)) {
             return delivery.explain_on_hold(&rfc3339(restored_at));
         }
-        if let Some(PauseRecord { pause, reason: why, .. }) =
+        if let Some(PauseRecord { pause, reason, .. }) =
             self.pauses.oldest_pause_holding(delivery, notification, self.now)
         {
             let until = pause.until.map(rfc3339);
             return delivery.explain_paused(
                 &describe_pause_target(&pause.target, true),
                 &rfc3339(pause.since),
-                (until.as_deref(), why.as_deref()),
+                (until.as_deref(), reason.as_deref()),
             );
         }
         let is_provider_circuit =
@@ -404,7 +404,7 @@ fn display_state(state: StateName, is_merged: bool) -> Option<&'static str> {
 }
 
 /// Returns the next attempt time to display. For a deferred delivery this is the end of the deferral (a cap or quiet
-/// hours), although it is rechecked earlier.
+/// hours), although a worker rechecks the delivery before then.
 fn displayed_due_at(delivery: &Delivery) -> Option<UnixMs> {
     match delivery.state {
         State::Deferred { until, .. } => Some(until),
@@ -450,7 +450,7 @@ impl DeliveryView {
             message_key: notification
                 .filter(|_| include_timeline && delivery.channel == ChannelKind::Email)
                 .map(|notification| notification.message_key(delivery.send).to_string()),
-            timeline: include_timeline.then(|| delivery.timeline.entries.iter().map(EntryView::new).collect()),
+            timeline: include_timeline.then(|| delivery.timeline.entries.iter().map(TimelineEntryView::new).collect()),
             timeline_left_out: (include_timeline && delivery.timeline.dropped_count > 0)
                 .then_some(delivery.timeline.dropped_count),
         }

@@ -8,12 +8,12 @@ use utoipa::openapi::path::Operation;
 use utoipa::openapi::tag::TagBuilder;
 
 struct Section {
-    /// The operations' `tag`. It names modules of the generated clients, so it cannot change.
+    /// The operations' `tag`. The generated clients use it as a module name, so it cannot change.
     tag: &'static str,
     title: &'static str,
     description: &'static str,
     /// The ids of the operations that come first, in order. The others follow by path.
-    first: &'static [&'static str],
+    leading_operations: &'static [&'static str],
 }
 
 const GROUPS: &[(&str, &[Section])] = &[
@@ -24,13 +24,13 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "notifications",
                 title: "Notifications",
                 description: "Send notifications and track their status",
-                first: &["send", "read", "send_batch", "list", "search", "cancel", "cancel_many"],
+                leading_operations: &["send", "read", "send_batch", "list", "search", "cancel", "cancel_many"],
             },
             Section {
                 tag: "workflows",
                 title: "Workflows",
                 description: "Send a sequence of messages with delays, batches and conditions",
-                first: &[
+                leading_operations: &[
                     "put_workflow",
                     "trigger_workflow",
                     "cancel_workflow",
@@ -50,13 +50,13 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "codes",
                 title: "Login codes",
                 description: "Generate, send and verify login codes (one-time passwords)",
-                first: &["send_code", "check_code"],
+                leading_operations: &["send_code", "check_code"],
             },
             Section {
                 tag: "broadcasts",
                 title: "Broadcasts",
                 description: "Send one message to a large audience",
-                first: &[
+                leading_operations: &[
                     "create_broadcast",
                     "upload_audience",
                     "preview_broadcast",
@@ -71,7 +71,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "schedules",
                 title: "Schedules",
                 description: "Send recurring notifications at set times in a time zone",
-                first: &["put_schedule", "schedule", "schedules", "pause_schedule", "resume_schedule"],
+                leading_operations: &["put_schedule", "schedule", "schedules", "pause_schedule", "resume_schedule"],
             },
         ],
     ),
@@ -82,7 +82,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "recipients",
                 title: "Recipients",
                 description: "Manage stored recipients and their devices, and list dead tokens",
-                first: &[
+                leading_operations: &[
                     "put_recipient",
                     "recipient",
                     "remove_recipient",
@@ -96,7 +96,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "topics",
                 title: "Topics",
                 description: "Subscribe recipients to topics, and mute topics for them",
-                first: &[
+                leading_operations: &[
                     "update_subscribers",
                     "notify_topic",
                     "list_subscribers",
@@ -112,31 +112,31 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "preferences",
                 title: "Preferences",
                 description: "Let each recipient choose which classes they receive on which channel",
-                first: &["preferences", "update_preferences", "put_preferences", "preferences_link"],
+                leading_operations: &["preferences", "update_preferences", "put_preferences", "preferences_link"],
             },
             Section {
                 tag: "inbox",
                 title: "In-app inbox",
                 description: "In-app messages, accessed with an API key or a recipient token",
-                first: &["inbox", "mark_inbox", "follow_inbox", "inbox_token"],
+                leading_operations: &["inbox", "mark_inbox", "follow_inbox", "inbox_token"],
             },
             Section {
                 tag: "suppressions",
                 title: "Suppressions",
                 description: "Block all messages, or one category, to an address",
-                first: &["suppress", "check_suppressions"],
+                leading_operations: &["suppress", "check_suppressions"],
             },
             Section {
                 tag: "privacy",
                 title: "Export and erasure",
                 description: "Export or erase all data stored about one person",
-                first: &["export_person"],
+                leading_operations: &["export_person"],
             },
             Section {
                 tag: "pages",
                 title: "Hosted pages",
                 description: "HTML pages that recipients open from email links; no API key required",
-                first: &[],
+                leading_operations: &[],
             },
         ],
     ),
@@ -147,7 +147,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "templates",
                 title: "Templates",
                 description: "Edit, preview and publish templates without a deploy",
-                first: &[
+                leading_operations: &[
                     "put_template",
                     "preview_template",
                     "test_template",
@@ -161,13 +161,13 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "brands",
                 title: "Brands",
                 description: "Send under each customer's name, logo and sender address",
-                first: &["put_brand", "brand"],
+                leading_operations: &["put_brand", "brand"],
             },
             Section {
                 tag: "outbox",
                 title: "Test outbox",
                 description: "Inspect messages captured instead of sent, for development and testing",
-                first: &[],
+                leading_operations: &[],
             },
         ],
     ),
@@ -178,7 +178,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "endpoints",
                 title: "Webhook endpoints",
                 description: "Register and manage webhook endpoints",
-                first: &[
+                leading_operations: &[
                     "put_endpoint",
                     "endpoint",
                     "endpoints",
@@ -193,13 +193,13 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "doors",
                 title: "Integrations",
                 description: "Accept Apprise, Alertmanager and Grafana requests",
-                first: &[],
+                leading_operations: &[],
             },
             Section {
                 tag: "sources",
                 title: "Event sources",
                 description: "Manage the queues that Belfry reads events from",
-                first: &[],
+                leading_operations: &[],
             },
         ],
     ),
@@ -210,25 +210,25 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "keys",
                 title: "API keys",
                 description: "Manage API keys, which grant access to a tenant and environment",
-                first: &["create_key"],
+                leading_operations: &["create_key"],
             },
             Section {
                 tag: "deliveries",
                 title: "Deliveries",
                 description: "Act on individual deliveries and report their outcomes",
-                first: &["read_by_delivery", "seen"],
+                leading_operations: &["read_by_delivery", "seen"],
             },
             Section {
                 tag: "pauses",
                 title: "Pauses",
                 description: "Pause and resume sending, and see how many deliveries are held",
-                first: &["pause"],
+                leading_operations: &["pause"],
             },
             Section {
                 tag: "dead-letters",
                 title: "Dead letters",
                 description: "Inspect and redrive rejected events and failed deliveries",
-                first: &[
+                leading_operations: &[
                     "dead_letters",
                     "dead_letter",
                     "drop_dead_letter",
@@ -243,13 +243,13 @@ const GROUPS: &[(&str, &[Section])] = &[
                 tag: "restore",
                 title: "Restore from backup",
                 description: "Manage deliveries held after a restore from backup; requires an operator key",
-                first: &["see_held", "release_held"],
+                leading_operations: &["see_held", "release_held"],
             },
             Section {
                 tag: "operations",
                 title: "Health and metrics",
                 description: "Health checks and Prometheus metrics",
-                first: &["livez", "readyz"],
+                leading_operations: &["livez", "readyz"],
             },
         ],
     ),
@@ -280,10 +280,11 @@ pub(super) fn add_tags(document: &mut OpenApi) {
     document.extensions = Some(extension("x-tagGroups", groups.collect()));
 }
 
-/// Gives an operation its position within its tag, if it has one.
+/// Sets `x-order` on an operation that is one of its section's `leading_operations`.
 pub(super) fn add_position(operation: &mut Operation) {
     let id = operation.operation_id.as_deref();
-    let position = sections().find_map(|section| section.first.iter().position(|first| Some(*first) == id));
+    let position =
+        sections().find_map(|section| section.leading_operations.iter().position(|listed_id| Some(*listed_id) == id));
     if let Some(position) = position {
         operation.extensions = Some(extension("x-order", json!(position + 1)));
     }
@@ -303,7 +304,7 @@ mod tests {
             assert!(is_listed, "add the tag of {} to GROUPS", operation["operationId"]);
         }
         for section in sections() {
-            for id in section.first {
+            for id in section.leading_operations {
                 let operation = operations.iter().find(|operation| operation["operationId"] == *id).expect(id);
                 assert_eq!(operation["tags"][0], section.tag, "{id}");
             }

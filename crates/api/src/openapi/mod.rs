@@ -1,4 +1,4 @@
-//! The OpenAPI document, generated from the handlers and completed with their shared parts.
+//! The OpenAPI document, generated from the handlers and extended with shared responses, headers and examples.
 
 pub mod closed_sets;
 mod contents;
@@ -46,7 +46,7 @@ pub fn base_document() -> OpenApi {
     document
 }
 
-/// Request schemas that reject unknown fields. The derive macro cannot express this.
+/// Request schemas that reject unknown fields. They are listed here because the derive macro cannot express this.
 const STRICT_SCHEMAS: &[&str] = &[
     "AfterSend",
     "CodeAddresses",
@@ -117,15 +117,15 @@ const STRICT_SCHEMAS: &[&str] = &[
     "WorkflowThrottle",
 ];
 
-/// Completes the generated document: adds shared responses, headers, positions and examples, and marks strict schemas.
+/// Completes the generated document: adds shared responses, headers, ordering and examples, and marks strict schemas.
 pub fn finalize(document: &mut OpenApi) {
     let examples = examples::Examples::load();
     for (path, path_item) in &mut document.paths.paths {
         let operations =
             [&mut path_item.get, &mut path_item.put, &mut path_item.patch, &mut path_item.post, &mut path_item.delete];
         for operation in operations.into_iter().flatten() {
-            // An operation without an API key has no tenant, so it can never get the `misdirected` (wrong region)
-            // error.
+            // Only operations that require an API key (those with a 401) have a tenant, so only they can return the
+            // `misdirected` (wrong region) error.
             if crate::request::regions::is_region_bound(path) && operation.responses.responses.contains_key("401") {
                 operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
             }

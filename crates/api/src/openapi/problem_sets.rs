@@ -1,4 +1,4 @@
-//! The sets of problems that each kind of endpoint can return.
+//! The sets of problems (RFC 9457 error responses) that each kind of endpoint can return.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ macro_rules! problem_set {
     };
 }
 
-const COMMON: [Code; 8] = [
+const COMMON_CODES: [Code; 8] = [
     Code::BadParameter,
     Code::Unauthenticated,
     Code::Forbidden,
@@ -31,7 +31,7 @@ const COMMON: [Code; 8] = [
     Code::Internal,
     Code::StoreUnavailable,
 ];
-const BODY: [Code; 8] = [
+const BODY_CODES: [Code; 8] = [
     Code::InvalidJson,
     Code::BadBody,
     Code::RequestTimeout,
@@ -41,48 +41,48 @@ const BODY: [Code; 8] = [
     Code::Invalid,
     Code::Busy,
 ];
-const IDEMPOTENCY: [Code; 2] = [Code::MissingIdempotencyKey, Code::BadIdempotencyKey];
+const IDEMPOTENCY_CODES: [Code; 2] = [Code::MissingIdempotencyKey, Code::BadIdempotencyKey];
 
 problem_set!(
     /// Problems of `POST /v1/notifications`.
-    SendProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused, Code::TooOldToKnow]
+    SendProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::OutsideDedupWindow]
 );
 problem_set!(
     /// Problems of requests with a body.
-    BodyProblems = COMMON, BODY
+    BodyProblems = COMMON_CODES, BODY_CODES
 );
 problem_set!(
     /// Problems of requests that refer to a resource, such as a notification, by id.
-    ReadProblems = COMMON, [Code::NotFound, Code::UnsupportedEncoding]
+    ReadProblems = COMMON_CODES, [Code::NotFound, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Problems of requests that filter by query parameters.
-    ListProblems = COMMON, [Code::UnsupportedEncoding]
+    ListProblems = COMMON_CODES, [Code::UnsupportedEncoding]
 );
 problem_set!(
-    /// Problems of requests that name a recipient or device, which does not have to exist.
-    NamedProblems = COMMON, [Code::Invalid, Code::UnsupportedEncoding]
+    /// Problems of requests whose path identifies a resource that does not have to exist, so there is no 404.
+    PathIdProblems = COMMON_CODES, [Code::Invalid, Code::UnsupportedEncoding]
 );
 problem_set!(
-    /// Problems of requests that read a named resource, such as a recipient or device.
-    StoredProblems = COMMON, [Code::NotFound, Code::Invalid, Code::UnsupportedEncoding]
+    /// Problems of requests whose path identifies a resource that must exist, such as a recipient or device.
+    PathIdLookupProblems = COMMON_CODES, [Code::NotFound, Code::Invalid, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Problems of registering a device.
-    DeviceProblems = COMMON, BODY, [Code::TooManyDevices]
+    DeviceProblems = COMMON_CODES, BODY_CODES, [Code::TooManyDevices]
 );
 problem_set!(
     /// Problems of adding a suppression.
-    SuppressionProblems = COMMON, BODY, [Code::TooManySuppressions]
+    SuppressionProblems = COMMON_CODES, BODY_CODES, [Code::TooManySuppressions]
 );
 problem_set!(
     /// Problems of creating a broadcast.
-    NewBroadcastProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused, Code::TooManyBroadcasts]
+    NewBroadcastProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::TooManyBroadcasts]
 );
 problem_set!(
     /// Problems of uploading an audience.
     AudienceProblems =
-        COMMON,
+        COMMON_CODES,
         [
             Code::BadBody,
             Code::RequestTimeout,
@@ -92,36 +92,36 @@ problem_set!(
             Code::Invalid,
             Code::Busy,
             Code::NotFound,
-            Code::NotInThisState
+            Code::InvalidState
         ]
 );
 problem_set!(
     /// Problems of previewing a broadcast.
-    PreviewProblems = COMMON, BODY, [Code::NotFound, Code::NotInThisState]
+    PreviewProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::InvalidState]
 );
 problem_set!(
     /// Problems of starting, pausing, resuming or aborting a broadcast.
-    BroadcastProblems = COMMON, [Code::NotFound, Code::NotInThisState, Code::UnsupportedEncoding]
+    BroadcastProblems = COMMON_CODES, [Code::NotFound, Code::InvalidState, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Problems of creating a pause.
-    PauseProblems = COMMON, BODY, [Code::TooManyPauses]
+    PauseProblems = COMMON_CODES, BODY_CODES, [Code::TooManyPauses]
 );
 problem_set!(
     /// Problems of storing a schedule.
-    ScheduleProblems = COMMON, BODY, [Code::TooManySchedules]
+    ScheduleProblems = COMMON_CODES, BODY_CODES, [Code::TooManySchedules]
 );
 problem_set!(
     /// Problems of storing a workflow.
-    WorkflowProblems = COMMON, BODY, [Code::TooManyWorkflows]
+    WorkflowProblems = COMMON_CODES, BODY_CODES, [Code::TooManyWorkflows]
 );
 problem_set!(
     /// Problems of deleting a workflow.
-    DeleteWorkflowProblems = COMMON, [Code::Invalid, Code::NotInThisState, Code::UnsupportedEncoding]
+    DeleteWorkflowProblems = COMMON_CODES, [Code::Invalid, Code::InvalidState, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Problems of releasing or cancelling deliveries held after a restore.
-    HeldProblems = COMMON, BODY, [Code::HoldMoved]
+    RestoreHoldProblems = COMMON_CODES, BODY_CODES, [Code::RestoreHoldConflict]
 );
 problem_set!(
     /// Problems of the health and metrics endpoints.
@@ -129,15 +129,15 @@ problem_set!(
 );
 problem_set!(
     /// Problems of cancelling a notification.
-    CancelProblems = COMMON, BODY, [Code::NotFound]
+    CancelProblems = COMMON_CODES, BODY_CODES, [Code::NotFound]
 );
 problem_set!(
     /// Problems of redrive, send-again and resolve.
     DeliveryActionProblems =
-        COMMON,
-        BODY,
-        IDEMPOTENCY,
-        [Code::NotFound, Code::NotInThisState, Code::SendMoved, Code::ContentPurged, Code::KeyReused]
+        COMMON_CODES,
+        BODY_CODES,
+        IDEMPOTENCY_CODES,
+        [Code::NotFound, Code::InvalidState, Code::SendNumberConflict, Code::ContentPurged, Code::KeyReused]
 );
 
 problem_set!(
@@ -156,9 +156,9 @@ problem_set!(
             Code::Internal,
             Code::StoreUnavailable,
             Code::NotFound,
-            Code::NotInThisState
+            Code::InvalidState
         ],
-        BODY
+        BODY_CODES
 );
 
 problem_set!(
@@ -167,41 +167,46 @@ problem_set!(
 );
 problem_set!(
     /// Problems of the integration endpoints: Apprise, Alertmanager and Grafana.
-    IntegrationProblems = COMMON, BODY, [Code::BadIdempotencyKey, Code::NotFound, Code::KeyReused, Code::PartlyRefused]
+    IntegrationProblems = COMMON_CODES,
+        BODY_CODES,
+        [Code::BadIdempotencyKey, Code::NotFound, Code::KeyReused, Code::PartlyRefused]
 );
 problem_set!(
     /// Problems of the login code endpoints.
-    CodeProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused, Code::TooManyCodes, Code::CodesLocked]
+    CodeProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::TooManyCodes, Code::CodesLocked]
 );
 problem_set!(
     /// Problems of a webhook endpoint's key rotation or replay.
-    EndpointProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused, Code::NotFound, Code::NotInThisState]
+    EndpointProblems = COMMON_CODES,
+        BODY_CODES,
+        IDEMPOTENCY_CODES,
+        [Code::KeyReused, Code::NotFound, Code::InvalidState]
 );
 problem_set!(
     /// Problems of the inbox endpoints.
-    InboxProblems = COMMON, BODY, [Code::NotFound]
+    InboxProblems = COMMON_CODES, BODY_CODES, [Code::NotFound]
 );
 problem_set!(
     /// Problems of actions on a redrive or a dead letter.
-    DeadLetterProblems = COMMON, [Code::NotFound, Code::NotInThisState, Code::UnsupportedEncoding]
+    DeadLetterProblems = COMMON_CODES, [Code::NotFound, Code::InvalidState, Code::UnsupportedEncoding]
 );
 problem_set!(
     /// Problems of creating a redrive.
-    RedriveProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused, Code::NotInThisState]
+    RedriveProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::InvalidState]
 );
 problem_set!(
     /// Problems of saving, publishing or previewing a template.
-    TemplateProblems = COMMON, BODY, [Code::NotFound, Code::VersionConflict, Code::TooManyTemplates]
+    TemplateProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::VersionConflict, Code::TooManyTemplates]
 );
 problem_set!(
     /// Problems of sending a test email.
-    TemplateTestProblems = COMMON, BODY, IDEMPOTENCY, [Code::NotFound, Code::KeyReused]
+    TemplateTestProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::NotFound, Code::KeyReused]
 );
 problem_set!(
     /// Problems of triggering a workflow.
-    TriggerProblems = COMMON, BODY, IDEMPOTENCY, [Code::NotFound, Code::KeyReused]
+    TriggerProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::NotFound, Code::KeyReused]
 );
 problem_set!(
     /// Problems of notifying a topic.
-    TopicNotificationProblems = COMMON, BODY, IDEMPOTENCY, [Code::KeyReused]
+    TopicNotificationProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused]
 );

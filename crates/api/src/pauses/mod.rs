@@ -14,7 +14,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::api_keys::secret::LIVE_ENVIRONMENT;
-use crate::openapi::{ListProblems, NamedProblems, PauseProblems, closed_sets};
+use crate::openapi::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -85,7 +85,7 @@ pub struct PauseView {
 /// A pause and the number of deliveries it holds.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = HoldingPause)]
-pub struct HoldingView {
+pub struct PauseWithCountView {
     #[serde(flatten)]
     pub pause: PauseView,
     /// Due deliveries that this pause holds. A delivery held by several pauses is counted for each.
@@ -100,10 +100,10 @@ pub struct HoldingView {
 #[schema(as = Pauses)]
 pub struct PauseList {
     #[schema(max_items = 256)]
-    pub data: Vec<HoldingView>,
+    pub data: Vec<PauseWithCountView>,
 }
 
-impl HoldingView {
+impl PauseWithCountView {
     pub fn new(api: &Api, PauseWithCount { record, held_count, is_lower_bound }: PauseWithCount) -> Self {
         Self { pause: PauseView::new(api, record), held: held_count, held_at_least: is_lower_bound }
     }
@@ -205,7 +205,7 @@ pub async fn put(
 )]
 pub async fn list(State(api): State<SharedApi>, auth: Authorized<CanAdmin>) -> Result<Json<PauseList>, Problem> {
     let pauses = api.call_store("pauses", api.deps.pauses.list(tenant_scope(&auth.key)?)).await?;
-    Ok(Json(PauseList { data: pauses.into_iter().map(|counted| HoldingView::new(&api, counted)).collect() }))
+    Ok(Json(PauseList { data: pauses.into_iter().map(|counted| PauseWithCountView::new(&api, counted)).collect() }))
 }
 
 /// Resume deliveries
@@ -217,7 +217,7 @@ pub async fn list(State(api): State<SharedApi>, auth: Authorized<CanAdmin>) -> R
     tag = "pauses",
     operation_id = "resume",
     params(("id" = String, Path, pattern = "^pau_[0-9a-f]{24}$")),
-    responses((status = 204, description = "The pause was lifted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The pause was lifted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(

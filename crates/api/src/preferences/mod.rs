@@ -20,7 +20,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use self::pages::translations::negotiated_title;
-use crate::openapi::{BodyProblems, NamedProblems, closed_sets};
+use crate::openapi::{BodyProblems, PathIdProblems, closed_sets};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend, Permission};
@@ -212,8 +212,8 @@ impl PreferencesView {
         })
     }
 
-    /// Builds the view in the caller's language. Omits `changed_by` for a recipient's token, because it can name an API
-    /// key.
+    /// Builds the view in the caller's language. Omits `changed_by` for a recipient's token, because it can reveal an
+    /// API key's id.
     async fn for_caller<P: Permission>(
         api: &Api,
         (auth, headers): (&KeyOrToken<P, OwnPreferences>, &HeaderMap),
@@ -309,7 +309,7 @@ async fn save(
     tag = "preferences",
     operation_id = "preferences",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), NamedProblems),
+    responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), PathIdProblems),
     security(("key" = []))
 )]
 async fn get_preferences(
@@ -415,7 +415,7 @@ pub async fn link(
     tag = "preferences",
     operation_id = "forget_preferences",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 204, description = "The preferences were deleted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The preferences were deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(

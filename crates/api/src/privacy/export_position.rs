@@ -23,8 +23,8 @@ impl ExportPosition {
         workflows: Some(WorkflowPosition::Runs(None)),
     };
 
-    /// Encodes the cursor by concatenating `QUERY.AFTER` if records remain, `~TOPIC` if topics remain and `!POSITION`
-    /// if runs or triggers remain. Returns `None` if nothing remains.
+    /// Encodes the cursor by concatenating `QUERY_INDEX.AFTER` if records remain, `~TOPIC` if topics remain and
+    /// `!POSITION` if runs or triggers remain. Returns `None` if nothing remains.
     pub(super) fn to_cursor(&self) -> Option<String> {
         let mut cursor = String::new();
         if let Some(ExportCursor(index, after)) = self.records {

@@ -1,4 +1,4 @@
-//! The part of an export that lists a person's workflow runs and the triggers that name them.
+//! The part of an export that lists a person's workflow runs and the triggers that refer to the person.
 
 use belfry_service::request::instant::rfc3339;
 use belfry_workflows::{ExportPosition, ExportedRun, ExportedTrigger};

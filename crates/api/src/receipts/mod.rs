@@ -14,7 +14,8 @@ use crate::problem::{Code, Problem};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-/// Maximum body size in bytes; the body is read before it is verified. The longest SMS reply uses a quarter of this.
+/// Maximum body size in bytes. It is small because the body is read before its signature is verified. A callback with
+/// the longest SMS reply uses a quarter of it.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Maximum body size in bytes for email providers: SendGrid's batches are up to 768 KiB.
 const MAX_EMAIL_BODY_BYTES: usize = 1024 * 1024;
@@ -54,8 +55,8 @@ pub async fn receive(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     let (uri, headers, service) = (request.uri().clone(), request.headers().clone(), &api.services.receipts);
-    let channel = (api.deps.policy)().providers.get(&provider).map(|provider_config| provider_config.adapter.clone());
-    let email_receipts = channel.as_ref().and_then(|channel| channel.mail_receipts());
+    let adapter = (api.deps.policy)().providers.get(&provider).map(|provider_config| provider_config.adapter.clone());
+    let email_receipts = adapter.as_ref().and_then(|adapter| adapter.mail_receipts());
     let body = api.any_body(request, email_receipts.map_or(MAX_BODY_BYTES, |_| MAX_EMAIL_BODY_BYTES)).await?;
     let callback = Callback { query: uri.query(), headers: &headers, body: &body.bytes };
     if let Some(receipts) = email_receipts {

@@ -25,7 +25,7 @@ const MAX_CURSOR_LEN: usize = 128;
 /// Device tokens that providers rejected, oldest first.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = DeadTokens)]
-pub struct DeadView {
+pub struct DeadTokenPageView {
     pub data: Vec<DeadTokenView>,
     pub has_more: bool,
     /// Send this as `cursor` to continue. Present if `has_more` is true.
@@ -117,14 +117,14 @@ impl DeadTokenView {
         ),
         ("limit" = Option<u16>, Query, minimum = 1, maximum = 500, description = "Page size. Defaults to 100.")
     ),
-    responses((status = 200, description = "A page of dead tokens.", body = DeadView), ListProblems),
+    responses((status = 200, description = "A page of dead tokens.", body = DeadTokenPageView), ListProblems),
     security(("key" = []))
 )]
 pub async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     uri: Uri,
-) -> Result<Json<DeadView>, Problem> {
+) -> Result<Json<DeadTokenPageView>, Problem> {
     let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
     let expected_format = "must be an RFC 3339 date-time with its offset, such as 2026-12-24T18:00:00Z";
     let since = params.parsed("since", expected_format, instant::parse).unwrap_or(UnixMs(0));
@@ -138,7 +138,7 @@ pub async fn list(
     let owner = auth.caller.owner();
     let page =
         api.call_store("dead", api.deps.recipients.list_dead_tokens(&owner, since, after.as_deref(), limit)).await?;
-    Ok(Json(DeadView {
+    Ok(Json(DeadTokenPageView {
         data: page.tokens.into_iter().map(DeadTokenView::new).collect(),
         has_more: page.next_cursor.is_some(),
         next_cursor: page.next_cursor,

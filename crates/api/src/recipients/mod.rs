@@ -22,7 +22,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::notifications::schema;
-use crate::openapi::{BodyProblems, DeviceProblems, NamedProblems, StoredProblems, closed_sets};
+use crate::openapi::{BodyProblems, DeviceProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -249,7 +249,7 @@ pub async fn put(
     tag = "recipients",
     operation_id = "recipient",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 200, description = "The stored recipient.", body = RecipientView), StoredProblems),
+    responses((status = 200, description = "The stored recipient.", body = RecipientView), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub async fn read(
@@ -272,7 +272,7 @@ pub async fn read(
     tag = "recipients",
     operation_id = "remove_recipient",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 204, description = "The recipient was deleted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The recipient was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(
@@ -341,7 +341,7 @@ pub async fn register(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
         ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")
     ),
-    responses((status = 200, description = "The stored device.", body = DeviceView), StoredProblems),
+    responses((status = 200, description = "The stored device.", body = DeviceView), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub async fn get_device(
@@ -366,7 +366,7 @@ pub async fn get_device(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
         ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")
     ),
-    responses((status = 204, description = "The device was removed or did not exist."), NamedProblems),
+    responses((status = 204, description = "The device was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove_device(

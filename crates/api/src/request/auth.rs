@@ -122,7 +122,7 @@ pub trait Permission: Send + Sync + 'static {
     /// The key needs at least one of these permissions.
     const ANY_OF: &'static [KeyPermission];
     const NAME: &'static str;
-    /// Number of calls charged to the rate limit. 0 if the handler charges it, because the cost depends on the body.
+    /// Number of calls charged to the rate limit. 0 if the cost depends on the body, so the handler charges it.
     const COST: u32 = 1;
     /// Whether an operator key has the permission without listing it.
     const IS_IMPLIED_FOR_OPERATORS: bool = false;
@@ -181,7 +181,7 @@ impl Permission for CanReadTemplates {
     const NAME: &'static str = "`read` or `templates`";
 }
 
-/// A caller whose key grants the permission.
+/// A caller whose API key grants the permission `P`.
 pub struct Authorized<P> {
     pub caller: Caller,
     /// The API key, for endpoints that manage keys.

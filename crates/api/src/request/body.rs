@@ -16,11 +16,11 @@ use crate::state::Api;
 pub const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// Maximum size of a body with attachments. 10 MiB of attachments are 13.4 MiB in base64.
 pub const MAX_BODY_WITH_ATTACHMENTS_BYTES: usize = 15 * 1024 * 1024;
-/// Maximum size of a body that contains no message.
+/// Maximum size of a body that carries no notification content.
 pub const MAX_SMALL_BODY_BYTES: usize = 64 * 1024;
 /// Maximum size of a batch body.
 pub const MAX_BATCH_BYTES: usize = 8 * 1024 * 1024;
-/// Size from which a body is parsed and hashed off the async worker threads.
+/// A body larger than this is parsed and hashed on the blocking thread pool.
 pub const OFFLOAD_THRESHOLD_BYTES: usize = 256 * 1024;
 
 /// A fully read request body.
@@ -66,7 +66,7 @@ impl Api {
         Ok(Some(body))
     }
 
-    /// Reads a small JSON object that may have only the `known` members, and converts it with `convert`. A missing body
+    /// Reads a small JSON object that may have only `known_members`, and converts it with `convert`. A missing body
     /// counts as an empty object.
     ///
     /// # Errors
@@ -74,14 +74,14 @@ impl Api {
     pub async fn parse_fields<T>(
         &self,
         request: Request,
-        known: &[&str],
+        known_members: &[&str],
         convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
     ) -> Result<T, Problem> {
         let body = self.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
         let node = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
         let mut problems = Problems::default();
-        let parsed =
-            ObjectReader::open(&node, "", known, &mut problems).and_then(|object| convert(&object, &mut problems));
+        let parsed = ObjectReader::open(&node, "", known_members, &mut problems)
+            .and_then(|object| convert(&object, &mut problems));
         parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
     }
 

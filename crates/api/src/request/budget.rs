@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// The default size of the budget, which leaves half of a 512 MiB container to the rest of the server.
 pub const DEFAULT_BUDGET_BYTES: usize = 256 * 1024 * 1024;
 /// Bytes at the start of each body that are not charged to the budget, so that a login code or an SMS STOP is never
-/// refused because of other requests. The connection limit bounds their total.
+/// refused because of other requests. The connection limit bounds the total of uncharged bytes.
 const UNCHARGED_BYTES: usize = 16 * 1024;
 /// Memory per byte of a body while it is processed: its text is copied to be hashed, rendered and stored.
 const COST_PER_BYTE: usize = 8;
@@ -38,7 +38,7 @@ pub enum BodySender {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OverBudget;
 
-/// What is known about a body before it is parsed.
+/// Size measurements of an unparsed body, used to estimate its processing cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BodySize {
     pub bytes: usize,
@@ -133,7 +133,7 @@ impl BodyBudget {
         ReceiveReservation { budget: self.clone(), sender, charged_bytes: 0 }
     }
 
-    /// Waits in line for `cost` bytes of processing memory. A body that costs more than its whole pool gets all of it.
+    /// Waits (FIFO) for `cost` bytes of processing memory. A cost above the pool's size reserves the whole pool.
     ///
     /// # Errors
     /// [`OverBudget`] after `timeout`.
@@ -203,7 +203,7 @@ impl ReceiveReservation {
         Ok(())
     }
 
-    /// Returns everything to the budget.
+    /// Returns all reserved bytes to the budget.
     pub fn release(&mut self) {
         let charged_bytes = std::mem::take(&mut self.charged_bytes);
         if charged_bytes == 0 {
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_that_is_alone_fits_the_smallest_budget() {
+    async fn a_single_body_fits_even_the_smallest_budget() {
         let budget = BodyBudget::new(MIB);
         let mut reservation = budget.start_receiving(key_sender("a"));
         assert_eq!((reservation.grow_to(MIB), reservation.grow_to(15 * MIB)), (Ok(()), Ok(())));

@@ -1,4 +1,4 @@
-//! Decompresses request bodies piece by piece, so that size limits apply to the decompressed bytes.
+//! Decompresses request bodies as a stream, so that size limits apply to the decompressed bytes.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, Chain};
 use tokio_util::io::ReaderStream;
 
-/// Size of the pieces that a decoder yields.
+/// Size of the chunks that a decoder yields.
 const CHUNK_BYTES: usize = 16 * 1024;
 /// The first byte of a Brotli stream that uses the large-window extension. The low six bits of the next byte are the
 /// logarithm of its window, which can be 1 GiB.
@@ -46,9 +46,9 @@ impl Compression {
         }
     }
 
-    /// Decompresses `input`, which may be several concatenated streams, called members (RFC 1952, 2.2). Stopping after
-    /// the first would truncate an audience upload. The output fails with [`io::ErrorKind::OutOfMemory`] at the point
-    /// where decoding needs a window above the limit.
+    /// Decompresses `input`, which may be several concatenated streams, called members (RFC 1952, 2.2). All are read,
+    /// because stopping after the first would truncate an audience upload. The output fails with
+    /// [`io::ErrorKind::OutOfMemory`] at the point where decoding needs a window above the limit.
     pub(crate) fn decompress<'a>(
         self,
         input: impl AsyncBufRead + Send + Unpin + 'a,
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_large_brotli_window_works_until_it_is_needed() {
+    async fn an_oversized_brotli_window_fails_only_when_the_output_exceeds_the_window_limit() {
         let members =
             [with_large_window(b"one "), compress_brotli(b"two ").await, with_large_window(b"three")].concat();
         assert_eq!(decompress(&members).await.unwrap(), b"one two three");

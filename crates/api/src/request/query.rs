@@ -17,21 +17,22 @@ pub struct QueryParams {
 }
 
 impl QueryParams {
-    /// Parses the query string. Records an error for each parameter that is not in `known` or appears more than once.
+    /// Parses the query string. Records an error for each parameter that is not in `known_names` or appears more than
+    /// once.
     #[must_use]
-    pub fn from_uri(uri: &Uri, known: &[&str]) -> Self {
+    pub fn from_uri(uri: &Uri, known_names: &[&str]) -> Self {
         let mut params = Self { pairs: Vec::new(), problems: Vec::new() };
         let Ok(Query(pairs)) = Query::<Vec<(String, String)>>::try_from_uri(uri) else {
             params.add_problem("", "the query string cannot be parsed");
             return params;
         };
         for (index, (name, _)) in pairs.iter().enumerate() {
-            if !known.contains(&name.as_str()) {
-                let known = match known {
+            if !known_names.contains(&name.as_str()) {
+                let hint = match known_names {
                     [] => "this endpoint takes no parameters".into(),
-                    known => format!("expected one of {}", known.join(", ")),
+                    known_names => format!("expected one of {}", known_names.join(", ")),
                 };
-                params.add_problem(name, &format!("unknown parameter; {known}"));
+                params.add_problem(name, &format!("unknown parameter; {hint}"));
             } else if pairs[..index].iter().any(|(earlier_name, _)| earlier_name == name) {
                 params.add_problem(name, "appears more than once");
             }

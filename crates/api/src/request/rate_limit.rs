@@ -1,5 +1,5 @@
 //! Per-key rate limiting. Each node enforces the limit on its own, without sharing counts. A key is only counted after
-//! it has been validated, so that made-up tokens use no memory here.
+//! it has been validated, so that invalid tokens use no memory here.
 
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -150,7 +150,7 @@ fn refill_interval(limit: &Pace) -> Duration {
     limit.per() / limit.rate()
 }
 
-/// Converts to whole seconds, rounding up so that a client that waits this long has waited enough.
+/// Converts to whole seconds, rounding up so that a client never retries too early.
 fn ceil_seconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos().div_ceil(1_000_000_000)).unwrap_or(u64::MAX).max(1)
 }

@@ -19,8 +19,8 @@ use crate::state::Api;
 /// have sent everything, and would otherwise see a reset connection instead of Retry-After.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The decompressed bytes of a body. They keep their share of the budget for as long as they exist, also in a blocking
-/// task whose client has disconnected.
+/// The decompressed bytes of a body. The memory stays reserved until they are dropped, even if a blocking task still
+/// holds them after the client has disconnected.
 pub struct BodyBytes {
     bytes: Vec<u8>,
     _reservation: ProcessingReservation,
@@ -82,8 +82,8 @@ impl Api {
                 budget.reserve_processing(&sender, BodySize::measure(&sent_bytes).processing_cost(), deadline).await?;
             return Ok(BodyBytes { bytes: sent_bytes, _reservation: reservation });
         };
-        // Decompression starts only now, so that a sender cannot hold megabytes by sending kilobytes and stalling. The
-        // first pass only measures, so an oversized body is rejected without being kept.
+        // Decompress only after the whole body has arrived, so that a sender cannot hold megabytes by sending kilobytes
+        // and stalling. The first pass only measures the size, so an oversized body is never buffered.
         let mut size = BodySize::default();
         let decoder_reservation = budget.reserve_processing(&sender, compression.decoder_bytes(), deadline).await?;
         decompress(compression, &sent_bytes, max_bytes, |chunk| size.add_chunk(chunk)).await?;
@@ -123,7 +123,7 @@ async fn collect_body(
     Ok(Some(bytes))
 }
 
-/// Passes the decompressed body to `consume`, piece by piece.
+/// Passes the decompressed body to `consume`, chunk by chunk.
 async fn decompress(
     compression: Compression,
     compressed: &[u8],

@@ -15,7 +15,8 @@ use crate::state::Api;
 
 /// Route prefixes that are followed by a recipient id.
 const RECIPIENT_ROUTES: [&str; 3] = ["/v1/recipients/", "/v1/preferences/", "/v1/inbox/"];
-/// Route prefixes for data that belongs to a tenant. Keys, pauses, sources, dead letters and holds are per region.
+/// Route prefixes for data that belongs to a tenant. Keys, pauses, sources, dead letters and restore holds are per
+/// region.
 const TENANT_ROUTES: [&str; 13] = [
     "/v1/notifications",
     "/v1/deliveries",
@@ -32,7 +33,7 @@ const TENANT_ROUTES: [&str; 13] = [
     "/v1/runs",
 ];
 /// Routes whose region check is left to the accept path, which recognises duplicates of requests accepted before the
-/// tenant moved and answers a batch item by item.
+/// tenant changed region, and checks each item of a batch separately.
 const SEND_ROUTES: [&str; 5] = [
     "/v1/notifications",
     "/v1/notifications/batch",

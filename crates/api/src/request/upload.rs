@@ -1,4 +1,4 @@
-//! Reads a body that is processed piece by piece and never held whole, such as an audience file.
+//! Reads a body that is processed as a stream and never fully buffered, such as an audience file.
 
 use std::io;
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl Api {
 }
 
 impl StreamedBody {
-    /// Returns the next piece, or `None` at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
     /// 400 or 408.

@@ -1,5 +1,5 @@
 //! Endpoints to view, release or cancel the deliveries held since the store was restored from a backup. The hold covers
-//! all tenants of the installation, so they require an operator key.
+//! all tenants of the installation, so these endpoints require an operator key.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use utoipa::ToSchema;
 use crate::notifications::mark_replayed;
 use crate::notifications::schema::{CancelHeld, ReleaseHeld};
 use crate::notifications::view::WaitContext;
-use crate::openapi::{HeldProblems, ListProblems, closed_sets};
+use crate::openapi::{ListProblems, RestoreHoldProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -176,10 +176,10 @@ impl CancelledView {
 fn hold_changed_problem(current_hold: UnixMs) -> Problem {
     let detail =
         format!("A different hold, from {}, is in effect. Fetch it again before deciding.", rfc3339(current_hold));
-    Problem::new(Code::HoldMoved, detail)
+    Problem::new(Code::RestoreHoldConflict, detail)
 }
 
-/// Caches the last known hold and the time it was read.
+/// Caches `(time of the lookup, restore time of the hold)`. The restore time is `None` if there was no hold.
 #[derive(Default)]
 pub struct HoldCache(Mutex<Option<(MonotonicTime, Option<UnixMs>)>>);
 
@@ -269,7 +269,7 @@ pub async fn preview(
     request_body = ReleaseHeld,
     responses((status = 200, description = "No deliveries are held any longer.", body = ReleasedView, headers(
         ("Idempotency-Replayed" = Option<String>, description = "`true` if nothing was held.")
-    )), HeldProblems),
+    )), RestoreHoldProblems),
     security(("key" = []))
 )]
 pub async fn release(
@@ -300,7 +300,10 @@ pub async fn release(
     tag = "restore",
     operation_id = "cancel_held",
     request_body = CancelHeld,
-    responses((status = 200, description = "The result of the cancellation.", body = CancelledView), HeldProblems),
+    responses(
+        (status = 200, description = "The result of the cancellation.", body = CancelledView),
+        RestoreHoldProblems
+    ),
     security(("key" = []))
 )]
 pub async fn cancel(

@@ -17,7 +17,7 @@ use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
 
-use crate::openapi::{ListProblems, NamedProblems, ScheduleProblems, StoredProblems};
+use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -142,7 +142,7 @@ pub async fn put(
     tag = "schedules",
     operation_id = "schedule",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The schedule's current state.", body = ScheduleView), StoredProblems),
+    responses((status = 200, description = "The schedule's current state.", body = ScheduleView), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub async fn read(
@@ -208,7 +208,7 @@ pub async fn list(
     tag = "schedules",
     operation_id = "pause_schedule",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The schedule is paused.", body = ScheduleView), StoredProblems),
+    responses((status = 200, description = "The schedule is paused.", body = ScheduleView), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub async fn pause(
@@ -228,7 +228,10 @@ pub async fn pause(
     tag = "schedules",
     operation_id = "resume_schedule",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The schedule is no longer paused.", body = ScheduleView), StoredProblems),
+    responses(
+        (status = 200, description = "The schedule is no longer paused.", body = ScheduleView),
+        PathIdLookupProblems
+    ),
     security(("key" = []))
 )]
 pub async fn resume(
@@ -248,7 +251,7 @@ pub async fn resume(
     tag = "schedules",
     operation_id = "remove_schedule",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
-    responses((status = 204, description = "The schedule was removed or did not exist."), NamedProblems),
+    responses((status = 204, description = "The schedule was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(

@@ -215,7 +215,7 @@ impl MissedRuns {
     const fn new(missed: MissedSlotPolicy) -> Self {
         match missed {
             MissedSlotPolicy::Skip => Self { policy: MissedPolicy::Skip, most: None },
-            MissedSlotPolicy::CatchUp { max_slots: most } => Self { policy: MissedPolicy::CatchUp, most: Some(most) },
+            MissedSlotPolicy::CatchUp { max_slots } => Self { policy: MissedPolicy::CatchUp, most: Some(max_slots) },
         }
     }
 }
@@ -228,7 +228,7 @@ impl ScheduledSummary {
             Some(TriggerTarget::Workflow(name)) => (None, Some(name.to_owned())),
             None => (None, None),
         };
-        // The JSON was fully validated when the schedule was saved.
+        // Parsing cannot fail: the JSON was validated when the schedule was saved.
         let notification: serde_json::Value = serde_json::from_str(notification_json).unwrap_or_default();
         let as_string = |value: &serde_json::Value| value.as_str().map(str::to_owned);
         Self {

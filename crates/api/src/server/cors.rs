@@ -1,4 +1,5 @@
-//! CORS (Fetch standard, 3.2) for the routes that accept a recipient's token. No other route is open to web pages.
+//! CORS (Fetch standard, 3.2) for the routes that accept a recipient's token. No other route allows cross-origin
+//! requests.
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};

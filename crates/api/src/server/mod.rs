@@ -1,5 +1,5 @@
-//! The HTTP listener. It has a custom accept loop because the default one waits forever on slow clients and has no
-//! shutdown. Every wait on a connection has a deadline.
+//! The HTTP listener. It has a custom accept loop because axum's default one waits forever on slow clients and has no
+//! shutdown deadline. Every wait on a connection has a deadline.
 
 mod cors;
 pub mod drain;
@@ -95,7 +95,7 @@ pub struct ShutdownReport {
 }
 
 /// Delay after `accept` fails, typically because the process is out of file descriptors. Retrying at once would spin,
-/// taking CPU time from the tasks that could close some.
+/// taking CPU time from the tasks that could free descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// How long a request's head may take to finish arriving once shutdown has begun.

@@ -176,21 +176,21 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     if is_api {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
-    let took = api.deps.clock.monotonic().saturating_sub(started_at);
+    let elapsed = api.deps.clock.monotonic().saturating_sub(started_at);
     api.deps.telemetry.record(&TelemetryEvent::HttpResponded {
         route,
         method,
         status: response.status().as_u16(),
-        duration: took,
+        duration: elapsed,
     });
     response
 }
 
-/// Path prefixes that are followed by a caller's own name for a recipient.
+/// Path prefixes that are followed by a caller-chosen recipient id.
 const RECIPIENT_PATH_PREFIXES: [&str; 3] = ["/v1/recipients/", "/v1/inbox/", "/v1/preferences/"];
 
 /// Returns the path to show in a problem, with sensitive parts hidden. The link to a recipient's page is a credential,
-/// and recipient names may be addresses.
+/// and recipient ids may be addresses.
 fn redact_path<'a>(path: &'a str, route: Option<&'a str>) -> &'a str {
     match route {
         Some(route)

@@ -1,6 +1,6 @@
 //! The router used while the node waits for its store. It serves liveness, readiness (with the reason for the wait) and
-//! metrics, and tells all other requests to retry. A supervisor must not mistake the wait for a dead process:
-//! restarting in a loop does not bring the store back.
+//! metrics, and answers all other requests with 503. Liveness succeeds so that a supervisor does not restart the
+//! process in a loop, which would not help the store recover.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use crate::problem::{Code, Problem};
 /// Why, and since when, startup is waiting for the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreWait {
-    /// The error from the store's servers, or their failure to respond.
+    /// The store's error message, or a note that it did not respond.
     pub reason: String,
     pub since: UnixMs,
 }
@@ -87,12 +87,12 @@ async fn observe_request(State(deps): State<Arc<StartupDeps>>, request: Request,
         response = with_problem_body(&problem, &format!("{}/docs/problems", deps.public_url), &path, response);
     }
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    let took = deps.clock.monotonic().saturating_sub(started_at);
+    let elapsed = deps.clock.monotonic().saturating_sub(started_at);
     deps.telemetry.record(&TelemetryEvent::HttpResponded {
         route,
         method,
         status: response.status().as_u16(),
-        duration: took,
+        duration: elapsed,
     });
     response
 }

@@ -15,7 +15,7 @@ use belfry_service::suppressions::{limit_reached_message, parse_lookup_request};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{BodyProblems, ListProblems, NamedProblems, SuppressionProblems, closed_sets};
+use crate::openapi::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -115,7 +115,7 @@ pub struct SuppressionPage {
 /// The active suppressions of one address.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = SuppressionsFound)]
-pub struct SuppressionsOf {
+pub struct AddressSuppressions {
     /// Oldest first; empty if the address is not suppressed.
     #[schema(max_items = 40)]
     pub data: Vec<SuppressionView>,
@@ -192,20 +192,23 @@ pub async fn put(
     tag = "suppressions",
     operation_id = "check_suppressions",
     request_body = SuppressionQuery,
-    responses((status = 200, description = "The address's active suppressions.", body = SuppressionsOf), BodyProblems),
+    responses(
+        (status = 200, description = "The address's active suppressions.", body = AddressSuppressions),
+        BodyProblems
+    ),
     security(("key" = []))
 )]
 pub async fn check(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     request: Request,
-) -> Result<Json<SuppressionsOf>, Problem> {
+) -> Result<Json<AddressSuppressions>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let address = parse_lookup_request(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let owner = auth.caller.owner();
     let suppressions =
         api.call_store("suppressions", api.deps.suppressions.active_for_address(&owner, &address)).await?;
-    Ok(Json(SuppressionsOf {
+    Ok(Json(AddressSuppressions {
         data: suppressions.into_iter().map(|suppression| SuppressionView::new(&owner, suppression)).collect(),
     }))
 }
@@ -263,7 +266,7 @@ pub async fn list(
     tag = "suppressions",
     operation_id = "lift_suppression",
     params(("id" = String, Path, pattern = "^sup_[0-9a-f]{48}$")),
-    responses((status = 204, description = "The suppression was lifted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The suppression was lifted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(

@@ -17,7 +17,7 @@ use self::view::{
     lint_view,
 };
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ListProblems, NamedProblems, StoredProblems, TemplateProblems};
+use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, TemplateProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
@@ -94,7 +94,10 @@ pub async fn list(
                 default: what is sent now, or else the newest draft."
         )
     ),
-    responses((status = 200, description = "The template and one version's files.", body = TemplateView), StoredProblems),
+    responses(
+        (status = 200, description = "The template and one version's files.", body = TemplateView),
+        PathIdLookupProblems
+    ),
     security(("key" = []))
 )]
 pub async fn read(
@@ -219,10 +222,10 @@ async fn find_warnings(
 ) -> Result<Vec<TemplateWarning>, Problem> {
     let (name, unknown_version) = (record.name.clone(), || write_problem(WriteError::UnknownVersion));
     record.find(version).ok_or_else(unknown_version)?;
-    let (next, _) = find_version(api, (owner, &name), Some(record), version).await?.ok_or_else(unknown_version)?;
+    let (new_draft, _) = find_version(api, (owner, &name), Some(record), version).await?.ok_or_else(unknown_version)?;
     let live_selector = record.live_version().unwrap_or("base");
     let live = find_version(api, (owner, &name), Some(record), live_selector).await?.map(|(live, _)| live);
-    let compare = move || publish_warnings(&name, live.as_ref(), &next);
+    let compare = move || publish_warnings(&name, live.as_ref(), &new_draft);
     let warnings = api.deps.templates.run_for_author(owner, compare).await;
     Ok(warnings.map_err(authoring_problem)?.into_iter().map(TemplateWarning::from).collect())
 }
@@ -237,7 +240,7 @@ async fn find_warnings(
     tag = "templates",
     operation_id = "list_template_versions",
     params(("name" = String, Path, pattern = "^[a-z][a-z0-9_-]{0,63}$")),
-    responses((status = 200, description = "The history, newest first.", body = TemplateHistory), StoredProblems),
+    responses((status = 200, description = "The history, newest first.", body = TemplateHistory), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub async fn versions(
@@ -263,7 +266,7 @@ pub async fn versions(
         ("name" = String, Path, pattern = "^[a-z][a-z0-9_-]{0,63}$"),
         ("purge" = Option<bool>, Query, description = "If true, also deletes all versions and the history.")
     ),
-    responses((status = 204, description = "No stored version is live."), NamedProblems),
+    responses((status = 204, description = "No stored version is live."), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn remove(

@@ -34,13 +34,14 @@ impl FromRequestParts<SharedApi> for TemplateName {
 pub(super) async fn parse_body<T>(
     api: &Api,
     request: Request,
-    known: &[&str],
+    known_members: &[&str],
     convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
 ) -> Result<T, Problem> {
     let body = api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?;
     let node = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
     let mut problems = Problems::default();
-    let parsed = ObjectReader::open(&node, "", known, &mut problems).and_then(|object| convert(&object, &mut problems));
+    let parsed =
+        ObjectReader::open(&node, "", known_members, &mut problems).and_then(|object| convert(&object, &mut problems));
     parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
 }
 
@@ -112,7 +113,7 @@ pub(super) async fn read_record(api: &Api, owner: &Owner, name: &str) -> Result<
 }
 
 /// Returns a version and its origin. `selector` is a version id, `latest`, `base` (the folder's or the built-in
-/// template), or `live`: what is sent now, or else the newest draft.
+/// template), or `live`: the version currently used for sending, or else the newest draft.
 pub(super) async fn find_version(
     api: &Api,
     (owner, name): (&Owner, &str),

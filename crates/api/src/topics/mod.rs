@@ -12,7 +12,7 @@ use self::request::{PageRequest, RecipientTopicPath, TopicPath};
 use self::view::{
     RecipientTopicList, SubscriberChanges, SubscriberList, SubscribersChanged, TopicList, TopicView, split_page,
 };
-use crate::openapi::{BodyProblems, ListProblems, NamedProblems, StoredProblems};
+use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
@@ -105,7 +105,7 @@ async fn list_topics(
     tag = "topics",
     operation_id = "get_topic",
     params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
-    responses((status = 200, description = "The topic.", body = TopicView), StoredProblems),
+    responses((status = 200, description = "The topic.", body = TopicView), PathIdLookupProblems),
     security(("key" = []))
 )]
 async fn get_topic(
@@ -130,7 +130,7 @@ async fn get_topic(
     tag = "topics",
     operation_id = "delete_topic",
     params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
-    responses((status = 204, description = "The topic was deleted or did not exist."), NamedProblems),
+    responses((status = 204, description = "The topic was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 async fn delete_topic(
@@ -163,7 +163,7 @@ async fn delete_topic(
         ),
         ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000, description = "Page size. Defaults to 100.")
     ),
-    responses((status = 200, description = "A page of subscribers.", body = SubscriberList), NamedProblems),
+    responses((status = 200, description = "A page of subscribers.", body = SubscriberList), PathIdProblems),
     security(("key" = []))
 )]
 async fn list_subscribers(
@@ -198,7 +198,7 @@ async fn list_subscribers(
         ),
         ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000, description = "Page size. Defaults to 100.")
     ),
-    responses((status = 200, description = "A page of topics.", body = RecipientTopicList), NamedProblems),
+    responses((status = 200, description = "A page of topics.", body = RecipientTopicList), PathIdProblems),
     security(("key" = []))
 )]
 async fn list_recipient_topics(
@@ -226,7 +226,7 @@ async fn list_recipient_topics(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
         ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
     ),
-    responses((status = 204, description = "The topic is muted."), StoredProblems),
+    responses((status = 204, description = "The topic is muted."), PathIdLookupProblems),
     security(("key" = []))
 )]
 async fn mute(
@@ -235,8 +235,8 @@ async fn mute(
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
     let (store, owner) = (&*api.deps.topics, &auth.owner);
-    // A recipient's token may only mute topics in the recipient's own list; otherwise its holder could store mutes
-    // without limit.
+    // A recipient's token may only mute topics in the recipient's own list; otherwise its holder could store an
+    // unlimited number of mutes.
     if auth.key_id.is_none() && !api.call_store("mute_topic", has_topic(store, owner, &recipient, &topic)).await? {
         return Err(Problem::new(Code::NotFound, "The recipient does not subscribe to this topic."));
     }
@@ -256,7 +256,7 @@ async fn mute(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
         ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
     ),
-    responses((status = 204, description = "The topic is not muted."), NamedProblems),
+    responses((status = 204, description = "The topic is not muted."), PathIdProblems),
     security(("key" = []))
 )]
 async fn unmute(
@@ -281,7 +281,7 @@ async fn unmute(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
         ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
     ),
-    responses((status = 204, description = "The recipient is not subscribed."), NamedProblems),
+    responses((status = 204, description = "The recipient is not subscribed."), PathIdProblems),
     security(("key" = []))
 )]
 async fn leave(

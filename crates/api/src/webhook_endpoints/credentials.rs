@@ -1,4 +1,4 @@
-//! Parses the authentication and custom headers of an endpoint. No error quotes a value.
+//! Parses the authentication and custom headers of an endpoint. Errors never include the values.
 
 use std::collections::BTreeMap;
 

@@ -23,7 +23,7 @@ use belfry_service::webhook_endpoints::{
 
 use self::view::{EndpointPage, EndpointSecret, EndpointView, NewEndpoint, Replay, Replayed, Rotation};
 use crate::notifications::schema::KeyHeader;
-use crate::openapi::{BodyProblems, EndpointProblems, ListProblems, NamedProblems, StoredProblems};
+use crate::openapi::{BodyProblems, EndpointProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
@@ -130,7 +130,10 @@ async fn put(
     tag = "endpoints",
     operation_id = "endpoint",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 200, description = "The endpoint's current status.", body = EndpointView), StoredProblems),
+    responses(
+        (status = 200, description = "The endpoint's current status.", body = EndpointView),
+        PathIdLookupProblems
+    ),
     security(("key" = []))
 )]
 async fn read(
@@ -184,7 +187,7 @@ async fn list(
     tag = "endpoints",
     operation_id = "remove_endpoint",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 204, description = "The endpoint was removed or did not exist."), NamedProblems),
+    responses((status = 204, description = "The endpoint was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
 async fn remove(
@@ -205,7 +208,7 @@ async fn remove(
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
     responses(
         (status = 200, description = "The endpoint, with its URL and current key.", body = EndpointSecret),
-        StoredProblems
+        PathIdLookupProblems
     ),
     security(("key" = []))
 )]
@@ -292,7 +295,10 @@ async fn update_health(
     tag = "endpoints",
     operation_id = "enable_endpoint",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 200, description = "The endpoint's current status.", body = EndpointView), StoredProblems),
+    responses(
+        (status = 200, description = "The endpoint's current status.", body = EndpointView),
+        PathIdLookupProblems
+    ),
     security(("key" = []))
 )]
 async fn enable(
@@ -312,7 +318,10 @@ async fn enable(
     tag = "endpoints",
     operation_id = "disable_endpoint",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
-    responses((status = 200, description = "The endpoint's current status.", body = EndpointView), StoredProblems),
+    responses(
+        (status = 200, description = "The endpoint's current status.", body = EndpointView),
+        PathIdLookupProblems
+    ),
     security(("key" = []))
 )]
 async fn disable(
@@ -355,7 +364,7 @@ async fn replay(
         .await?;
     let endpoint = require_endpoint(&api, &auth.caller, &id).await?;
     if endpoint.health.disabled.is_some() {
-        return Err(Problem::new(Code::NotInThisState, "The endpoint is disabled: enable it first."));
+        return Err(Problem::new(Code::InvalidState, "The endpoint is disabled: enable it first."));
     }
     let result =
         api.call_store("apply", api.services.webhook_endpoints.replay(&auth.caller, &endpoint, &key, after)).await?;

@@ -176,8 +176,13 @@ impl EndpointView {
 }
 
 impl From<LastFailure> for EndpointFailure {
-    fn from(LastFailure { at, reason: why, response }: LastFailure) -> Self {
-        Self { at: rfc3339(at), why: why.code, text: why.detail.clone().unwrap_or_else(|| why.describe()), response }
+    fn from(LastFailure { at, reason, response }: LastFailure) -> Self {
+        Self {
+            at: rfc3339(at),
+            why: reason.code,
+            text: reason.detail.clone().unwrap_or_else(|| reason.describe()),
+            response,
+        }
     }
 }
 

@@ -16,7 +16,7 @@ use belfry_workflows::definitions::{
 
 use super::definition_view::{WorkflowDefinition, WorkflowList, WorkflowOrigin, WorkflowView};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{DeleteWorkflowProblems, ListProblems, StoredProblems, WorkflowProblems};
+use crate::openapi::{DeleteWorkflowProblems, ListProblems, PathIdLookupProblems, WorkflowProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::request::body::parse_json;
@@ -120,8 +120,8 @@ async fn put(
     }
     let (owner, summary) = (auth.caller.owner(), format!("version={}", workflow.version));
     let save = async {
-        let saving = api.deps.workflow_definitions.save(&owner, workflow, audit.author(&auth.key));
-        match api.call_store("write_workflow", saving).await? {
+        let save_future = api.deps.workflow_definitions.save(&owner, workflow, audit.author(&auth.key));
+        match api.call_store("write_workflow", save_future).await? {
             SaveResult::Created(current) => Ok((StatusCode::CREATED, current)),
             SaveResult::Replaced(current) | SaveResult::Unchanged(current) => Ok((StatusCode::OK, current)),
             SaveResult::TooMany => {
@@ -152,7 +152,7 @@ async fn put(
             description = "A version that was once stored or triggered, such as that of a run."
         )
     ),
-    responses((status = 200, description = "The workflow.", body = WorkflowView), StoredProblems),
+    responses((status = 200, description = "The workflow.", body = WorkflowView), PathIdLookupProblems),
     security(("key" = []))
 )]
 async fn read(
@@ -169,8 +169,8 @@ async fn read(
     let view =
         match version.filter(|version| current.as_ref().is_none_or(|current| current.workflow.version != *version)) {
             Some(version) => {
-                let earlier = api.call_store("workflow", definitions.version(&owner, &name, version)).await?;
-                earlier.map(|workflow| WorkflowView::new(&workflow, WorkflowOrigin::History))
+                let earlier_version = api.call_store("workflow", definitions.version(&owner, &name, version)).await?;
+                earlier_version.map(|workflow| WorkflowView::new(&workflow, WorkflowOrigin::History))
             }
             None => current.map(WorkflowView::from_current),
         };
@@ -218,7 +218,7 @@ async fn remove(
         match api.call_store("write_workflow", api.deps.workflow_definitions.delete(&owner, &name)).await? {
             DeleteResult::Deleted | DeleteResult::NotFound => Ok(StatusCode::NO_CONTENT),
             DeleteResult::InFolder => Err(Problem::new(
-                Code::NotInThisState,
+                Code::InvalidState,
                 "No workflow of this name is stored, but the server's workflows folder has one. Remove its file and \
                  reload the server.",
             )),

@@ -45,8 +45,8 @@ pub(super) struct ReadOptions {
 }
 
 impl ReadOptions {
-    pub fn from_uri(uri: &Uri, known: &[&str]) -> Result<Self, Problem> {
-        let mut params = QueryParams::from_uri(uri, known);
+    pub fn from_uri(uri: &Uri, known_names: &[&str]) -> Result<Self, Problem> {
+        let mut params = QueryParams::from_uri(uri, known_names);
         let after =
             params.parsed("cursor", "must be the next_cursor of the previous response", |text| text.parse().ok());
         let limit = params.parsed("limit", &format!("must be a number from 1 to {MAX_PAGE_SIZE}"), |text| {

@@ -137,7 +137,7 @@ pub struct StepCountsList {
     pub data: Vec<StepCountsView>,
 }
 
-/// Formats a time to the minute. Without a requested zone it is in UTC, and says so.
+/// Formats a time to the minute. Without a `zone`, uses UTC and appends " UTC".
 fn format_sentence_time(at: UnixMs, zone: Option<&Zone>) -> String {
     let local = zone.cloned().unwrap_or(Zone::UTC).to_local_time(at).map(|local| local.to_string());
     match local.as_deref().and_then(|local| local.rsplit_once(':')) {
@@ -147,7 +147,7 @@ fn format_sentence_time(at: UnixMs, zone: Option<&Zone>) -> String {
 }
 
 impl WorkflowRun {
-    /// `zone` is the time zone of the times in the sentences.
+    /// `zone` is the time zone used in each step's `sentence`.
     #[must_use]
     pub fn new(run: &RunView, zone: Option<&Zone>) -> Self {
         let explanations = run.explain(&|at| format_sentence_time(at, zone));

@@ -11,7 +11,7 @@ use super::request::{
 };
 use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList};
 use crate::notifications::Id;
-use crate::openapi::{DeadLetterProblems, ListProblems, NamedProblems, ReadProblems};
+use crate::openapi::{DeadLetterProblems, ListProblems, PathIdProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
@@ -83,7 +83,7 @@ async fn list_for_trigger(
         PageParameters,
         TimeZoneParameter
     ),
-    responses((status = 200, description = "A page of runs.", body = WorkflowRunList), NamedProblems),
+    responses((status = 200, description = "A page of runs.", body = WorkflowRunList), PathIdProblems),
     security(("key" = []))
 )]
 pub async fn list_for_recipient(
@@ -113,7 +113,7 @@ pub async fn list_for_recipient(
         pattern = "^([a-z0-9][a-z0-9._-]{0,63}|@topic)$",
         description = "The workflow's name, or `@topic` for topic notifications."
     )),
-    responses((status = 200, description = "The counts.", body = StepCountsList), NamedProblems),
+    responses((status = 200, description = "The counts.", body = StepCountsList), PathIdProblems),
     security(("key" = []))
 )]
 async fn count_by_step(
@@ -202,7 +202,7 @@ fn to_status(outcome: FailedRunOutcome) -> Result<StatusCode, Problem> {
         FailedRunOutcome::Done => Ok(StatusCode::NO_CONTENT),
         FailedRunOutcome::NotFound => Err(Problem::not_found()),
         FailedRunOutcome::NotFailed(state) => Err(Problem::new(
-            Code::NotInThisState,
+            Code::InvalidState,
             format!("The run's state is `{state}`. Only a failed run can be redriven or discarded."),
         )),
     }

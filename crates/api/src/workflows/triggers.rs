@@ -20,7 +20,7 @@ use super::request::{
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
 use crate::notifications::schema::KeyHeader;
 use crate::notifications::{Id, mark_replayed};
-use crate::openapi::{BodyProblems, NamedProblems, ReadProblems, TopicNotificationProblems, TriggerProblems};
+use crate::openapi::{BodyProblems, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -112,7 +112,7 @@ async fn accept(api: &Api, caller: &Caller, target: TriggerTarget<'_>, request: 
 }
 
 /// Returns 421 if the tenant belongs to another region, unless the trigger is already stored here: a retry of a trigger
-/// that was accepted before its tenant moved must stay a duplicate.
+/// that was accepted before its tenant changed region must still be recognised as a duplicate.
 async fn check_region(api: &Api, caller: &Caller, id: TriggerId) -> Result<(), Problem> {
     let Some(home) = (api.deps.policy)().regions.tenant_home(&caller.tenant) else { return Ok(()) };
     let stored = api.call_store("get_trigger", api.deps.workflows.trigger_status(&caller.owner(), id)).await?;
@@ -196,7 +196,7 @@ async fn cancel(
         ),
         PageParameters
     ),
-    responses((status = 200, description = "A page of triggers.", body = TriggerList), NamedProblems),
+    responses((status = 200, description = "A page of triggers.", body = TriggerList), PathIdProblems),
     security(("key" = []))
 )]
 async fn list(

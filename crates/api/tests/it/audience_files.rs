@@ -1,4 +1,4 @@
-//! Audience uploads in each format, their options, and what the response says about the file.
+//! Audience uploads in each format, their options, and what the response reports about the file.
 
 use std::sync::Arc;
 
@@ -51,11 +51,12 @@ async fn the_same_people_without_ids_are_sent_once_whatever_the_format() {
 }
 
 #[tokio::test]
-async fn a_row_accepted_before_its_synonyms_were_known_is_a_duplicate() {
+async fn a_row_accepted_before_column_synonyms_were_supported_is_a_duplicate() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let file = "id,email,Language,Time Zone\n1,mia@example.org,sv,Europe/Stockholm\n";
-    // This mapping overrides the column synonyms, so the rows match those built by a release that had no synonyms.
+    // This mapping disables the recognition of column name synonyms, so the rows match those of an older release
+    // without that feature.
     upload_bytes(&app, &format!("{path}/audience?map=Language=Language,TimeZone=Time+Zone"), CSV, file).await;
     assert_eq!(run_and_count_rows(&app, &path).await, json!([1, 0, 0]));
     upload(&app, &path, CSV, file).await;
@@ -65,7 +66,7 @@ async fn a_row_accepted_before_its_synonyms_were_known_is_a_duplicate() {
 }
 
 #[tokio::test]
-async fn the_upload_and_the_preview_say_how_the_file_was_understood() {
+async fn the_upload_and_the_preview_report_how_the_file_was_parsed() {
     let app = TestApp::new().await;
     let request = json!({"name": "n", "notification": {"class": "marketing", "template": "order_shipped"}});
     let path = create_broadcast(&app, "k", &request).await;

@@ -56,7 +56,7 @@ async fn wait_for_received_bytes(budget: &BodyBudget, bytes: usize) {
 async fn a_stalled_sender_uses_up_only_its_own_share() {
     let (app, budget) = app_with_small_budget().await;
     let broadcast_path = create_broadcast(&app, "news", &broadcast_request()).await;
-    // The first 16 KiB are free.
+    // The first 16 KiB are not charged to the budget.
     let stalled_connection = start_stalled_request(&app, "identity", &vec![b' '; (2048 + 16) * KIB]).await;
     wait_for_received_bytes(&budget, 2048 * KIB).await;
 

@@ -46,7 +46,7 @@ fn ids(page: &Value, field_name: &str) -> Vec<String> {
     ids.map(|entry| entry.as_str().or_else(|| entry["id"].as_str()).unwrap().to_owned()).collect()
 }
 
-/// Sends five notifications so that each filter matches some: two use a template and are a second apart, and one has a
+/// Sends five notifications so that each filter has matches: two use a template and are a second apart, and one has a
 /// business key.
 async fn send_five_notifications(app: &TestApp) -> [String; 5] {
     let id_a = notification_id(&app.send("a", &template_request("receipt")).await);
@@ -226,7 +226,7 @@ async fn an_interrupted_cancellation_is_resumed_and_counts_each_notification_onc
     // Starting over from the beginning changes nothing.
     let restart_page = cancel(&app, json!({"filter": {"group": "launch"}, "why": "again"})).await.json();
     assert_eq!((&restart_page["cancelled"], &restart_page["cancelled_before"]), (&json!(100), &json!(100)));
-    // As the response says, a corrected run needs new keys.
+    // As the response says, resending a corrected campaign needs new idempotency keys.
     assert_eq!(restart_page["corrected_run"]["code"], "needs_new_keys");
     let duplicate_response = app.send("k0", &email_request("launch")).await;
     assert!(duplicate_response.is_replayed(), "{duplicate_response:?}");

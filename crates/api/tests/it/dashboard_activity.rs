@@ -54,7 +54,7 @@ async fn filters_combine_and_only_support_roles_search_for_people() {
 }
 
 #[tokio::test]
-async fn the_tail_searches_only_after_an_arrival_and_refreshes_shown_rows() {
+async fn the_live_tail_searches_only_after_a_new_notification_and_refreshes_shown_rows() {
     let app = dashboard_app().await;
     let viewer = app.sign_in(Role::Viewer).await;
     assert_eq!(viewer.post(ACTIVITY, json!({"head": ""})).await["unchanged"], true);
@@ -107,7 +107,7 @@ async fn another_tenants_content_is_not_shown() {
 }
 
 #[tokio::test]
-async fn only_the_same_content_counts_as_a_second_request() {
+async fn the_same_content_list_contains_only_notifications_with_identical_content() {
     let app = dashboard_app().await;
     let viewer = app.sign_in(Role::Viewer).await;
     // Marketing emails have unsubscribe links, which make each rendered message unique.

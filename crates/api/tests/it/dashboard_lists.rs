@@ -1,4 +1,4 @@
-//! The dashboard's lists are complete, or say that they are not.
+//! The dashboard's lists are either complete or flagged as incomplete.
 
 use std::sync::Arc;
 use std::time::Duration;

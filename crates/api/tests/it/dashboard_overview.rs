@@ -66,7 +66,7 @@ async fn receipts_are_counted_by_template_and_estimated_beyond_the_lookup_limit(
 }
 
 #[tokio::test]
-async fn the_checklist_follows_the_first_steps() {
+async fn the_first_steps_checklist_tracks_completed_steps() {
     let app = dashboard_app().await;
     let admin = app.sign_in(Role::Admin).await;
     let mut expected = json!({"notification": false, "provider": false, "api_key": true, "template": false,

@@ -52,7 +52,7 @@ async fn only_operators_match_partial_addresses_or_reveal_them_and_this_is_audit
 }
 
 #[tokio::test]
-async fn a_search_scans_a_bounded_number_but_finds_exact_matches_at_once() {
+async fn a_search_scans_a_bounded_number_of_recipients_but_finds_exact_matches_at_once() {
     let app = dashboard_app().await;
     for number in 0..2_050 {
         store_recipient(&app, &format!("user-{number:04}"), &format!("user{number}@example.com")).await;

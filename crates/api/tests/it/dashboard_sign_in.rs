@@ -26,7 +26,7 @@ async fn sign_in_from(app: &TestApp, host: u8, password: &str) -> u16 {
 }
 
 #[tokio::test]
-async fn guessing_from_many_addresses_is_limited_and_locks_nobody_else_out() {
+async fn password_guessing_from_many_ips_is_throttled_without_locking_others_out() {
     let app = dashboard_app().await;
     let (role, password) = (Some(Role::Admin), Some(PASSWORD.to_owned()));
     let new_user = UserChange { name: "ada".into(), role, password, only_if_no_admin: false };

@@ -103,7 +103,7 @@ async fn send_again_opens_the_next_send_only_if_after_send_is_current() {
 }
 
 /// A duplicate is detected by a read, which may see data that is not yet on disk. Its response therefore waits for
-/// durability, like the first one.
+/// durability, like the original request's response.
 #[tokio::test]
 async fn a_duplicate_is_not_acknowledged_before_the_original_is_durable() {
     let failing_store = FailingStore::new();

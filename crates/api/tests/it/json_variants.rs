@@ -38,7 +38,7 @@ async fn the_same_request_in_another_encoding_is_a_duplicate() {
 }
 
 #[tokio::test]
-async fn null_is_absent_but_still_part_of_the_request() {
+async fn null_counts_as_absent_but_changes_the_request_fingerprint() {
     let app = TestApp::new().await;
     let with_nulls = json!({
         "class": "receipt", "template": null, "data": null, "channels": null, "send_at": null, "metadata": null,

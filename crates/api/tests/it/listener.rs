@@ -151,7 +151,7 @@ async fn open_requests_are_finished_within_the_grace_period() {
         body.len()
     );
     stream.write_all(head.as_bytes()).await.unwrap();
-    // The server asks for the body, so the request is in progress.
+    // The server sends `100 Continue`, so the request is in progress.
     let mut response = [0; 25];
     tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut response))
         .await

@@ -1,4 +1,4 @@
-//! An SMS STOP or START reaches every tenant that it concerns, in order, even if its node dies.
+//! An SMS STOP or START is applied to every affected tenant, in order, even if the node that received it dies.
 
 use std::time::Duration;
 
@@ -77,7 +77,7 @@ async fn replies_reach_10_000_tenants_although_their_node_dies_after_storing_the
 }
 
 #[tokio::test]
-async fn a_reply_that_arrives_while_another_is_being_applied_wins() {
+async fn a_reply_that_arrives_while_another_is_being_applied_takes_precedence() {
     let tenants = TenantsFixture::new(2, &[1]).await;
     for (first_keyword, second_keyword, expected_suppressed) in
         [(SmsKeyword::Stop, SmsKeyword::Start, &[][..]), (SmsKeyword::Start, SmsKeyword::Stop, &[1_usize][..])]

@@ -110,7 +110,7 @@ async fn check_suppression_stored_as(unnormalized: &str, normalized: &str) {
 }
 
 #[tokio::test]
-async fn requests_and_stored_profiles_give_the_hash_that_caps_count_by() {
+async fn requests_and_stored_profiles_use_the_normalized_hash_that_caps_are_keyed_by() {
     let app = TestApp::new().await;
     let put_response =
         app.request(Method::PUT, "/v1/recipients/new").json(&json!({"phone": NUMBER_WITH_MOBILE_PREFIX})).send().await;

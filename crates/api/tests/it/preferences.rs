@@ -112,7 +112,7 @@ async fn a_disabled_category_is_suppressed_on_accept_and_others_are_queued() {
     assert_eq!(send_and_get_states(&app, "f", &email_request("marketing", "ann")).await, ["queued"]);
 }
 
-/// A copy goes to somebody else, whose preferences are unknown here.
+/// A cc or bcc address belongs to another person, whose preferences are unknown.
 #[tokio::test]
 async fn cc_and_bcc_ignore_the_main_recipients_preferences() {
     let app = TestApp::new().await;

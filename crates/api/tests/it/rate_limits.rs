@@ -120,7 +120,7 @@ async fn a_batch_counts_its_items_and_is_accepted_whole_or_not_at_all() {
         rate_limit_headers(&send_batch(&app, 4).await),
         (429, policy, Some("\"default\";r=2;t=60"), Some("120"))
     );
-    // An empty batch counts as one request; a batch that could never fit counts as none.
+    // An empty batch counts as one request; a batch that exceeds the burst size is not counted.
     assert_eq!(rate_limit_headers(&send_batch(&app, 0).await), (422, policy, Some("\"default\";r=1;t=60"), None));
     let oversized_response = send_batch(&app, 6).await;
     assert_eq!(

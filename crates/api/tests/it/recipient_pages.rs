@@ -264,8 +264,8 @@ fn text_before_quote(text: &str) -> &str {
     text.split('"').next().unwrap_or_default()
 }
 
-/// When an address has the maximum number of suppressions, an opt-out must still take effect: blocking too much is
-/// better than emailing someone who opted out.
+/// When an address has the maximum number of suppressions, an opt-out must still take effect: it falls back to a global
+/// unsubscribe rather than being dropped.
 #[tokio::test]
 async fn at_the_suppression_limit_an_opt_out_is_not_lost() {
     let app = TestApp::new().await;

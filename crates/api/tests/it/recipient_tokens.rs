@@ -1,4 +1,4 @@
-//! What a recipient's token can and cannot reach, and from which origins.
+//! What a recipient's token can and cannot access, and from which origins.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What happens to schedule slots: sent once, refused, missed or stopped.
+//! What happens to schedule slots (the times at which a schedule is due): sent once, refused, missed or stopped.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -27,7 +27,7 @@ async fn save_and_publish(app: &TestApp, text: &str) -> Value {
 }
 
 #[tokio::test]
-async fn files_that_do_not_compile_are_located_and_change_nothing() {
+async fn compile_errors_report_their_location_and_nothing_is_saved() {
     let app = editor_app().await;
     let response = call(&app, Method::PUT, "note", json!({"files": files("Hello\nab {{ name name }}")})).await;
     assert_eq!(response.problem(), (422, "invalid".into()));
@@ -45,7 +45,7 @@ async fn files_that_do_not_compile_are_located_and_change_nothing() {
 }
 
 #[tokio::test]
-async fn publishing_warns_of_new_variables_and_guards_against_a_second_editor() {
+async fn publishing_warns_of_new_variables_and_rejects_concurrent_edits() {
     let app = editor_app().await;
     let first = save_and_publish(&app, "{{ name }}{% for item in items %}{{ item.id }}{% endfor %}").await;
     assert_eq!(first["warnings"], json!([]));

@@ -94,7 +94,7 @@ pub fn admin_node(
     })
 }
 
-/// Starts a server with the dashboard. Its clock is frozen, so that no time budget or window ends by itself.
+/// Starts a server with the dashboard. Its clock is frozen, so that time limits expire only when the test advances it.
 pub async fn dashboard_app() -> TestApp {
     TestApp::with_options(TestAppOptions { dashboard: true, frozen_clock: true, ..TestAppOptions::default() }).await
 }

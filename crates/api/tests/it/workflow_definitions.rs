@@ -54,7 +54,7 @@ async fn a_template_must_have_content_for_the_channels_of_its_step() {
 }
 
 #[tokio::test]
-async fn mistakes_point_at_their_fields_and_nothing_is_stored() {
+async fn validation_errors_point_at_their_fields_and_nothing_is_stored() {
     let app = operator_app().await;
     for (pointer, value) in [("/steps/0/delay", "soon"), ("/class", "reciept"), ("/steps/1/send/template", "absent")] {
         let mut body = definition("1h");

@@ -49,7 +49,7 @@ fn order() -> Value {
 }
 
 /// Triggers the workflow, does all the work that is due, and returns the trigger's path.
-async fn start(app: &TestApp, key: &str, body: &Value) -> String {
+async fn trigger_and_process(app: &TestApp, key: &str, body: &Value) -> String {
     let response = post_with_key(app, TRIGGER_PATH, key, body).await;
     assert_eq!(response.status, 202, "{}", response.text);
     run_until_idle(&app.workflows).await.unwrap();
@@ -99,7 +99,7 @@ async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     let app = delayed_mail_app().await;
     let mut body = order();
     body["to"] = json!({"topics": ["buyers", "nobody"], "recipients": ["ann", "no spaces"]});
-    let path = start(&app, "k", &body).await;
+    let path = trigger_and_process(&app, "k", &body).await;
     let trigger = app.get(&path).await.json();
     assert_eq!((&trigger["state"], &trigger["runs"]), (&json!("running"), &json!({"waiting": 2})));
     let skipped =
@@ -133,7 +133,7 @@ async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
 #[tokio::test]
 async fn runs_are_paged() {
     let app = delayed_mail_app().await;
-    let path = format!("{}/runs", start(&app, "k", &order()).await);
+    let path = format!("{}/runs", trigger_and_process(&app, "k", &order()).await);
     let first = app.get(&format!("{path}?limit=1")).await.json();
     let second = app.get(&format!("{path}?limit=1&cursor={}", first["next_cursor"].as_str().unwrap())).await.json();
     assert_eq!((&first["has_more"], &second["has_more"]), (&json!(true), &json!(false)));
@@ -147,7 +147,7 @@ async fn runs_are_paged() {
 #[tokio::test]
 async fn a_cancellation_answers_with_counts_and_nothing_is_sent() {
     let app = delayed_mail_app().await;
-    let path = start(&app, "k", &order()).await;
+    let path = trigger_and_process(&app, "k", &order()).await;
     let cancel = async |body: Value| post(&app, "/v1/workflows/shipping/cancel", &body).await;
     assert_eq!(cancel(json!({"cancel_key": "other"})).await.json()["triggers"], 0);
     assert_eq!(cancel(json!({})).await.error_pointers(), ["/cancel_key"]);
@@ -190,7 +190,7 @@ async fn a_bulk_cancellation_pages_through_all_triggers_of_a_workflow() {
 }
 
 #[tokio::test]
-async fn a_topic_notification_reaches_each_subscriber_but_the_actor_once() {
+async fn a_topic_notification_reaches_each_subscriber_once_except_the_actor() {
     let app = delayed_mail_app().await;
     let body = json!({"class": "receipt", "content": {"subject": "Hello", "text": "Hi"}, "actor": "bob"});
     for is_duplicate in [false, true] {
@@ -209,7 +209,7 @@ async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
     let step =
         json!({"name": "mail", "if": "recipient.attributes.plan | length > 0", "send": {"template": "order_shipped"}});
     let app = app_with(json!([step])).await;
-    start(&app, "k", &order()).await;
+    trigger_and_process(&app, "k", &order()).await;
     assert_eq!(app.get("/v1/failed-runs").await.json()["data"].as_array().unwrap().len(), 2);
     let (ann, cat) = (only_run_of(&app, "ann").await, only_run_of(&app, "cat").await);
     assert!(ann["state"] == "failed" && ann["current_step"] == "mail" && ann["error"]["code"].is_string(), "{ann}");
@@ -229,7 +229,7 @@ async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
 #[tokio::test]
 async fn each_route_needs_its_permission_and_other_owners_see_nothing() {
     let mut app = delayed_mail_app().await;
-    let trigger = start(&app, "k", &order()).await;
+    let trigger = trigger_and_process(&app, "k", &order()).await;
     let run = format!("/v1/runs/{}", only_run_of(&app, "ann").await["id"].as_str().unwrap());
     let (data, runs, redrive) = (format!("{trigger}/data"), format!("{trigger}/runs"), format!("{run}/redrive"));
     assert_eq!(app.get(&data).await.json(), json!({"data": {"order": 42}}));

@@ -20,7 +20,7 @@ pub(super) struct SmtpConnection(BufReader<Box<dyn Stream>>);
 /// The result of reading an email after DATA. A rejected email is still read to its end, because the client reads the
 /// reply only then.
 pub(super) enum DataResult {
-    /// The email and its share of the body budget.
+    /// The email and its reservation in the memory budget for request bodies.
     Email(Vec<u8>, ReceiveReservation),
     TooLarge,
     NoCapacity,
@@ -49,7 +49,7 @@ impl SmtpConnection {
         self.0.shutdown().await
     }
 
-    /// Reads one line including its line ending. A line that is too long is returned truncated, without one.
+    /// Reads one line including its line ending. A line that is too long is truncated and has no line ending.
     pub async fn read_line(&mut self) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         match (&mut self.0).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await? {

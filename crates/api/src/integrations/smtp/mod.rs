@@ -50,7 +50,7 @@ pub async fn serve(listener: TcpListener, api: SharedApi, max_connections: usize
             report_panic(result);
         }
     };
-    // A client that is cut off has not received a 250, so it resends the email.
+    // Aborting sessions at the timeout is safe: a client that has not received a 250 resends its email.
     tokio::time::timeout(grace_period, join_all).await.ok();
 }
 

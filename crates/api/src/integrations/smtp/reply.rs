@@ -1,4 +1,4 @@
-//! Translates API results into SMTP replies. Transient failures must be 4yz, because a client drops the email on 5yz.
+//! Translates API results into SMTP replies. Transient failures must be 4xx, because a client drops the email on 5xx.
 
 use crate::integrations::Relayed;
 use crate::notifications::view::Taken;
@@ -12,8 +12,8 @@ pub(super) fn format_accepted(relayed: &Relayed) -> String {
         Taken::Receipt(receipt) => &receipt.id,
         Taken::Remembered(tombstone) => &tombstone.id,
     });
-    let more_suffix = relayed.notifications.len().saturating_sub(1);
-    let more_suffix = if more_suffix > 0 { format!(" and {more_suffix} more") } else { String::new() };
+    let other_count = relayed.notifications.len().saturating_sub(1);
+    let more_suffix = if other_count > 0 { format!(" and {other_count} more") } else { String::new() };
     format!("250 2.0.0 {} as {first_id}{more_suffix}", if relayed.replayed { "Already queued" } else { "Queued" })
 }
 

@@ -27,7 +27,7 @@ use crate::request::rate_limit::RateLimitHeaders;
 use crate::state::SharedApi;
 
 const MAX_FAILED_LOGINS: u8 = 3;
-/// Maximum commands between two emails: enough for an email's recipients, plus as many again that are rejected.
+/// Maximum commands between two emails: enough for the maximum number of recipients, plus as many rejected ones.
 const MAX_COMMANDS: usize = 1_000;
 const OK_REPLY: &str = "250 2.0.0 OK";
 const TIMED_OUT: Disconnect = Disconnect(Some("421 4.4.2 Timed out"));
@@ -102,7 +102,7 @@ async fn with_timeout<T>(
 
 impl Session {
     /// Returns the timeout for the next read or write. Until the client logs in, the timeout counts from when it
-    /// connected; otherwise anyone could tie up all connections.
+    /// connected; otherwise unauthenticated clients could occupy all connections.
     fn io_timeout(&self) -> Duration {
         let elapsed = if self.api_key.is_some() {
             Duration::ZERO
@@ -193,8 +193,8 @@ impl Session {
     }
 
     fn add_recipient(&mut self, recipient: String) -> &'static str {
-        // More recipients than the key's rate limit burst would be rejected permanently after DATA. Rejecting them here
-        // makes the client split the email.
+        // An email with more recipients than the key's rate limit burst would fail permanently after DATA. Rejecting
+        // the excess recipients here makes the client split the email.
         let max_recipients = (self.api.deps.rate_limit)()
             .map_or(usize::MAX, |rate_limit| rate_limit.burst() as usize)
             .min(MAX_DESTINATIONS);

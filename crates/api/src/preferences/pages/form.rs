@@ -1,5 +1,5 @@
-//! Parses the forms posted to recipient pages. A form that is not understood changes nothing, because treating it as an
-//! unsubscribe could turn a resubscribe into its opposite.
+//! Parses the forms posted to recipient pages. A form that is not understood changes nothing, because defaulting to
+//! unsubscribe could unsubscribe someone who meant to resubscribe.
 
 use axum::http::{HeaderMap, header};
 use belfry_service::preferences::pages::ChannelGroup;
@@ -89,9 +89,9 @@ fn parse_option(text: &str) -> Option<(String, ChannelGroup)> {
 }
 
 /// Returns the value of a header parameter, which may be quoted.
-fn header_parameter<'a>(text: &'a str, wanted_name: &str) -> Option<&'a str> {
+fn header_parameter<'a>(text: &'a str, parameter_name: &str) -> Option<&'a str> {
     let mut parameters = text.split(';').filter_map(|pair| pair.trim().split_once('='));
-    let (_, value) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted_name))?;
+    let (_, value) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case(parameter_name))?;
     Some(value.trim().trim_matches('"')).filter(|value| !value.is_empty())
 }
 
@@ -101,13 +101,13 @@ fn parse_multipart(body: &str, boundary: &str) -> Option<FormFields> {
     let delimiter = format!("\n--{boundary}");
     let body = format!("\n{}", body.replace("\r\n", "\n"));
     let (parts_text, _) = body.split_once(&format!("{delimiter}--"))?;
-    let part = |part: &str| {
+    let parse_part = |part: &str| {
         let (part_headers, value) = part.trim_start_matches([' ', '\t']).strip_prefix('\n')?.split_once("\n\n")?;
         let mut lines = part_headers.lines().filter_map(|line| line.split_once(':'));
         let (_, disposition) = lines.find(|(name, _)| name.trim().eq_ignore_ascii_case("Content-Disposition"))?;
         Some((header_parameter(disposition, "name")?.to_owned(), value.to_owned()))
     };
-    parts_text.split(delimiter.as_str()).skip(1).map(part).collect()
+    parts_text.split(delimiter.as_str()).skip(1).map(parse_part).collect()
 }
 
 /// Parses a non-empty JSON object whose values are all strings. A member that is `null` counts as absent.

@@ -103,7 +103,7 @@ pub fn escape_html(text: &str) -> String {
     escaped
 }
 
-/// Builds a page response. `body` is HTML; all other arguments are plain text.
+/// Builds a page response. `body` is HTML; `title` and the branding are plain text and are escaped.
 pub fn page_response(
     status: StatusCode,
     translations: Translations,

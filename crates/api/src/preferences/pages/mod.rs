@@ -1,5 +1,5 @@
 //! The pages that recipients open from links in their email: unsubscribe (RFC 8058) and preferences. The link is the
-//! only credential. Mail gateways fetch every link that they see, so GET and HEAD change nothing.
+//! only credential. GET and HEAD change nothing, because mail gateways prefetch links.
 
 mod form;
 mod html;

@@ -36,8 +36,8 @@ impl TopicRequest {
         (!fields.is_empty()).then_some(request)
     }
 
-    /// Stores the change, and returns whether it is in effect. Only a listed topic can be muted, so that the holder of
-    /// a link cannot store mutes without limit.
+    /// Stores the change, and returns whether it is in effect. Only a topic on the current page can be muted, so that
+    /// the holder of a link cannot store an unlimited number of mutes.
     pub async fn apply(&self, api: &Api, link: &LinkPayload) -> Result<bool, StoreError> {
         let Some((topic, is_muted)) = &self.change else { return Ok(true) };
         let Some(recipient) = &link.recipient else { return Ok(false) };
@@ -83,8 +83,8 @@ pub fn render_topics(
         let (name, button) = (escape_html(topic), button(action, topic, action));
         rows += &format!("<fieldset><legend>{name}{status}</legend><div class=\"switches\">{button}</div></fieldset>");
     }
-    let more = page.next_cursor.as_ref().map(|cursor| form(button("topics_after", cursor, "more_topics")));
-    format!("<h2>{}</h2>{}{}", text("topics"), form(rows), more.unwrap_or_default())
+    let next_page_form = page.next_cursor.as_ref().map(|cursor| form(button("topics_after", cursor, "more_topics")));
+    format!("<h2>{}</h2>{}{}", text("topics"), form(rows), next_page_form.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use crate::state::Api;
 /// Maximum size of a posted form.
 const MAX_FORM_BYTES: usize = 64 * 1024;
 
-/// Which of a link's two pages was requested.
+/// Which page was requested: the link's own page (`/u/{token}`) or `/u/{token}/preferences`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum PageKind {
     Link,
@@ -125,7 +125,7 @@ impl<'a> RecipientPage<'a> {
         localized_title(&titles, class, self.link.locale.as_deref(), self.translations)
     }
 
-    /// Renders the subscription status. `ask_to_confirm` is true if nothing has been done yet.
+    /// Renders the subscription status. With `ask_to_confirm`, asks a subscribed recipient to confirm unsubscribing.
     pub fn status_page(&self, status: SubscriptionStatus, ask_to_confirm: bool) -> Response {
         let button = |action: &str, class_attribute: &str, label_key: &str| {
             format!(
@@ -165,7 +165,7 @@ impl<'a> RecipientPage<'a> {
         })
     }
 
-    /// Renders the preferences page. `submitted_choices` holds the choices that were just submitted.
+    /// Renders the preferences page. With `submitted_choices`, adds a note that says whether they all took effect.
     pub async fn preferences_page(&self, submitted_choices: Option<&[(String, ChannelGroup, bool)]>) -> Response {
         self.render_preferences(submitted_choices, &TopicRequest::default()).await
     }
