@@ -70,11 +70,11 @@ impl AmqpSource {
     }
 
     async fn subscribe(&self) -> lapin::Result<Consumer> {
-        let SourceConnector { subscription: Subscription { source_name: from, batch_size, .. }, node, .. } =
+        let SourceConnector { subscription: Subscription { source_name: queue_name, batch_size, .. }, node, .. } =
             &self.connector;
         self.channel.basic_qos(*batch_size, Default::default()).await?;
         self.channel
-            .basic_consume(from.as_str().into(), node.as_str().into(), Default::default(), FieldTable::default())
+            .basic_consume(queue_name.as_str().into(), node.as_str().into(), Default::default(), FieldTable::default())
             .await
     }
 }
@@ -150,7 +150,7 @@ impl EventSource for AmqpSource {
         self.extend_ack_deadline().await.map(|()| events)
     }
 
-    /// The broker's `consumer_timeout` cannot be extended; this only detects that it has fired.
+    /// The broker's `consumer_timeout` cannot be extended, so this only checks whether it has expired.
     async fn extend_ack_deadline(&mut self) -> Result<(), TransportError> {
         self.channel.status().connected().then_some(()).ok_or_else(|| {
             TransportError("the broker closed the channel, possibly because its consumer_timeout expired".into())

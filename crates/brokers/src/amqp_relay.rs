@@ -89,7 +89,7 @@ impl<'a> FrameCursor<'a> {
     }
 
     /// Sanitises a field table, using RabbitMQ's type tags. Nested values are retagged as plain bytes, since no
-    /// attribute is nested.
+    /// CloudEvents attribute is nested.
     fn sanitize_table(&mut self) -> Option<()> {
         let mut fields = FrameCursor(self.read_uint(4).and_then(|table_len| self.take(table_len))?);
         while !fields.0.is_empty() {

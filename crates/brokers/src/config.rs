@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::transport_error;
 
+/// Each transport's plain-text URL scheme, TLS scheme and kind.
 const SCHEMES: [(&str, &str, TransportKind); 7] = [
     ("redis", "rediss", TransportKind::Redis),
     ("nats", "nats+tls", TransportKind::Nats),

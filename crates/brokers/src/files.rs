@@ -1,6 +1,7 @@
 //! A sink that writes events as lines to gzip files in a directory. Each batch is a separate gzip member and is synced
 //! to disk before it is confirmed, so a crash can only corrupt an unconfirmed batch. A file is locked while it is being
-//! written. An open file that no process has locked is truncated to its last complete member and closed.
+//! written. A `.open` file that no process has locked was abandoned, and is truncated to its last complete member and
+//! closed.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{BufRead as _, BufReader, Seek as _, Write as _};
@@ -86,7 +87,7 @@ impl EventSink for FileSink {
         events: &[OutboundEvent],
         confirmed_indexes: &mut Vec<usize>,
     ) -> Result<(), TransportError> {
-        // Do not wait for the lock: a hung disk would otherwise tie up one more thread in every round.
+        // Do not wait for the lock: a hung disk would otherwise tie up one more thread on every call.
         let mut writer =
             self.writer.clone().try_lock_owned().map_err(|_| TransportError("the disk is not responding".into()))?;
         let (lines, now): (String, _) =

@@ -31,7 +31,8 @@ const FIXED_PROPERTIES: [(&str, &str); 4] = [
     ("auto.offset.reset", "earliest"),
     ("acks", "all"),
 ];
-/// Errors that librdkafka recovers from by itself. Leaving the group over them would also stall every other member.
+/// Errors that librdkafka recovers from by itself. They are ignored, because reconnecting would rebalance the group and
+/// stall every member.
 const TRANSIENT_ERRORS: [Code; 5] =
     [Code::BrokerTransportFailure, Code::AllBrokersDown, Code::Resolve, Code::OperationTimedOut, Code::PollExceeded];
 

@@ -92,7 +92,7 @@ impl Connector<dyn EventSink> for SinkConnector {
     }
 }
 
-/// Converts an error, appending its root cause, which is the part that says "connection refused".
+/// Converts an error, appending its root cause, which holds the useful detail, such as "connection refused".
 fn transport_error(error: impl Error) -> TransportError {
     let (message, root_cause) =
         (error.to_string(), std::iter::successors(error.source(), |root_cause| (*root_cause).source()).last());

@@ -68,10 +68,10 @@ pub(super) struct NatsSource {
 
 impl NatsSource {
     pub async fn connect(connector: &SourceConnector) -> Result<Self, TransportError> {
-        let Subscription { source_name: from, group, subject, batch_size: batch_limit, ack_wait, .. } =
+        let Subscription { source_name: stream_name, group, subject, batch_size: batch_limit, ack_wait, .. } =
             connector.subscription.clone();
         let context = connect(&connector.transport).await?;
-        let stream = context.get_stream(from).await.map_err(transport_error)?;
+        let stream = context.get_stream(stream_name).await.map_err(transport_error)?;
         let desired_config = pull::Config {
             durable_name: Some(group.clone()),
             filter_subject: subject.clone().unwrap_or_default(),

@@ -1,6 +1,7 @@
-//! Re-reads unacknowledged messages directly from the stream, bypassing the consumer. The server forwards arbitrary
-//! bytes as headers. The client drops its connection on a header that is not UTF-8, losing the rest of the fetch, every
-//! time that message is redelivered. The stream API used here returns headers as base64.
+//! Re-reads unacknowledged messages directly from the stream, bypassing the consumer. This recovers from malformed
+//! headers: the server forwards arbitrary bytes as headers, and the client drops its connection on a header that is not
+//! UTF-8, losing the rest of the fetch, every time that message is redelivered. The stream API used here returns
+//! headers as base64.
 
 use std::ops::RangeInclusive;
 
@@ -23,10 +24,10 @@ impl UnackedCursor {
     /// duplicates.
     pub async fn load(
         context: &Context,
-        Subscription { source_name: from, group, .. }: &Subscription,
+        Subscription { source_name: stream, group, .. }: &Subscription,
     ) -> Result<Option<Self>, TransportError> {
         let info: Value =
-            context.request(format!("CONSUMER.INFO.{from}.{group}"), &json!({})).await.map_err(transport_error)?;
+            context.request(format!("CONSUMER.INFO.{stream}.{group}"), &json!({})).await.map_err(transport_error)?;
         let (config, [ack_floor, last_delivered]) =
             (&info["config"], ["ack_floor", "delivered"].map(|name| info[name]["stream_seq"].as_u64().unwrap_or(0)));
         let is_recoverable =
@@ -41,11 +42,11 @@ impl UnackedCursor {
     pub async fn next(
         &mut self,
         context: &Context,
-        Subscription { source_name: from, group, .. }: &Subscription,
+        Subscription { source_name: stream, group, .. }: &Subscription,
     ) -> Result<Option<(ReceivedMessage, String)>, TransportError> {
         let request = json!({"seq": self.remaining_sequences.start(), "next_by_subj": self.filter_subject});
         let response: Value =
-            context.request(format!("STREAM.MSG.GET.{from}"), &request).await.map_err(transport_error)?;
+            context.request(format!("STREAM.MSG.GET.{stream}"), &request).await.map_err(transport_error)?;
         let message = &response["message"];
         let Some(sequence) =
             message["seq"].as_u64().filter(|sequence_number| self.remaining_sequences.contains(sequence_number))
@@ -65,6 +66,6 @@ impl UnackedCursor {
         {
             crate::nats::add_header(&mut event, name, value.trim());
         }
-        Ok(Some((event, format!("$JS.ACK.{from}.{group}.1.{sequence}.1.0.0"))))
+        Ok(Some((event, format!("$JS.ACK.{stream}.{group}.1.{sequence}.1.0.0"))))
     }
 }

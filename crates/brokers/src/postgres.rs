@@ -1,5 +1,6 @@
 //! Postgres transport over a caller's outbox table (`docs/outbox.sql`). Rows are locked while they are processed and
-//! marked as acknowledged afterwards. A cursor over row ids would skip a row whose transaction commits late.
+//! marked as acknowledged afterwards. No cursor over row ids is used, because it would skip a row whose transaction
+//! commits late.
 
 use std::sync::Arc;
 
@@ -107,8 +108,8 @@ pub(super) struct PostgresSource {
 
 impl PostgresSource {
     pub async fn connect(connector: &SourceConnector) -> Result<Self, TransportError> {
-        let Subscription { source_name: from, batch_size: batch_limit, ack_wait, .. } = &connector.subscription;
-        let table = OutboxTable::open(&connector.transport, from).await?;
+        let Subscription { source_name: table_name, batch_size: batch_limit, ack_wait, .. } = &connector.subscription;
+        let table = OutboxTable::open(&connector.transport, table_name).await?;
         // The idle timeout releases a hung node's rows to other nodes. Asynchronous commit is safe because an
         // acknowledgement lost in a crash only causes a duplicate. Sorting is disabled because, with statistics from
         // before a burst, the planner would sort the whole backlog for each batch.

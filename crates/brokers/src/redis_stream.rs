@@ -58,7 +58,7 @@ fn parse_reply<T: FromRedisValue>(reply: Value) -> Result<T, TransportError> {
 pub(super) struct RedisStreamSource {
     connector: SourceConnector,
     connection: MultiplexedConnection,
-    /// The cursor and the time at which the scan for abandoned entries resumes.
+    /// Where (the `XAUTOCLAIM` cursor) and when the scan for abandoned entries resumes.
     next_autoclaim: (String, MonotonicTime),
     pending_ids: Vec<String>,
     trimmed_count: u64,
@@ -82,7 +82,7 @@ impl RedisStreamSource {
     /// Claims entries abandoned by a dead node, including this node's own entries if a reply was lost.
     async fn claim_abandoned(&mut self) -> Result<Vec<Value>, TransportError> {
         let SourceConnector {
-            subscription: Subscription { source_name: from, group, batch_size: batch_limit, ack_wait, .. },
+            subscription: Subscription { source_name: stream, group, batch_size: batch_limit, ack_wait, .. },
             node,
             clock,
             ..
@@ -90,7 +90,7 @@ impl RedisStreamSource {
         if clock.monotonic() < self.next_autoclaim.1 {
             return Ok(Vec::new());
         }
-        let args = [from, group, node, &ack_wait.as_millis().to_string(), &self.next_autoclaim.0];
+        let args = [stream, group, node, &ack_wait.as_millis().to_string(), &self.next_autoclaim.0];
         let (next_cursor, entries, deleted_ids): (String, Vec<Value>, Vec<Value>) =
             self.query(cmd("XAUTOCLAIM").arg(&args).arg("COUNT").arg(batch_limit)).await?;
         self.trimmed_count += deleted_ids.len() as u64;
@@ -101,10 +101,10 @@ impl RedisStreamSource {
     }
 
     async fn read_new_entries(&self) -> Result<Vec<Value>, TransportError> {
-        let Subscription { source_name: from, group, batch_size: batch_limit, .. } = &self.connector.subscription;
+        let Subscription { source_name: stream, group, batch_size: batch_limit, .. } = &self.connector.subscription;
         let (batch_limit, block_ms) = (batch_limit.to_string(), POLL_TIMEOUT.as_millis().to_string());
         let args =
-            ["GROUP", group, &self.connector.node, "COUNT", &batch_limit, "BLOCK", &block_ms, "STREAMS", from, ">"];
+            ["GROUP", group, &self.connector.node, "COUNT", &batch_limit, "BLOCK", &block_ms, "STREAMS", stream, ">"];
         let Some(stream_reply) = self.query::<Vec<Value>>(cmd("XREADGROUP").arg(&args)).await?.pop() else {
             return Ok(Vec::new());
         };
@@ -147,19 +147,21 @@ impl EventSource for RedisStreamSource {
     }
 
     async fn extend_ack_deadline(&mut self) -> Result<(), TransportError> {
-        let Subscription { source_name: from, group, .. } = &self.connector.subscription;
-        self.query(cmd("XCLAIM").arg(&[from, group, &self.connector.node]).arg(0).arg(&self.pending_ids).arg("JUSTID"))
-            .await
+        let Subscription { source_name: stream, group, .. } = &self.connector.subscription;
+        self.query(
+            cmd("XCLAIM").arg(&[stream, group, &self.connector.node]).arg(0).arg(&self.pending_ids).arg("JUSTID"),
+        )
+        .await
     }
 
     async fn acknowledge(&mut self) -> Result<(), TransportError> {
-        let Subscription { source_name: from, group, .. } = &self.connector.subscription;
-        self.query(cmd("XACK").arg(from).arg(group).arg(&self.pending_ids)).await
+        let Subscription { source_name: stream, group, .. } = &self.connector.subscription;
+        self.query(cmd("XACK").arg(stream).arg(group).arg(&self.pending_ids)).await
     }
 
     async fn stats(&mut self) -> Result<BrokerStats, TransportError> {
-        let Subscription { source_name: from, group, ack_wait, .. } = &self.connector.subscription;
-        let args = [include_str!("redis_stream.lua"), "1", from, group, &ack_wait.as_millis().to_string()];
+        let Subscription { source_name: stream, group, ack_wait, .. } = &self.connector.subscription;
+        let args = [include_str!("redis_stream.lua"), "1", stream, group, &ack_wait.as_millis().to_string()];
         let (lag, newly_trimmed_count): (i64, u64) = self.query(cmd("EVAL").arg(&args)).await?;
         self.trimmed_count += newly_trimmed_count;
         Ok(BrokerStats { lag: lag.try_into().ok(), warning: None })

@@ -17,7 +17,8 @@ use crate::{SinkConnector, transport_error};
 
 const MAX_CONCURRENT_REQUESTS: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// No request of a batch starts after this time, so that the batch finishes before another node takes over publishing.
+/// A batch starts no more requests once this much time has passed, so that the batch finishes before another node takes
+/// over publishing.
 const START_WINDOW: Duration = Duration::from_secs(2);
 
 pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<SigningKey>, TransportConfigError> {

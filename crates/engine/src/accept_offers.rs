@@ -1,5 +1,6 @@
-//! Claim at accept. Capacity is reserved before the store call, and the claims that the store grants start their
-//! attempts from the objects that the accept path already has in memory.
+//! Claims new deliveries while they are accepted. An *offer* lists those that this worker can send at once. Capacity is
+//! reserved before the store call, and the claims that the store grants start their attempts from the objects that the
+//! accept path already has in memory.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -109,7 +110,7 @@ impl EngineState {
                 }
             }
         }
-        // Draining is checked after the permits are taken, so that a drain that begins now waits for those permits.
+        // Check for a drain only after taking the permits, so that a drain that starts later waits for them.
         if deliveries.is_empty() || self.is_draining() {
             return None;
         }
@@ -132,8 +133,8 @@ impl EngineState {
         let Some(plan) = &provider.pace else {
             return Some((None, self.permits.try_acquire_for_offer(lane, claim_limit, accept_limit)?));
         };
-        // The rate limit is shared with the claimer. Reserve it first and then take one of the claimer's own permits,
-        // which fails if a claim request in flight may have counted on the same capacity.
+        // The rate limit is shared with the claimer. Reserve rate capacity first, then take a permit from the claimer's
+        // pool. The latter fails if a claim request in flight may have counted on the same capacity.
         let rate_permit = self.rate_limiter.try_reserve(lane, plan, now)?;
         Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, claim_limit, 0)?))
     }

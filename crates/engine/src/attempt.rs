@@ -51,8 +51,8 @@ pub(super) fn spawn(
     let telemetry = engine.deps.telemetry.clone();
     // Not an async block, which would reserve space for the attempt's future twice.
     let task = AssertUnwindSafe(run(engine.clone(), claim, lease_guard, permits)).catch_unwind().map(move |result| {
-        // A panic outside the provider call cannot leave a sent message unrecorded. The lease expires, and a message
-        // that panics every time is parked as poison.
+        // After a panic outside the provider call, the lease expires, so a sent message does not go unrecorded. A
+        // message that panics every time is parked as a poison message.
         if result.is_err() {
             telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
         }
@@ -76,7 +76,7 @@ async fn run(
     let class = configured_class.map_or_else(|| Cow::Owned(engine.class_of(&claim.delivery)), Cow::Borrowed);
     let class = class_for_provider(class, provider);
     let subject = RouteSubject::from_notification(&claim.notification);
-    let must_move = provider.is_none() || policy.is_off_route(&claim.delivery, subject);
+    let must_reroute = provider.is_none() || policy.is_off_route(&claim.delivery, subject);
     let claimed = ClaimedDelivery {
         delivery: DeliverySnapshot::Claimed(&claim.delivery),
         token: claim.token,
@@ -85,7 +85,7 @@ async fn run(
     };
     let pending_settle = match (engine.check_escalation(&claim).await, provider) {
         (Some(event), _) => Some((claimed, event)),
-        (None, Some(provider)) if configured_class.is_some() && !must_move => {
+        (None, Some(provider)) if configured_class.is_some() && !must_reroute => {
             let peers = policy.peers(claim.delivery.channel, &claim.delivery.lane.provider, subject);
             let caps = policy.caps.get(&claim.delivery.class).map(Vec::as_slice);
             let attempt = Attempt {
@@ -101,7 +101,7 @@ async fn run(
             };
             attempt.run(claimed, rate_permit).await
         }
-        _ => Some((claimed, move_or_defer(&engine, &policy, &claim, must_move))),
+        _ => Some((claimed, reroute_or_defer(&engine, &policy, &claim, must_reroute))),
     };
     // Release the permit so that the provider can take the next call while this outcome is written.
     let settle_guard = engine.permits.begin_settle();
@@ -129,7 +129,7 @@ fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredPro
 }
 
 /// Returns the event for a delivery whose class is not configured, or that must move to another provider.
-fn move_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_move: bool) -> DeliveryEvent {
+fn reroute_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_reroute: bool) -> DeliveryEvent {
     let (delivery, renderer) = (&claim.delivery, &engine.deps.renderer);
     let app_and_environment =
         claim.inputs.as_deref().and_then(|inputs| renderer.device_app_and_environment(inputs, &delivery.slot));
@@ -138,7 +138,7 @@ fn move_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_move
     let subject = RouteSubject::from_notification(&claim.notification);
     let new_provider = policy.provider_in_route(delivery.channel, device, subject, delivery.notification);
     match (still_wanted_verdict(claim, engine.deps.clock.now()), new_provider) {
-        (AdmissionVerdict::Call, Some(new_provider)) if must_move => {
+        (AdmissionVerdict::Call, Some(new_provider)) if must_reroute => {
             DeliveryEvent::Rerouted(Lane::new(new_provider, delivery.lane.priority))
         }
         (AdmissionVerdict::Call, _) => engine.defer_for(UNCONFIGURED_RETRY_DELAY, DeferReason::Unconfigured),
@@ -326,8 +326,8 @@ impl<'a> Attempt<'a> {
         slots.acquire(&self.claim.delivery.lane, self.provider.concurrency).await
     }
 
-    /// Returns the event to settle if no call should be made now, either because of data read with the claim or because
-    /// the delivery is a digest item and its digest is sent instead.
+    /// Returns the event to settle if no call should be made now: admission failed, or the delivery is a digest item
+    /// and its digest is sent instead.
     async fn event_instead_of_call(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
         let blocking_event =
             if delivery.merging_into().is_none() { self.check_admission(delivery, consents) } else { None };
@@ -396,7 +396,8 @@ impl<'a> Attempt<'a> {
                 Some(claimed)
             }
             WriteResult::Conflict(stored_delivery) => {
-                // A stop was requested in the meantime. The mark was not written, so no call is made.
+                // The delivery was asked to stop (e.g. cancelled) since the claim. The mark was not written, so no call
+                // is made.
                 claimed.delivery = DeliverySnapshot::Changed(stored_delivery.into());
                 Box::pin(self.engine.settle(claimed, DeliveryEvent::Released)).await;
                 None
@@ -427,7 +428,7 @@ impl<'a> Attempt<'a> {
         let send_future = AssertUnwindSafe(self.send_with_deadline(outgoing, &call, reservations)).catch_unwind();
         let outcome = tokio::select! {
             biased;
-            sent = send_future => sent.unwrap_or_else(|_| {
+            send_result = send_future => send_result.unwrap_or_else(|_| {
                 self.engine.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
                 Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::Panicked) }
             }),

@@ -17,8 +17,8 @@ use tokio::sync::{Mutex, Notify, mpsc, oneshot};
 const QUEUE_CAPACITY: usize = 4 * MAX_BATCH_ITEMS;
 /// Delay between retries while the store is unavailable.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// Maximum time that a batch with no urgent item waits for more. Every transaction rewrites the same few database
-/// pages, however little it changes.
+/// Maximum time that a batch with no urgent item waits for more. Larger batches are cheaper, because even a small
+/// transaction rewrites the same few database pages.
 pub(super) const BATCH_LINGER: Duration = Duration::from_millis(2);
 
 struct PendingWrite<T, R> {

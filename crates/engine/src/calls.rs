@@ -103,7 +103,7 @@ impl CallLimiter {
         };
         match receiver.await {
             Ok(slot) => slot,
-            // Senders are never dropped. If one were, an extra call is better than a claim that never finishes.
+            // Unreachable, as senders are never dropped. Exceed the limit by one call rather than wait forever.
             Err(_) => {
                 self.lock().entry(lane.provider.clone()).or_default().in_use[priority_index(lane.priority)] += 1;
                 CallSlot { limiter: self.clone(), lane: lane.clone() }
@@ -190,7 +190,7 @@ impl CallLimiter {
         self.claim_and_accept_limits(provider, concurrency).0
     }
 
-    /// Returns [`Self::claim_limit`], and how many claims made at accept may be held besides: the calls that the
+    /// Returns [`Self::claim_limit`], and the additional limit for claims made at accept: the calls that the
     /// provider will finish within [`ACCEPT_WINDOW`].
     pub(super) fn claim_and_accept_limits(&self, provider: &str, concurrency: u16) -> (u16, u16) {
         let average_us = self.lock().get(provider).map_or(0, |semaphore| semaphore.average_call_us);

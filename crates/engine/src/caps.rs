@@ -20,8 +20,8 @@ use crate::permits::SettleGuard;
 use crate::settle::SharedState;
 use crate::{EngineDeps, EngineState};
 
-/// Maximum time from taking the reservations to the end of the call, after which the call is aborted. RFC 5321 alone
-/// allows a server ten minutes after the final dot.
+/// Maximum time from taking the reservations to the end of the call, after which the call is aborted. Long, because RFC
+/// 5321 gives an SMTP server ten minutes just to acknowledge the message data.
 const MAX_RESERVATION_DURATION: Duration = Duration::from_secs(20 * 60);
 /// A call that has not started this long after its reservations were taken is skipped, because too little time would
 /// remain.
@@ -69,12 +69,12 @@ impl CapWriter {
             async move { store.reserve_caps(batch).await }
         };
         let store = deps.caps.clone();
-        let write_ends = move |batch: Vec<PendingReservationEnd>| {
+        let finalize_reservations = move |batch: Vec<PendingReservationEnd>| {
             let store = store.clone();
             async move { store.end_reservations(batch.into_iter().map(|pending| pending.request).collect()).await }
         };
         let (reserve, reserve_loop) = Batcher::new(deps.clock.clone(), write_reservations, on_error("take"));
-        let (finalize, finalize_loop) = Batcher::new(deps.clock.clone(), write_ends, on_error("end_takes"));
+        let (finalize, finalize_loop) = Batcher::new(deps.clock.clone(), finalize_reservations, on_error("end_takes"));
         (Self { reserve, finalize }, CapLoops { reserve: reserve_loop, finalize: finalize_loop })
     }
 }

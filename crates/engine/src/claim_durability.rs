@@ -1,4 +1,4 @@
-//! For at-least-once classes, delays the call until its claim has the store's configured durability. Otherwise a
+//! For at-least-once classes, delays the call until its claim has the store's configured durability. Otherwise a store
 //! failover could lose the claim together with the worker, and the next call would be made with no record of an unknown
 //! outcome.
 
@@ -12,7 +12,7 @@ use crate::attempt::Attempt;
 
 /// Delay between checks of whether a claim is durable.
 const RECHECK_DELAY: Duration = Duration::from_millis(200);
-/// No failover can complete within this time of the claim request.
+/// Minimum duration of a store failover. Sooner after the claim request, the primary cannot have changed.
 const MIN_FAILOVER_TIME: Duration = Duration::from_millis(250);
 
 impl Attempt<'_> {

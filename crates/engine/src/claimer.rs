@@ -92,7 +92,7 @@ struct ClaimableLanes {
     lanes: Vec<(Lane, u16)>,
     /// The latest time to check again.
     recheck_at: MonotonicTime,
-    /// Whether a lane was left out that a freed permit may make claimable.
+    /// Whether an omitted lane may become claimable when a permit is freed.
     awaits_permit: bool,
 }
 
@@ -176,7 +176,7 @@ fn record_backlogs(engine: &SharedState, lanes: &[(Lane, u16)], claims: &[Claim]
 }
 
 /// Claims deliveries and starts their attempts. Returns the number started and the next due time on the monotonic
-/// clock.
+/// clock. With `is_solo`, claims a suspected poison message, which must run alone.
 async fn claim_and_start(
     engine: &SharedState,
     lanes: &[(Lane, u16)],

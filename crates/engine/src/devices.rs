@@ -116,7 +116,7 @@ impl<'a> Attempt<'a> {
                 if claimed.delivery.stop_request.is_none() {
                     return Some(claimed);
                 }
-                // A stop was requested in the meantime, and no call has been made.
+                // The delivery was asked to stop (e.g. cancelled) since the claim, and no call has been made.
                 self.engine.settle(claimed, DeliveryEvent::Released).await;
                 None
             }
@@ -124,8 +124,8 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Reinterprets an outcome in light of the token that was called. A verdict older than the token's registration
-    /// does not apply to it, and a refusal that all tokens get is not the token's fault.
+    /// Reinterprets an outcome in light of the token that was called. A rejection that predates the token's
+    /// registration is ignored, and one that affects all tokens becomes a credential failure.
     pub(super) async fn interpret_outcome(
         &self,
         outcome: Outcome,
@@ -140,8 +140,8 @@ impl<'a> Attempt<'a> {
             Some(_) | None => outcome,
         };
         self.record_retry_after(&outcome, delivery);
-        // A wrong-app rejection is not reported as a misconfiguration here. It counts against that token alone, unless
-        // most tokens are rejected, which opens the circuit.
+        // A wrong-app rejection is not reported as a misconfiguration here. It affects only that token, unless most
+        // tokens are rejected, which opens the circuit.
         if let Outcome::Refused { reason } = &outcome
             && matches!(reason.code, ReasonCode::SetupRefused | ReasonCode::ThirdPartyRefused)
         {
@@ -173,8 +173,8 @@ impl<'a> Attempt<'a> {
     }
 
     /// Returns whether a rejection is not the token's fault, because most tokens are being rejected (a spike) or
-    /// because the call used settings that a reload has since replaced. Does not apply if each address names its own
-    /// service, since one service says nothing about the others.
+    /// because the call used settings that a reload has since replaced. Always false if each address has its own
+    /// upstream service (as in web push), since those fail independently.
     async fn detect_rejection_spike(
         &self,
         outcome: &Outcome,

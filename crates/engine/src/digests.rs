@@ -1,5 +1,5 @@
-//! Handles a claimed delivery that is still waiting for its digest: the digest was not created, or the record of that
-//! was lost.
+//! Handles a claimed delivery that is still waiting for its digest: the digest was never created, or the write that
+//! recorded its creation was lost.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ use belfry_domain::{Delivery, DeliveryEvent, Outcome};
 use crate::attempt::Attempt;
 
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
-/// An attempt that has waited longer than this since reading the endpoint, for a slot or for the store, reads it again.
+/// An endpoint read longer ago than this is read again before the call, e.g. after a wait for a slot or the store.
 const MAX_ENDPOINT_AGE: Duration = Duration::from_millis(2);
 
 /// An endpoint and the time it was read.
@@ -25,8 +25,8 @@ pub(super) struct ResolvedEndpoint {
 }
 
 impl ResolvedEndpoint {
-    /// Returns a service keyed by this endpoint rather than its host. Many endpoints may share a host, and one's
-    /// behaviour says nothing about the others.
+    /// Returns a service keyed by this endpoint rather than its host. Endpoints that share a host can fail
+    /// independently.
     pub(super) fn to_service(&self, host_service: UpstreamService) -> UpstreamService {
         UpstreamService {
             key: format!("{:x} {}", self.endpoint.generation, self.endpoint.health.reset_at.0),

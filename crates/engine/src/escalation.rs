@@ -1,4 +1,5 @@
-//! A later escalation stage checks the earlier stages at every claim, until one of its own calls may have arrived.
+//! Decides whether a later escalation stage may be sent. The earlier stages are checked at every claim, until one of
+//! the later stage's own calls may have arrived.
 
 use std::time::Duration;
 

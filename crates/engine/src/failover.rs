@@ -26,7 +26,7 @@ pub(super) struct FailoverState {
     /// Allows one trial call to a provider whose circuit is open, while other deliveries fail over.
     trial_slots: CallLimiter,
     /// Providers for which an operator requested a trial call. A standby or diverted provider has no deliveries of its
-    /// own to use for one.
+    /// own, so a peer's delivery is moved to it.
     requested_trials: Mutex<BTreeSet<String>>,
 }
 
@@ -53,8 +53,8 @@ impl EngineState {
         )
     }
 
-    /// Whether the provider is healthy or due for a trial call. A standby has no other traffic with which to show that
-    /// it has recovered.
+    /// Whether the provider is healthy or due for a trial call. Trials count because a standby provider gets no other
+    /// traffic that could close its circuit.
     fn is_callable(&self, provider: &str) -> bool {
         !matches!(self.health.allowance(provider, self.deps.clock.monotonic()), CallAllowance::Blocked { .. })
     }
@@ -245,7 +245,7 @@ impl Attempt<'_> {
         let penalties =
             |name: &str| [delivery.has_failed_over_from(name), !engine.is_healthy(name), engine.is_slow(name)];
         let peers_with_penalties: Vec<_> = usable_peers.map(|peer| (peer, penalties(&peer.provider))).collect();
-        // Leave a slow provider only for a peer that has no penalty.
+        // Fail over from a slow provider only to a peer that is untried, healthy and not slow.
         let lowest_penalties = if cause == FailoverCause::Slow {
             [false; 3]
         } else {

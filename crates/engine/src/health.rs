@@ -10,7 +10,7 @@ use belfry_domain::breaker::{CircuitBreaker, CircuitChange, CircuitOpenReason};
 use belfry_domain::budget::RetryBudget;
 use belfry_domain::{Lane, Outcome};
 
-/// Maximum number of failing services tracked per provider, since addresses can name any number of invented ones.
+/// Maximum number of failing services tracked per provider, since addresses can contain arbitrary hosts.
 /// Beyond this, the service whose trial has been due the longest is evicted.
 const MAX_TRACKED_SERVICES: usize = 256;
 

@@ -1,5 +1,5 @@
 //! The claims that this worker holds, and when their leases end by its own clock. A lease is counted from before the
-//! store request, so that the worker stops trusting it before the store does.
+//! store request, so that it expires on the worker before it expires in the store.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

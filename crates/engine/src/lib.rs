@@ -199,8 +199,8 @@ pub(crate) struct EngineState {
     abort_calls: watch::Sender<bool>,
     /// Whether a suspected poison message, which must run solo, may be due.
     solo_may_be_due: AtomicBool,
-    /// Whether a solo attempt is running. Only one runs at a time, so that a delivery whose worker was crashed by a
-    /// poison message is not mistaken for poison itself.
+    /// Whether a solo attempt is running. Suspected poison messages run one at a time, so that a crash is attributed to
+    /// the right one.
     solo_running: AtomicBool,
     /// Whether the receipt polling task is running.
     is_polling_receipts: AtomicBool,
@@ -287,9 +287,9 @@ impl Engine {
         Arc::<EngineState>::downgrade(&self.state)
     }
 
-    /// Stops claiming, waits up to `grace` for in-flight calls, then aborts them. Calls that were already committed
-    /// settle as `unknown`; the others return to the queue. Returns when everything is settled or `settle_grace` has
-    /// also passed.
+    /// Stops claiming, waits up to `grace` for in-flight calls, then aborts them. Calls that may already have had an
+    /// effect settle as `unknown`; the others return to the queue. Returns when everything is settled or `settle_grace`
+    /// has also passed.
     pub async fn drain(&self, grace: Duration, settle_grace: Duration) {
         let state = &self.state;
         state.draining.send_replace(true);
@@ -328,7 +328,7 @@ impl Engine {
         self.state.refusals.record_report(refusal, self.state.deps.clock.monotonic());
     }
 
-    /// Closes the circuits of refused senders and of refusal streaks that no delivery waits behind any more.
+    /// Closes the sender and refusal-streak circuits that no longer block any delivery.
     pub fn close_idle_refusal_circuits(&self) {
         self.state.refusals.close_idle(self.state.deps.clock.monotonic());
     }

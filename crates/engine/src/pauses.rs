@@ -93,7 +93,7 @@ fn report_pause_count(engine: &EngineState, snapshot: &PauseSnapshot, reported_c
     }
 }
 
-/// Whether pauses apply to everything that a lane can contain: every class of its priority on every channel that its
+/// Whether the whole lane is paused, meaning every class of its priority on every channel that its
 /// provider serves. A delivery accepted under an earlier configuration may have another class or channel; it waits with
 /// the rest until the pause ends. The lane of a provider that no channel is routed to may contain any channel.
 #[must_use]

@@ -2,7 +2,7 @@
 //! requested for lanes with a free permit. Some permits are always reserved for high priority.
 //!
 //! Claims made at accept have a pool of their own, so that they neither starve the claimer nor wait for it. When that
-//! pool is used up, they borrow from the claimer's while it has no request in flight.
+//! pool is exhausted, they borrow from the claimer's pool, unless the claimer has a request in flight.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
@@ -202,8 +202,8 @@ impl Permits {
         ClaimPermit { provider, pool, priority, state: self.0.clone() }
     }
 
-    /// Returns a guard to hold during a claim request. Take it before checking for a drain: a claim that arrived after
-    /// the engine looked idle would have its call aborted.
+    /// Returns a guard to hold during a claim request. Take it before checking for a drain. Otherwise the drain could
+    /// see an idle engine, and a claim that arrived later would have its call aborted.
     pub(super) fn begin_claim(&self) -> ClaimRequestGuard {
         self.0.claim_request_count.fetch_add(1, Ordering::SeqCst);
         ClaimRequestGuard(self.0.clone())
@@ -211,8 +211,10 @@ impl Permits {
 
     /// Whether no claim request, call or settle is in progress.
     pub(super) fn is_idle(&self) -> bool {
-        let PermitState { claim_request_count: claiming, pending_settle_count: settling, .. } = &*self.0;
-        claiming.load(Ordering::SeqCst) == 0 && self.in_flight() == 0 && settling.load(Ordering::SeqCst) == 0
+        let PermitState { claim_request_count: claim_requests, pending_settle_count: pending_settles, .. } = &*self.0;
+        claim_requests.load(Ordering::SeqCst) == 0
+            && self.in_flight() == 0
+            && pending_settles.load(Ordering::SeqCst) == 0
     }
 
     /// Returns the number of claims held in one lane.

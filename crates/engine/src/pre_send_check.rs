@@ -49,7 +49,8 @@ impl LeaseGate for SendGate {
 }
 
 impl Attempt<'_> {
-    /// Decides whether the call may start now. `admitted_at` is when it was last admitted, based on `consents`.
+    /// Decides whether the call may start now. `admitted_at` is when the delivery last passed admission with
+    /// `consents`.
     ///
     /// # Errors
     /// The event to settle instead. Usually the claim is just released; the next claim finds and records the reason.
@@ -71,7 +72,7 @@ impl Attempt<'_> {
         if !is_admitted || !CapReservations::has_time_for_call(reservations, now) {
             return Err(DeliveryEvent::Released);
         }
-        let rate_check = rate_permit.map_or(Ok(()), |rate_check| rate_check.consume(now));
+        let rate_check = rate_permit.map_or(Ok(()), |permit| permit.consume(now));
         rate_check.map_err(|retry_at| self.engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))
     }
 
@@ -205,7 +206,7 @@ mod tests {
         SendGate { lease, clock, expires_at: UnixMs(expires_at), quiet_hours, pauses, checked_pauses }
     }
 
-    /// An email that is waiting for a connection may have been admitted long ago.
+    /// The gate rechecks these because an email may wait a long time for a connection after admission.
     #[test]
     fn the_gate_closes_after_expiry_and_in_quiet_hours() {
         let quiet_hours = || Some((QuietHours::new("02:00", "03:00", "UTC").unwrap(), None));

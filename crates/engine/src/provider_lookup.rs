@@ -1,4 +1,4 @@
-//! Looks up an earlier call with an unknown outcome at the provider, before another call is made.
+//! Before resending, queries the provider about an earlier call whose outcome is unknown.
 
 use belfry_core::message::OutgoingMessage;
 use belfry_core::ports::StoreError;
@@ -11,7 +11,7 @@ use belfry_domain::{Delivery, DeliveryEvent, Priority, State};
 use crate::attempt::Attempt;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult};
 
-/// Number of recent notifications to the same address that a lookup compares its result with.
+/// Number of recent notifications to the same address that are read to rule out their messages as matches.
 const MAX_RECENT_RECORDS: usize = 100;
 
 impl<'a> Attempt<'a> {

@@ -33,7 +33,7 @@ pub(super) struct SendRateLimiter {
 /// This node's share of one provider's rate limit.
 struct RateShare {
     plan: PacePlan,
-    /// The rate that the plan gave when it was last evaluated.
+    /// The rate in effect when `plan` was last evaluated.
     pace: Pace,
     /// The token bucket, or `None` if this node has no share.
     bucket: Option<TokenBucket>,
@@ -93,7 +93,7 @@ impl RateAllowance {
 
     fn from_bucket(bucket: &TokenBucket, now: MonotonicTime) -> Self {
         let available_count = bucket.available(now);
-        // Reserve one call for high priority, so that it does not wait behind deliveries that merely came first.
+        // Reserve one call for high priority, so that it does not queue behind earlier, lower-priority deliveries.
         let reserved_count = u32::from(bucket.parts() > 1);
         let lower_priority_count = available_count.saturating_sub(reserved_count);
         let batch_size = bucket.tokens_added_in(CLAIM_BATCH_WINDOW).clamp(1, (bucket.parts() / 2).max(1));
@@ -256,7 +256,7 @@ pub(super) async fn run(engine: SharedState) {
 async fn refresh_shares(engine: &SharedState, policy: &Policy) -> bool {
     let events = engine.rate_limiter.apply_policy(policy, engine.deps.clock.now());
     events.iter().for_each(|event| engine.deps.telemetry.record(event));
-    // If a share shrank, ask again immediately: other nodes are waiting for confirmation that it was given up.
+    // If a share shrank, repeat the request at once: other nodes get the freed parts only after this confirmation.
     for _ in 0..2 {
         let requested_at = engine.deps.clock.monotonic();
         let requests = engine.rate_limiter.share_requests(requested_at);
@@ -289,7 +289,7 @@ async fn refresh_shares(engine: &SharedState, policy: &Policy) -> bool {
     true
 }
 
-/// Gives up this node's shares once it makes no more calls. If the store misses the request, other nodes get them when
+/// Releases this node's shares after its last call. If the store misses the request, other nodes get them when
 /// the share lease expires.
 pub(super) async fn release_shares(engine: &SharedState) {
     engine.rate_limiter.is_stopped.store(true, Ordering::SeqCst);

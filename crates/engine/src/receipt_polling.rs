@@ -61,14 +61,15 @@ impl Drop for RunningGuard {
 async fn poll_due_receipts(engine: &EngineState) -> Result<(), StoreError> {
     loop {
         let policy = engine.policy();
-        let due = engine.deps.deliveries.list_receipt_overdue(engine.deps.clock.now(), max_batch_size()).await?;
+        let due_deliveries =
+            engine.deps.deliveries.list_receipt_overdue(engine.deps.clock.now(), max_batch_size()).await?;
         let mut by_provider: BTreeMap<&str, (&dyn ReceiptPoller, Vec<&Delivery>)> = BTreeMap::new();
-        for delivery in &due {
+        for delivery in &due_deliveries {
             if let Some(poller) = poller_for(&policy, delivery) {
                 by_provider.entry(&delivery.lane.provider).or_insert((poller, Vec::new())).1.push(delivery);
             }
         }
-        let is_last_page = by_provider.is_empty() || due.len() < usize::from(max_batch_size());
+        let is_last_page = by_provider.is_empty() || due_deliveries.len() < usize::from(max_batch_size());
         for (poller, deliveries) in by_provider.values() {
             poll_provider(engine, *poller, deliveries).await?;
         }

@@ -1,5 +1,5 @@
-//! Applies providers' receipts without ever moving a delivery backwards. A receipt that arrives before its own call is
-//! recorded is queued and retried.
+//! Applies providers' receipts without ever reverting a delivery to an earlier state. A receipt that arrives before its
+//! own call is recorded is queued and retried.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -63,8 +63,8 @@ impl<'a> Attempt<'a> {
         })
     }
 
-    /// Whether the stored content hash is that of the same message, either with the settings fingerprint of a provider
-    /// the delivery failed over from, or from before fingerprints were included.
+    /// Whether the stored content hash matches `hash`, either combined with an earlier provider's settings fingerprint
+    /// (after a failover) or alone (stored before fingerprints were introduced).
     fn matches_earlier_hash(&self, hash: &str, delivery: &Delivery) -> bool {
         let policy = self.engine.policy();
         let mut previous_providers = policy.providers.iter().filter(|(name, _)| delivery.has_failed_over_from(name));

@@ -89,7 +89,7 @@ async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> 
     Ok(())
 }
 
-/// Returns the delivery made due, unless it waits for something else or another pause still applies to it.
+/// Returns the delivery rescheduled for now, unless it waits for something else or another pause still applies to it.
 fn resume(
     engine: &EngineState,
     delivery: &Delivery,

@@ -1,5 +1,5 @@
-//! Handles a recipient's STOP, which applies to one sender. Only the provider can name the sender, and only for a
-//! rendered message.
+//! Handles a recipient's SMS opt-out (STOP), which applies to one sender. It is checked after rendering, because the
+//! provider needs the rendered message to determine the sender.
 
 use belfry_core::message::OutgoingMessage;
 use belfry_core::observe::TelemetryEvent;

@@ -1,7 +1,7 @@
-//! Limits calls to the services behind a provider whose addresses each name one, such as web push. An unresponsive
-//! service must not occupy the call slots that others need. Each service gets at most half of the slots, all unproven
-//! services (not well known and yet to respond) share a quarter, and an attempt waiting for an unresponsive service
-//! gives up its claim.
+//! Limits calls per upstream service, for providers such as web push where the address determines the service. An
+//! unresponsive service must not occupy the call slots that others need. Each service gets at most half of the slots,
+//! all unproven services (not well known and yet to respond) share a quarter, and an attempt waiting for an
+//! unresponsive service gives up its claim.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -201,7 +201,7 @@ impl Attempt<'_> {
     }
 
     /// Defers the delivery by at least `min_delay`, with jitter, doubling the delay on each consecutive deferral. Each
-    /// retry costs a claim and a write, and one delivery is enough to test the service.
+    /// retry costs a claim and a write, and one delivery is enough to detect that the service has recovered.
     pub(super) fn defer_with_backoff(
         &self,
         delivery: &Delivery,

@@ -107,8 +107,8 @@ pub(super) enum SettleResult {
 }
 
 impl EngineState {
-    /// Writes the transition that `event` causes. If the fence rejects the write, the call's outcome is still recorded
-    /// as evidence.
+    /// Writes the transition that `event` causes. If the fence rejects the write, the call's outcome is still recorded,
+    /// as a stale outcome.
     pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> SettleResult {
         let is_urgent = claimed.delivery.lane.priority == Priority::High;
         loop {
@@ -121,8 +121,8 @@ impl EngineState {
                     return SettleResult::Done(request.next);
                 }
                 Some(WriteResult::Conflict(stored_delivery)) => {
-                    // A stop was requested in the meantime. Retry on the new record, keeping the content hash that this
-                    // worker computed.
+                    // The delivery was asked to stop (e.g. cancelled) since the claim. Retry on the new record, keeping
+                    // the content hash that this worker computed.
                     let content_hash = claimed.delivery.content_hash.clone();
                     claimed.delivery =
                         DeliverySnapshot::Changed(Arc::new(Delivery { content_hash, ..*stored_delivery }));

@@ -1,5 +1,6 @@
-//! Adds suppressions for hard bounces. If a server reports most mailboxes as nonexistent (a bounce spike), none are
-//! added and its recent ones are removed, because a bounce suppression also blocks login codes.
+//! Adds suppressions for hard bounces. If a server reports most mailboxes as nonexistent (a bounce spike), no
+//! suppressions are added and the recently added ones are removed, because a bounce suppression also blocks login
+//! codes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -24,6 +24,7 @@ use crate::{EngineState, receipt_polling};
 const MAX_WATCHED_CLAIMS: u32 = 50_000;
 const PURGE_BATCH_SIZE: u16 = 512;
 
+/// For each claim, its lease end and when this sweeper first saw that value.
 type WatchedClaims = HashMap<(DeliveryId, ClaimToken), (UnixMs, MonotonicTime)>;
 
 pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
@@ -40,7 +41,7 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
             measure_lanes(&engine).await
         };
         if let Err(error) = sweep.await {
-            // A lease that went unrenewed while the store was unavailable proves nothing.
+            // Restart the observation: workers cannot renew their leases while the store is unavailable.
             watched_claims.clear();
             engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
         }
@@ -195,7 +196,7 @@ pub(super) fn max_batch_size() -> u16 {
 }
 
 impl EngineState {
-    /// Returns the delivery's configured class, or a placeholder that only defers it.
+    /// Returns the delivery's class or, if that is not configured, a placeholder under which it is only deferred.
     pub(super) fn class_of(&self, delivery: &Delivery) -> Class {
         let policy = self.policy();
         policy

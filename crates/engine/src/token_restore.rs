@@ -22,8 +22,8 @@ pub(super) const SCAN_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 impl Attempt<'_> {
-    /// Restores the tokens that were quarantined before the rejection spike was detected: by this process and,
-    /// according to the store, by other nodes or before a restart.
+    /// Restores the tokens that were quarantined before the rejection spike was detected. This process remembers its
+    /// own; those of other nodes, or from before a restart, are read from the store.
     pub(super) async fn restore_quarantined_tokens(&self, delivery: &Delivery) {
         let (engine, provider) = (self.engine, &delivery.lane.provider);
         let now = engine.deps.clock.monotonic();
@@ -81,10 +81,10 @@ impl Attempt<'_> {
 }
 
 impl EngineState {
-    /// Restores the tokens in three steps. All devices come first, because a delivery claimed while its device is
-    /// quarantined ends as suppressed, and the quarantine may stem from another delivery's refusal. Then each delivery
-    /// is requeued, and its dead-token record is removed last, so that the next node can finish after a crash. Anything
-    /// that fails is retried later.
+    /// Restores the tokens in three steps. First all devices are reactivated, because a delivery claimed while its
+    /// device is quarantined ends as suppressed, and the quarantine may stem from another delivery's refusal. Then each
+    /// delivery is requeued, and its dead-token record is removed last, so that the next node can finish after a crash.
+    /// Anything that fails is retried later.
     async fn restore_tokens(&self, provider: &str, dead_tokens: Vec<(Owner, DeadToken)>) {
         let mut reactivation = Ok(());
         for (owner, dead_token) in &dead_tokens {

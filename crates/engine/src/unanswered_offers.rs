@@ -18,8 +18,9 @@ use crate::settle::{ClaimedDelivery, DeliverySnapshot, SharedState};
 /// No more offers are made while this many deliveries wait to be checked.
 const MAX_UNANSWERED: usize = 1024;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How often a delivery must be missing from a fully available store before it counts as never stored. A server that
-/// was frozen may run the accept a moment after it responds again. A claim granted even later expires with its lease.
+/// Number of checks that must find a delivery missing, with all shards available, before it counts as never stored. A
+/// server that was frozen may run the accept a moment after it responds again. A claim granted even later expires with
+/// its lease.
 const REQUIRED_CHECKS: u8 = 8;
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
-//! Safeguards, other than a provider lookup, between an unknown outcome and a second call: waiting for a receipt, and
-//! the provider's idempotency window.
+//! Two safeguards against duplicates when retrying after an unknown outcome: waiting for a receipt, and checking the
+//! provider's idempotency window. The third is in `provider_lookup`.
 
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Delivery, Outcome, Priority, UnixMs};
@@ -9,7 +9,7 @@ use crate::attempt::Attempt;
 impl Attempt<'_> {
     /// Returns the earliest time at which a call with an unknown outcome can have started.
     pub(super) fn earliest_unknown_call(&self, delivery: &Delivery) -> UnixMs {
-        // The scheduled time only bounds the first send; a send-again need not have waited for it.
+        // Only the first send waits for `send_at`; a `send-again` may start earlier.
         let scheduled_at = self.claim.notification.send_at.filter(|_| delivery.send == 1);
         delivery.unknown_since().max(scheduled_at.unwrap_or(delivery.created_at))
     }
@@ -24,13 +24,17 @@ impl Attempt<'_> {
             && self.engine.deps.clock.now().since(self.earliest_unknown_call(delivery)) >= window
     }
 
-    /// Delays the retry so that a receipt has time to confirm that the email was accepted. Skipped for high priority,
-    /// as lookups are.
+    /// Delays the retry so that a receipt has time to confirm that the email was accepted. High-priority deliveries are
+    /// not delayed.
     pub(super) fn delay_retry_for_receipt(&self, outcome: &mut Outcome, delivery: &Delivery) {
         if let Outcome::Unknown { retry_after, .. } = outcome
             && delivery.lane.priority != Priority::High
-            && let Some(wait) =
-                self.provider.adapter.mail_receipts().map(|value| value.receipt_wait()).filter(|value| !value.is_zero())
+            && let Some(wait) = self
+                .provider
+                .adapter
+                .mail_receipts()
+                .map(|receipts| receipts.receipt_wait())
+                .filter(|wait| !wait.is_zero())
         {
             *retry_after = (*retry_after).max(Some(wait));
         }

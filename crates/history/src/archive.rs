@@ -1,4 +1,4 @@
-//! Offers the expired records of both stores to the archiver.
+//! Supplies the archiver with the expired records of the live and history stores.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,8 +17,8 @@ use crate::{CombinedStore, Result};
 /// The [`RetentionStore`] for one archiver. Unlike an erasure, it leaves no markers in the history store.
 pub struct ArchiveView {
     store: Arc<CombinedStore>,
-    /// The rows that purges have returned, with the end of each lease. Their ids may belong to later notifications in
-    /// the live store by now.
+    /// The history rows leased to the archiver, with each lease's end. Tracked because a newer notification in the live
+    /// store may have reused a row's id.
     leased_rows: Mutex<HashMap<NotificationId, (RowVersion, UnixMs)>>,
 }
 

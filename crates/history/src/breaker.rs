@@ -1,8 +1,8 @@
 //! Timeouts and a circuit breaker for calls to the history store.
 //!
 //! One failed or slow call may be just a slow query, so it only stops the calls that have a fallback, and triggers a
-//! probe. If the probe fails too, every call fails at once until a probe succeeds. No request is ever used as the trial
-//! call.
+//! probe. If the probe fails too, every call fails at once until a probe succeeds. Only probes test for recovery, never
+//! a client's request.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,8 +19,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between probes while the history store is healthy. It bounds how long a node takes to notice that the live
 /// store has been paired with another database.
 const IDLE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// A request's call triggers a probe after this long. The call's own timeout is too late for that: the API cancels the
-/// call much sooner, and a cancelled call reports no failure.
+/// A [`CallKind::Required`] call triggers a probe after this long. The call's own timeout is too late for that: the API
+/// cancels the call much sooner, and a cancelled call reports no failure.
 const SLOW_CALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// How important a call to the history store is. Determines its timeout, and whether it is skipped while the store is

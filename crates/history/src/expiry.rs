@@ -25,7 +25,7 @@ pub(crate) fn to_entry(whole_record: WholeRecord, record_retention: Duration, no
         expires_at = expires_at.max(notification.dedup_until);
         expires_at
     } else if notification.keep_content_ms == 0 {
-        // Content without retention, such as a login code, is needed only for sending. It expires now, even if a
+        // Content with zero retention, such as a login code, is needed only for sending. It expires now, even if a
         // receipt is pending.
         now
     } else {

@@ -138,12 +138,13 @@ impl HistoryStore for MemoryHistory {
         Ok(self.tables()?.identity.clone())
     }
 
-    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool> {
+    async fn bind(&self, observed: &HistoryIdentity, installation: &str) -> Result<bool> {
         let mut tables = self.tables()?;
-        if tables.identity == *found {
+        if tables.identity == *observed {
             tables.identity.installation = Some(installation.to_owned());
         }
-        Ok(tables.identity.database == found.database && tables.identity.installation.as_deref() == Some(installation))
+        Ok(tables.identity.database == observed.database
+            && tables.identity.installation.as_deref() == Some(installation))
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>> {

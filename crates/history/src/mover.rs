@@ -21,7 +21,7 @@ use crate::breaker::CallKind;
 use crate::expiry::to_entry;
 use crate::{CombinedStore, Result};
 
-/// How long a record that one node failed to move waits for the next attempt.
+/// Lease on a record that is being moved. After a failed move, the next attempt waits for it to expire.
 const LEASE: Duration = Duration::from_secs(15);
 /// Maximum number of records taken from one shard at a time.
 const SHARD_BATCH_SIZE: u16 = 128;
@@ -30,7 +30,7 @@ const UPSERT_BATCH_SIZE: usize = 512;
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
-/// How far [`HistoryUsage`] is extended beyond what is needed, so that it is rarely written.
+/// Extra time added whenever [`HistoryUsage`] is extended, so that it is rarely written.
 const USAGE_MARGIN: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub struct Mover {
     move_after: Duration,
     /// Returns the current `retention.record`, which a reload can change.
     record_retention: Box<dyn Fn() -> Duration + Send + Sync>,
-    /// The time up to which this node knows that [`HistoryUsage`] is stored, in Unix milliseconds.
+    /// The end time that this node last stored in [`HistoryUsage`], in Unix milliseconds.
     usage_until: AtomicI64,
 }
 
@@ -102,8 +102,8 @@ impl Mover {
         let entries: Vec<HistoryEntry> = batch
             .records
             .into_iter()
-            .filter(|whole| seen_ids.insert(whole.record.notification.id))
-            .map(|whole| to_entry(whole, record_retention, now))
+            .filter(|whole_record| seen_ids.insert(whole_record.record.notification.id))
+            .map(|whole_record| to_entry(whole_record, record_retention, now))
             // An expired record is not moved; the live store's next purge deletes it.
             .filter(|entry| entry.row.expires_at > cutoff)
             .collect();
@@ -115,7 +115,8 @@ impl Mover {
         Ok(MoveOutcome { moved_count, has_more: batch.has_more })
     }
 
-    /// Stores the entries and, after the commit, replaces the unchanged records. Returns how many were replaced.
+    /// Stores the entries and, after the commit, replaces the unchanged live records with tombstones. Returns how many
+    /// were replaced.
     async fn move_entries(&self, entries: &[HistoryEntry]) -> Result<usize> {
         let store = &self.store;
         let results = store.call_history(CallKind::Background, store.history.upsert(entries)).await?;

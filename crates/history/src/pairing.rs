@@ -33,7 +33,7 @@ pub struct Pairing {
     installation: String,
     /// The value of `history.adopt`.
     adoption_code: Option<String>,
-    /// Whether this node rebuilds the tombstones before it accepts anything.
+    /// Whether this node starts after a restore, and so rebuilds the tombstones before it accepts requests.
     is_after_restore: bool,
 }
 
@@ -101,9 +101,9 @@ impl Pairing {
     /// # Errors
     /// [`HistoryFault::WrongDatabase`], with the cause and the fix.
     pub fn check(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> Result<()> {
-        let is_foreign = identity.installation.as_ref().is_some_and(|owner| *owner != self.installation);
+        let is_other_installation = identity.installation.as_ref().is_some_and(|owner| *owner != self.installation);
         let mismatch = match paired {
-            _ if is_foreign => Mismatch::OtherInstallation,
+            _ if is_other_installation => Mismatch::OtherInstallation,
             Some(paired) if paired.id == identity.database && paired.is_abandoned => Mismatch::Abandoned,
             Some(paired) if paired.id != identity.database && !paired.is_abandoned => Mismatch::OtherDatabase,
             _ => return Ok(()),
@@ -111,7 +111,7 @@ impl Pairing {
         if self.adoption_code != Some(self.expected_code(paired, identity)) {
             return Err(self.mismatch_error(mismatch, paired, identity));
         }
-        if is_foreign && !self.is_after_restore {
+        if is_other_installation && !self.is_after_restore {
             return Err(HistoryFault::WrongDatabase.error(
                 "it belongs to another installation, and history.adopt takes it over only with `belfry serve \
                  --after-restore`; see docs/history.md#replace-a-lost-store",

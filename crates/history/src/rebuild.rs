@@ -18,8 +18,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 impl CombinedStore {
-    /// Makes the live store recognise every request that the history store knows, and deletes the finished records that
-    /// were erased after the backup. Waits for unavailable stores, and passes the reason to `on_wait` each time.
+    /// Writes a live tombstone for every record and erasure marker in the history store, and deletes the finished
+    /// records that were erased after the backup. Waits for unavailable stores, and passes the reason to `on_wait` each
+    /// time.
     ///
     /// # Errors
     /// A store holds unreadable data, or the history store is the wrong database, which waiting would not change.

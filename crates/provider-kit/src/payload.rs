@@ -26,8 +26,8 @@ struct DeliveryMetadata<'a> {
     seen: Option<&'a str>,
 }
 
-/// Returns `payload` with Belfry's field appended. The existing bytes are unchanged, so non-ASCII text takes only its
-/// UTF-8 size.
+/// Returns `payload` with Belfry's field appended. The existing bytes are not re-encoded, so non-ASCII text is not
+/// inflated by `\u` escapes.
 pub fn append_metadata(payload: &str, id: DeliveryId, seen_token: Option<&str>) -> Result<String, PayloadError> {
     let fields: BTreeMap<String, IgnoredAny> = serde_json::from_str(payload).map_err(|_| PayloadError::NotAnObject)?;
     if fields.contains_key(METADATA_FIELD) {

@@ -8,8 +8,7 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::UpstreamService;
 
-/// The open circuits. The size is bounded because the engine's own set is, and the engine closes any circuit that it
-/// evicts.
+/// The open circuits. Bounded, because the engine limits its own circuits and reports each evicted one as closed.
 pub(super) struct CircuitTracker {
     clock: Arc<dyn Clock>,
     open_circuits: Mutex<BTreeMap<(String, Option<UpstreamService>), OpenCircuit>>,

@@ -40,7 +40,7 @@ impl ErrorLogThrottle {
                 should_log
             }
             TelemetryEvent::StoreRecovered => std::mem::take(&mut state.outage_logged),
-            // Throttled, because it occurs for every message of an app whose key is missing at the provider.
+            // Throttled, because one misconfiguration, such as a missing app key, is reported for every message.
             TelemetryEvent::Provider { provider, event: ProviderEvent::Misconfigured { reason } } => {
                 state.misconfigurations.should_log((provider.clone(), *reason), self.clock.monotonic())
             }

@@ -76,7 +76,7 @@ families! {
     plain mail_receipts: CounterFamily<2> = Family::default(), "mail_receipts", "Provider events and returned emails, by outcome";
     plain mailbox_unavailable: Family<LabelSet<1>, Gauge> = Family::default(), "mailbox_away", "1 while a provider's bounce mailbox cannot be read";
     plain misconfigurations: CounterFamily<2> = Family::default(), "setup_refusals", "Messages rejected because of a misconfiguration that an operator must fix";
-    plain waits_clamped: CounterFamily<1> = Family::default(), "waits_cut", "Retry delays requested by providers that were capped because they were implausibly long";
+    plain capped_retry_delays: CounterFamily<1> = Family::default(), "waits_cut", "Retry delays requested by providers that were capped because they were implausibly long";
     plain certificates: Family<LabelSet<1>, Gauge> = Family::default(), "certificate_end_timestamp_seconds", "Expiry time of a provider's client certificate, in Unix seconds";
     plain pauses: Gauge = Gauge::default(), "pauses", "Active pauses, as last read by this node";
     plain cap_refusals: CounterFamily<2> = Family::default(), "cap_refusals", "Provider calls not made because a frequency cap was reached";
@@ -119,7 +119,7 @@ fn window_fraction_histogram() -> Histogram {
     Histogram::new([0.001, 0.01, 0.05, 0.1, 0.25, 0.5, 0.75, NEAR_WINDOW_END_FRACTION, 0.95, 1.0])
 }
 
-/// The buckets extend beyond RFC 5321's ten-minute timeout after the final dot.
+/// The buckets extend beyond the ten minutes that RFC 5321 gives an SMTP server to acknowledge the message data.
 fn call_duration_histogram() -> Histogram {
     Histogram::new([0.005, 0.02, 0.1, 0.5, 2.0, 10.0, 30.0, 60.0, 300.0, 900.0])
 }

@@ -1,4 +1,5 @@
-//! Metrics and log lines for event sources and sinks. Their names come from the configuration at startup.
+//! Metrics and log lines for event sources and sinks, together called *flows*. Their names come from the configuration
+//! at startup.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -85,7 +85,7 @@ impl Recorder {
     #[must_use]
     pub fn local_incidents(&self) -> Vec<Incident> {
         let mut incidents = Vec::new();
-        // A provider that throttles is not broken, and a provider's upstream services belong to third parties.
+        // Skip circuits opened by throttling, which is not a fault, and those of third-party upstream services.
         for circuit in self
             .open_circuits()
             .iter()

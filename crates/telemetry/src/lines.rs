@@ -78,9 +78,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
             info!(target: ENGINE_TARGET, fact = "circuit_closed", provider, service, "a provider's circuit closed");
         }
         TelemetryEvent::Provider { provider, event: inner_event } => log_provider_event(provider, *inner_event),
-        TelemetryEvent::RateLimitSet { provider, pace, warm_up_day: warming } => {
-            log_rate_limit(provider, pace, *warming)
-        }
+        TelemetryEvent::RateLimitSet { provider, pace, warm_up_day } => log_rate_limit(provider, pace, *warm_up_day),
         TelemetryEvent::RateShareChanged { provider, parts, total_parts: of } => {
             info!(target: ENGINE_TARGET, fact = "pace_shared", provider, parts, of, "this node's share of the provider's rate limit changed");
         }
@@ -119,10 +117,11 @@ pub(super) fn log_event(event: &TelemetryEvent) {
             log_bulk_cancellation(by, *cancelled, *in_flight)
         }
         TelemetryEvent::Pause { pause, event: inner_event } => log_pause_event(pause, inner_event),
-        TelemetryEvent::Schedule { schedule: of, event: inner_event } => schedules::log_event(of, inner_event),
+        TelemetryEvent::Schedule { schedule, event: inner_event } => schedules::log_event(schedule, inner_event),
         TelemetryEvent::SchedulesUnreadable { count } => schedules::log_unreadable(*count),
         TelemetryEvent::Broadcast { id, event: inner_event } => log_broadcast(*id, inner_event),
-        // Gauges show these better than a line every few seconds, and setting or lifting a pause is logged separately.
+        // Not logged: these periodic measurements are exported as gauges, and setting or lifting a pause is logged
+        // separately.
         TelemetryEvent::ActivePauses { count: _ } | TelemetryEvent::DepthsMeasured { depths: _, at: _ } => {}
         TelemetryEvent::Purged { contents, records, tombstones } => {
             debug!(target: STORE_TARGET, fact = "purged", contents, records, tombstones, "deleted expired data");

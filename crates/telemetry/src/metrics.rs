@@ -98,7 +98,7 @@ impl Metrics {
         let mut text = String::new();
         match encode(&mut text, &self.registry) {
             Ok(()) => text,
-            // Writing to a string cannot fail. If it did, a partial exposition must not pass for a complete one.
+            // Writing to a string cannot fail. If it did, return nothing rather than incomplete metrics.
             Err(std::fmt::Error) => String::new(),
         }
     }
@@ -163,7 +163,7 @@ impl Metrics {
             TelemetryEvent::Unsubscribed { class, resubscribed: is_resubscribe } => {
                 self.count_unsubscribe(class, *is_resubscribe)
             }
-            TelemetryEvent::StoreUnavailable { operation: verb, error } => self.count_store_failure(verb, error),
+            TelemetryEvent::StoreUnavailable { operation, error } => self.count_store_failure(operation, error),
             TelemetryEvent::EndpointDisabled { reason, .. } => {
                 families.disabled_endpoints.get_or_create(&[("why", reason.name().into())]).inc();
             }
@@ -202,10 +202,10 @@ impl Metrics {
             TelemetryEvent::Monitoring(_) => {}
             TelemetryEvent::Reloaded => self.count_reload("done"),
             TelemetryEvent::ReloadRejected { problem: _ } => self.count_reload("refused"),
-            TelemetryEvent::HttpResponded { route, method: verb, status: status_code, duration } => {
+            TelemetryEvent::HttpResponded { route, method, status: status_code, duration } => {
                 let labels = [
                     ("route", (*route).into()),
-                    ("method", method_label(verb)),
+                    ("method", method_label(method)),
                     ("status", status_label(*status_code)),
                 ];
                 families.http_duration.get_or_create(&[labels[0].clone()]).observe(duration.as_secs_f64());
@@ -215,7 +215,7 @@ impl Metrics {
     }
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
-        // Sending continues without the history store, which has its own gauge and alert.
+        // A history store failure does not count as an outage: sending continues, and it has its own gauge and alert.
         if HistoryFault::from_error(error).is_none() {
             self.families.store_up.set(0);
         }
@@ -248,8 +248,8 @@ impl Metrics {
         let families = &self.families;
         let provider = ("provider", self.provider_label(provider));
         match event {
-            ProviderEvent::TokenRefused { rejection: fault, is_stored_device: _ } => {
-                families.tokens_refused.get_or_create(&[provider, ("fault", fault.name().into())]).inc();
+            ProviderEvent::TokenRefused { rejection, is_stored_device: _ } => {
+                families.tokens_refused.get_or_create(&[provider, ("fault", rejection.name().into())]).inc();
             }
             ProviderEvent::TokensRestored { token_count: tokens } => {
                 families.tokens_restored.get_or_create(&[provider]).inc_by(tokens as u64);
@@ -264,10 +264,10 @@ impl Metrics {
                 families.misconfigurations.get_or_create(&[provider, ("why", reason.name().into())]).inc();
             }
             ProviderEvent::RetryAfterCapped { requested: _ } => {
-                families.waits_clamped.get_or_create(&[provider]).inc();
+                families.capped_retry_delays.get_or_create(&[provider]).inc();
             }
-            ProviderEvent::Deprioritized { is_deprioritized: lowered } => {
-                families.deprioritized.get_or_create(&[provider]).set(lowered.into());
+            ProviderEvent::Deprioritized { is_deprioritized } => {
+                families.deprioritized.get_or_create(&[provider]).set(is_deprioritized.into());
             }
             ProviderEvent::Receipts(event) => crate::receipts::count_event(families, provider, event),
             ProviderEvent::ReceiptPollFailed { reason } => {
@@ -323,8 +323,8 @@ impl Metrics {
             }
             // No metric needed: the node already reports that it is not ready.
             StoreHealthEvent::NodeClockSkewed { .. } => {}
-            StoreHealthEvent::ClockSkew { skew_ms: ms } => {
-                self.families.clock_skew.set(*ms);
+            StoreHealthEvent::ClockSkew { skew_ms } => {
+                self.families.clock_skew.set(*skew_ms);
             }
         }
     }

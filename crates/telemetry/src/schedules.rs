@@ -39,10 +39,10 @@ impl ScheduleMetrics {
 
     pub fn observe(&self, event: &ScheduleEvent) {
         match event {
-            ScheduleEvent::Sent { lateness: late, .. } | ScheduleEvent::Triggered { lateness: late, .. } => {
-                self.count_runs("accepted", Some(*late), 1)
+            ScheduleEvent::Sent { lateness, .. } | ScheduleEvent::Triggered { lateness, .. } => {
+                self.count_runs("accepted", Some(*lateness), 1)
             }
-            ScheduleEvent::Refused { lateness: late, .. } => self.count_runs("refused", Some(*late), 1),
+            ScheduleEvent::Refused { lateness, .. } => self.count_runs("refused", Some(*lateness), 1),
             ScheduleEvent::Missed { slot_count: slots, .. } => self.count_runs("missed", None, *slots),
             // Operator actions are logged, and their requests are counted by the HTTP metrics.
             ScheduleEvent::Set { .. }
@@ -78,8 +78,8 @@ pub(super) fn log_event(schedule: &ScheduleLabel, event: &ScheduleEvent) {
         ScheduleEvent::Removed { actor: by } => {
             info!(target: LOG_TARGET, fact = "schedule_removed", tenant, environment, name, by, "a schedule was removed");
         }
-        ScheduleEvent::Sent { notification, lateness: late } => {
-            let late_ms = u64::try_from(late.as_millis()).unwrap_or(u64::MAX);
+        ScheduleEvent::Sent { notification, lateness } => {
+            let late_ms = u64::try_from(lateness.as_millis()).unwrap_or(u64::MAX);
             info!(target: LOG_TARGET, fact = "schedule_sent", tenant, environment, name, %notification, late_ms,
                 "a scheduled notification was accepted");
         }

@@ -26,8 +26,8 @@ impl TallyCollector {
     }
 
     fn increment(&self, name_parts: &[&str], amount: u64) {
-        let name_parts = name_parts.join("/");
-        self.with_tally(|tally| tally.counters.add(&name_parts, amount));
+        let counter_name = name_parts.join("/");
+        self.with_tally(|tally| tally.counters.add(&counter_name, amount));
     }
 
     pub fn observe(&self, event: &TelemetryEvent) {
@@ -97,8 +97,8 @@ fn to_annotation(event: &TelemetryEvent) -> Option<(&'static str, String)> {
             (
                 "pause",
                 match pause_event {
-                    PauseEvent::Set { actor: by } => format!("{by} paused {target}"),
-                    PauseEvent::Lifted { actor: by } => format!("{by} resumed {target}"),
+                    PauseEvent::Set { actor } => format!("{actor} paused {target}"),
+                    PauseEvent::Lifted { actor } => format!("{actor} resumed {target}"),
                     PauseEvent::Expired => format!("A pause expired: {target}"),
                 },
             )

@@ -48,12 +48,12 @@ pub(crate) struct List {
 }
 
 impl List {
-    const fn spread(key: Key) -> Self {
+    const fn across_partitions(key: Key) -> Self {
         Self { key, is_in_one_partition: false }
     }
 
     pub const fn runs_of_trigger(trigger: TriggerId) -> Self {
-        Self::spread(trigger.0)
+        Self::across_partitions(trigger.0)
     }
 
     pub fn runs_of_recipient(owner: &Owner, recipient: &str) -> Self {
@@ -62,30 +62,30 @@ impl List {
     }
 
     pub fn failed_runs(owner: &Owner) -> Self {
-        Self::spread(owner.document_key("failed runs", &[]))
+        Self::across_partitions(owner.document_key("failed runs", &[]))
     }
 
     pub fn triggers_of_workflow(owner: &Owner, workflow: &str) -> Self {
-        Self::spread(owner.document_key("workflow triggers", &[workflow]))
+        Self::across_partitions(owner.document_key("workflow triggers", &[workflow]))
     }
 
     pub fn triggers_with_cancel_key(owner: &Owner, workflow: &str, cancel_key: &str) -> Self {
-        Self::spread(owner.document_key("cancel key", &[workflow, cancel_key]))
+        Self::across_partitions(owner.document_key("cancel key", &[workflow, cancel_key]))
     }
 
     /// The triggers that have yet to create some of their runs.
     pub fn unfinished_fan_outs(owner: &Owner) -> Self {
-        Self::spread(owner.document_key("unfinished fan-outs", &[]))
+        Self::across_partitions(owner.document_key("unfinished fan-outs", &[]))
     }
 
     /// The events about ended runs that a sink has yet to receive.
     pub fn run_events(sink: &str) -> Self {
-        Self::spread(derive_key(KeyKind::Document, &[b"run events", sink.as_bytes()]))
+        Self::across_partitions(derive_key(KeyKind::Document, &[b"run events", sink.as_bytes()]))
     }
 
     /// The triggers whose actor or only recipient is this person.
     pub fn triggers_of_person(owner: &Owner, recipient: &str) -> Self {
-        Self::spread(owner.document_key("person triggers", &[recipient]))
+        Self::across_partitions(owner.document_key("person triggers", &[recipient]))
     }
 }
 

@@ -15,7 +15,7 @@ use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressur
 use crate::WorkflowService;
 use crate::records::Result;
 
-/// Number of runs in a large trigger's first step, which reveals the lanes that it uses.
+/// Number of runs in a large trigger's first step. Small, because the trigger's lanes are not known until it ends.
 const FIRST_STEP_RUNS: u16 = 8;
 /// How long bulk work waits for capacity in a full lane. After that, the work is retried when its lease expires.
 const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
@@ -28,8 +28,8 @@ const THROTTLED_STEP_SIZE: u16 = 8;
 const PAUSE_FACTOR: u32 = 4;
 /// Bounds the pause, which guarantees progress and keeps a poll within its lease.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
-/// Approximate time from accepting an urgent message to handing it to its provider. A step that is due during this time
-/// is delayed until it has passed, but only once.
+/// Approximate time from accepting an urgent message to handing it to its provider. A step that falls due in this
+/// interval waits for its end, but only once.
 const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
 
 /// Throttles bulk work for `period` after each urgent message.
@@ -86,8 +86,8 @@ impl DutyCycle {
     }
 }
 
-/// Decides when the next step of bulk work starts, and how large it is. It applies the backpressure of broadcasts to
-/// each large trigger, by the lanes that its runs have sent to.
+/// Decides when the next step of bulk work starts, and how large it is. Each large trigger gets the same backpressure
+/// as a broadcast, based on the lanes that its runs have sent to.
 pub(crate) struct Pacer {
     backpressure: Backpressure,
     lanes: BTreeMap<TriggerId, BTreeSet<Lane>>,
@@ -97,7 +97,7 @@ pub(crate) struct Pacer {
 impl Default for Pacer {
     fn default() -> Self {
         // Keep the backlog short: throttling does not affect deliveries that are already queued, so the first urgent
-        // messages compete with all of those.
+        // messages compete with the whole backlog.
         let backpressure = Backpressure::new(BacklogGoal::Short);
         Self { backpressure, lanes: BTreeMap::new(), duty_cycle: DutyCycle::default() }
     }
@@ -148,8 +148,8 @@ impl Pacer {
             }
             clock.sleep_until(until).await;
         }
-        // A step may use the capacity that becomes available while it runs. Otherwise the steps after each sample of
-        // the lanes would be too small to have several pages in progress.
+        // A step may use the capacity that becomes available while it runs. Otherwise the steps that follow each
+        // measurement of lane depths would be too small to process several audience pages concurrently.
         let expected_end = clock.monotonic() + self.duty_cycle.last_step_time();
         Ok(Some(u16::try_from(self.backpressure.capacity_at(expected_end, lanes)).unwrap_or(u16::MAX)))
     }

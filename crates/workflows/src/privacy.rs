@@ -95,12 +95,12 @@ impl WorkflowService {
                 };
                 let named_count = audience.recipients.len();
                 audience.recipients.retain(|recipient| recipient != person);
-                let was_named = audience.excluded.remove(person) || audience.recipients.len() < named_count;
+                let was_listed = audience.excluded.remove(person) || audience.recipients.len() < named_count;
                 let may_be_subscriber =
                     !audience.topics.is_empty() && cancelled_runs.len() < MAX_CANCELLED_RECIPIENTS / 2;
-                let is_newly_cancelled = (was_named || may_be_subscriber)
+                let is_newly_cancelled = (was_listed || may_be_subscriber)
                     && cancelled_runs.insert(RunId::new(TriggerId(record.key), person));
-                if was_named || is_newly_cancelled {
+                if was_listed || is_newly_cancelled {
                     let mut change = Change::default();
                     self.put_trigger(&mut change, &mut record);
                     changes.push(change);

@@ -1,5 +1,6 @@
-//! Typed, encrypted access to the [`WorkflowStore`]. A record's lists and counters are a function of its value, and a
-//! write sends the difference between the old and the new value, so they cannot drift from the records.
+//! Typed, encrypted access to the [`WorkflowStore`]. A record's list memberships and counters (its [`Index`]) are
+//! computed from its value, and each write applies the difference between the old and new index, so the index cannot
+//! drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -109,8 +110,8 @@ pub(crate) struct Records {
 }
 
 impl Records {
-    /// Adds a write of `record` to `change`. From then on `record` assumes that the change is committed, so it must be
-    /// discarded if that fails.
+    /// Adds a write of `record` to `change`. Updates `record` as if the change were committed, so `record` must be
+    /// discarded if the commit fails.
     pub fn put<T: Record>(
         &self,
         change: &mut Change,

@@ -106,7 +106,7 @@ struct Work {
     triggers: Vec<Tracked<TriggerState>>,
     runs: Vec<Tracked<Run>>,
     batches: Vec<Tracked<Batch>>,
-    /// The time of the active post-restore hold.
+    /// The restore time, if a post-restore hold is active.
     restored_at: Option<UnixMs>,
     /// The time until the next poll.
     delay: Duration,
@@ -136,7 +136,7 @@ async fn take_work(service: &WorkflowService, trigger_queue: WorkQueue, run_queu
         report_failure(service, decode_result);
     }
     report_failure(service, service.expire_run_events(&expired_events).await);
-    // Runs that join a batch together do so in the order in which they started.
+    // Sort, so that runs join a batch in the order in which they started.
     work.runs.sort_by_key(|run| (run.value.state.started_at, run.key));
     work.triggers.sort_by_key(|trigger| (trigger.value.created_at, trigger.key));
     Ok(work)
@@ -157,7 +157,7 @@ async fn close_batches(service: &WorkflowService, batches: Vec<Tracked<Batch>>, 
 }
 
 async fn resume_runs(service: &WorkflowService, runs: Vec<Tracked<Run>>, restored_at: Option<UnixMs>) -> Vec<Lane> {
-    let runs = service.activate_readable(runs).await;
+    let runs = service.attach_readable_triggers(runs).await;
     service.resume(runs, restored_at).await
 }
 
@@ -210,7 +210,7 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     Ok(delay)
 }
 
-/// Continues cancellations and expiries. Those of large triggers count as a step of bulk work.
+/// Continues cancellations and expiries. If any trigger is large, this is paced as a step of bulk work.
 async fn maintain_triggers(service: &WorkflowService, pacer: &mut Pacer, triggers: Vec<Tracked<TriggerState>>) {
     let is_paced = triggers.iter().any(|trigger| trigger.value.is_bulk);
     if is_paced {

@@ -73,14 +73,14 @@ impl SqsClient {
             // No retry here: the reader reconnects after an error, which also reloads the credentials.
             let code = error_code(response.headers(), &body).unwrap_or_default();
             let description = format!("{action} returned {} {code}", response.status().as_u16());
-            return Err(TransportError(format!("{}{}", description.trim_end(), advice(&code))));
+            return Err(TransportError(format!("{}{}", description.trim_end(), troubleshooting_hint(&code))));
         }
         // The parser's message is left out, because it may quote an event.
         serde_json::from_slice(&body).map_err(|_| TransportError(format!("the response to {action} is not from SQS")))
     }
 }
 
-fn advice(code: &str) -> &'static str {
+fn troubleshooting_hint(code: &str) -> &'static str {
     match code {
         "QueueDoesNotExist" | "AWS.SimpleQueueService.NonExistentQueue" => {
             "; check the source's `from`, and the region and account id in the transport's `url`"

@@ -64,7 +64,7 @@ impl Attempt<'_> {
             Outcome::Throttled { scope: ThrottleScope::Sender, reason, .. } if self.is_current_provider(provider) => {
                 refusals.record_sender_error(&call(), reason.code, now());
             }
-            // Counted even after a reload: a call that was in flight then must not fail its message during a streak.
+            // Also counted for a call that began before a reload, so that its message does not fail during a streak.
             Outcome::Refused { reason } | Outcome::NotAccepted { reason, .. }
                 if self.provider.adapter.is_unrecognised_refusal(reason) =>
             {

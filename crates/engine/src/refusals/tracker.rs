@@ -26,7 +26,8 @@ pub(super) struct TrackedCall<'a> {
     pub high_priority_tenant: Option<&'a str>,
 }
 
-/// Emits telemetry while it holds its lock, so that a circuit's opening and closing are reported in order.
+/// Tracks refusals by provider. Emits telemetry while it holds its lock, so that a circuit's opening and closing are
+/// reported in order.
 pub(crate) struct RefusalTracker {
     by_provider: Mutex<BTreeMap<String, ProviderRefusals>>,
     telemetry: Arc<dyn TelemetrySink>,
@@ -48,7 +49,8 @@ impl RefusalTracker {
         self.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether anything is tracked for the provider. Usually nothing is, and a call need not identify its sender.
+    /// Whether anything is tracked for the provider. Usually false, which lets callers skip computing the call's
+    /// sender.
     pub(super) fn has_refusals(&self, provider: &str) -> bool {
         self.lock().get(provider).is_some_and(|state| !state.senders.is_empty() || !state.streaks.is_empty())
     }
@@ -194,8 +196,8 @@ impl RefusalTracker {
         }
     }
 
-    fn emit_opened(&self, provider: &str, part: UpstreamService, reason: CircuitOpenReason, cause: ReasonCode) {
-        let (provider, service) = (provider.to_owned(), Some(part));
+    fn emit_opened(&self, provider: &str, service: UpstreamService, reason: CircuitOpenReason, cause: ReasonCode) {
+        let (provider, service) = (provider.to_owned(), Some(service));
         self.telemetry.record(&TelemetryEvent::CircuitOpened { provider, service, reason, cause });
     }
 

@@ -14,7 +14,7 @@ use crate::Result;
 use crate::breaker::CallKind;
 
 impl CombinedStore {
-    /// Runs a call to the history store. A call that comes before the first successful probe checks the pairing itself.
+    /// Runs a call to the history store. Until a probe has succeeded, first checks that it is the paired database.
     pub(crate) async fn call_history<T>(
         &self,
         call_kind: CallKind,

@@ -25,7 +25,8 @@ pub(super) fn summarize(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
 }
 
 impl CombinedStore {
-    /// Replaces the tombstones of moved records in `results` with the records. On any failure, a tombstone stays.
+    /// Replaces the tombstones of moved records in `results` with the records. On any failure, the tombstone result is
+    /// left unchanged.
     pub(super) async fn answer_duplicates(&self, requests: &[MovedDuplicate], results: &mut [AcceptResult]) {
         let is_tombstoned = |index: &usize| matches!(results[*index], AcceptResult::Tombstoned(_));
         let indices: Vec<usize> = (0..results.len().min(requests.len())).filter(is_tombstoned).collect();

@@ -1,7 +1,7 @@
 //! Erases records from both stores.
 //!
-//! An interrupted erasure is resumed by searching, so a record must stay searchable until no copy of it can be written
-//! again. First the history store gets an erasure marker, which blocks upserts. Then the live store's record or moved
+//! An interrupted erasure is resumed by searching, so a record must stay searchable until nothing can write it back.
+//! First the history store gets an erasure marker, which blocks upserts. Then the live store's record or moved
 //! tombstone becomes an ordinary tombstone, which blocks restores. Only then is the history row deleted.
 
 use std::collections::HashSet;

@@ -66,12 +66,12 @@ pub struct CombinedStore {
     is_paired: AtomicBool,
     hash_record: RecordHasher,
     telemetry: Arc<dyn TelemetrySink>,
-    /// The history store's latest counts, which are reported while it is unavailable.
+    /// The history store's last counts of unknown and parked deliveries, reported while it is unavailable.
     last_counts: Mutex<AttentionCounts>,
 }
 
 impl CombinedStore {
-    /// Creates the store without calling either one. A server must also run [`Self::monitor`].
+    /// Creates the combined store without calling either backend. A server must also run [`Self::monitor`].
     #[must_use]
     pub fn new(deps: CombinedStoreDeps) -> Arc<Self> {
         let CombinedStoreDeps { live, history, pairing, hash_record, has_archive, clock, telemetry } = deps;
@@ -93,7 +93,7 @@ impl CombinedStore {
         self.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::History(event)));
     }
 
-    /// Returns the live state of any number of ids, in order.
+    /// Returns what the live store has for each id (a record, a tombstone or nothing), in order.
     pub(crate) async fn live_states(&self, ids: &[NotificationId]) -> Result<Vec<LiveState>> {
         let mut states = Vec::with_capacity(ids.len());
         for batch in ids.chunks(MAX_BATCH_ITEMS) {

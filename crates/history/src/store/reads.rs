@@ -35,7 +35,7 @@ impl CombinedStore {
         Ok(records.collect())
     }
 
-    /// Returns the current record of each delivery that the history store knows.
+    /// Returns the current record of each delivery that has a row in the history store.
     pub(super) async fn records_by_delivery(
         &self,
         ids: &[DeliveryId],
@@ -60,7 +60,7 @@ impl CombinedStore {
         Ok(records)
     }
 
-    /// Returns those of the deliveries that the history store knows, in their current state.
+    /// Returns the current state of each delivery that has a row in the history store.
     pub(super) async fn moved_deliveries(
         &self,
         ids: &[DeliveryId],
@@ -82,7 +82,7 @@ impl CombinedStore {
         Ok(deliveries)
     }
 
-    /// Returns the entry of a record that has moved, without content that has expired.
+    /// Returns a moved record's history row and content, omitting the content if it has expired.
     pub(super) async fn moved_entry(&self, id: NotificationId) -> Result<Option<HistoryEntry>> {
         let Some(state @ LiveState::Moved(_)) = self.live_states(&[id]).await?.pop() else { return Ok(None) };
         let entry = self.call_history(CallKind::Required, self.history.get_entries(&[id])).await?.pop().flatten();
@@ -98,7 +98,11 @@ impl CombinedStore {
 
     /// Returns the deliveries of moved records whose receipt is overdue. A later write to such a delivery restores its
     /// record.
-    pub(super) async fn moved_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
+    pub(super) async fn moved_deliveries_with_overdue_receipts(
+        &self,
+        now: UnixMs,
+        limit: u16,
+    ) -> Result<Vec<Delivery>> {
         let rows = self.call_history(CallKind::Optional, self.history.list_receipt_overdue(now, limit)).await?;
         let (mut deliveries, mut outdated_rows) = (Vec::new(), Vec::new());
         for (row, state) in self.with_live_states(rows).await? {
@@ -108,8 +112,8 @@ impl CombinedStore {
                 LiveState::Moved(moved) if moved.revision <= row.revision && row.expires_at > self.expiry_cutoff() => {
                     deliveries.extend(row.record.deliveries.into_iter().filter(|delivery| is_overdue(delivery, now)));
                 }
-                // The row is outdated and no write would ever change it. Mark it as restored, or it would stay at the
-                // head of the overdue list.
+                // The row is stale and will never be updated. Set its restored flag, which excludes it from the overdue
+                // query; otherwise it would stay first in every result.
                 _ => outdated_rows.push(row.version()),
             }
         }
@@ -119,7 +123,7 @@ impl CombinedStore {
         Ok(deliveries)
     }
 
-    /// Adds the unknown and parked deliveries of moved records.
+    /// Adds moved records' counts of unknown and parked deliveries to `depths`, using cached counts on failure.
     pub(super) async fn add_moved_counts(&self, depths: &mut QueueDepths) {
         let fresh_counts =
             self.call_history(CallKind::Optional, self.history.attention_counts(self.expiry_cutoff())).await;

@@ -84,7 +84,7 @@ impl CombinedStore {
         let cutoff = self.expiry_cutoff();
         let deleted_rows: Vec<_> =
             replaced_rows.iter().filter(|row| row.expires_at <= cutoff).map(HistoryRow::version).collect();
-        // Delete the rows that this search hides: an erasure finds records by searching, so it would miss them.
+        // Delete the rows that this search omits: an erasure finds records by searching, so it would miss them.
         if !markers.is_empty() {
             self.call_history(CallKind::Required, self.history.erase(&markers)).await?;
         }
@@ -101,7 +101,9 @@ impl CombinedStore {
         for (_, record) in self.current_records(rows).await? {
             let Some((owner, delivery)) = find_sms_to(record, address_hash) else { continue };
             match latest.iter_mut().find(|(known_owner, _)| *known_owner == owner) {
-                Some((_, known)) if known.created_at < delivery.created_at => *known = delivery,
+                Some((_, known_delivery)) if known_delivery.created_at < delivery.created_at => {
+                    *known_delivery = delivery
+                }
                 Some(_) => {}
                 None => latest.push((owner, delivery)),
             }

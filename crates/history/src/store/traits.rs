@@ -95,8 +95,8 @@ impl DeliveryStore for CombinedStore {
 
     async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
         let mut deliveries = self.live.list_receipt_overdue(now, limit).await?;
-        // During an outage, the receipt windows of moved records stay open.
-        for moved in self.moved_receipt_overdue(now, limit).await.unwrap_or_default() {
+        // Errors are ignored: during a history store outage, the receipt windows of moved records stay open.
+        for moved in self.moved_deliveries_with_overdue_receipts(now, limit).await.unwrap_or_default() {
             if deliveries.iter().all(|delivery| delivery.id != moved.id) {
                 deliveries.push(moved);
             }

@@ -30,7 +30,7 @@ impl CombinedStore {
             let pending_deliveries: Vec<&Delivery> = pending.iter().map(|index| &batch[*index]).collect();
             let existing_ids = match self.restore_records(&pending_deliveries, &mut restored_rows).await {
                 Ok(existing_ids) => existing_ids,
-                // Other items have been written, and their results must not be lost.
+                // Do not fail the whole batch: other items have been written, and their results must not be lost.
                 Err(_) if pending.len() < batch.len() => break,
                 Err(error) => return Err(error),
             };
@@ -40,8 +40,8 @@ impl CombinedStore {
             }
             let retry_results = self.live.apply(pending.iter().map(|index| batch[*index].clone()).collect()).await?;
             for (index, result) in pending.iter().zip(retry_results) {
-                // The live store cannot recognise a retry of a record's last write after a restore, so that is done
-                // here.
+                // After a restore, the live store reports a retry of the record's last write as a conflict. Detect that
+                // case here and treat it as success.
                 let is_retry = matches!(&result, WriteResult::Conflict(stored) if **stored == batch[*index]);
                 results[*index] = if is_retry { WriteResult::Done } else { result };
             }
@@ -56,7 +56,7 @@ impl CombinedStore {
             batch.iter().zip(&results).any(|(next, result)| next.notification == row.id && *result == WriteResult::Done)
         });
         if !restored_rows.is_empty() {
-            // If this fails, an unknown or parked delivery is counted for a little longer.
+            // If this fails, an unknown or parked delivery stays in the history store's counts a little longer.
             self.call_history(CallKind::Optional, self.history.mark_restored(&restored_rows)).await.ok();
         }
         Ok(results)
@@ -94,7 +94,8 @@ impl CombinedStore {
             }
             let results = self.live.restore(requests).await?;
             self.report(HistoryEvent::Restored { count: results.iter().filter(|is_restored| **is_restored).count() });
-            restored_rows.extend(versions.into_iter().zip(results).filter(|(_, done)| *done).map(|(row, _)| row));
+            restored_rows
+                .extend(versions.into_iter().zip(results).filter(|(_, is_restored)| *is_restored).map(|(row, _)| row));
         }
         Ok(existing_ids)
     }

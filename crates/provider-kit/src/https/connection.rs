@@ -45,7 +45,7 @@ pub(super) enum RequestSender {
         sender: SendRequest<Bytes>,
         ping: tokio::sync::Mutex<PingPong>,
     },
-    /// One request at a time. The sender is `None` while in use, and permanently if it is not returned.
+    /// One request at a time. The sender is `None` while in use, and stays `None` if the exchange does not complete.
     Http1 {
         sender: Mutex<Option<Http1Sender>>,
     },

@@ -65,8 +65,8 @@ pub(super) struct DialedStream {
     pub is_http2: bool,
 }
 
-/// Connects to an origin. There is no overall deadline: only the TCP connects have timeouts, with the addresses sharing
-/// `connect_timeout`.
+/// Connects to an origin. There is no overall deadline: only the TCP connects have timeouts, and `connect_timeout` is
+/// divided among the resolved addresses.
 pub(super) async fn dial(
     origin: &OriginKey,
     shared: &ClientShared,

@@ -166,7 +166,8 @@ impl OriginPool {
         }
     }
 
-    /// Adds a new connection to the pool. Its first stream, if the server allows any, goes to the task that opened it.
+    /// Adds a new connection to the pool. Returns its first stream, if the server allows any, for the task that opened
+    /// the connection.
     fn add_connection(
         self: &Arc<Self>,
         connection: Arc<HttpsConnection>,

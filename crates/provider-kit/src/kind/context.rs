@@ -8,7 +8,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::Provider;
 use secrecy::SecretString;
 
-/// What a provider may use besides its own settings.
+/// The dependencies available to a provider when it is built, besides its own settings.
 pub struct BuildContext<'a> {
     pub clock: Arc<dyn Clock>,
     pub retained_state: &'a RetainedState,

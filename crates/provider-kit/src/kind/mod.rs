@@ -90,7 +90,7 @@ pub trait ProviderKind: Any + Debug + Send + Sync {
         false
     }
 
-    /// Email: the From of messages that specify none. Providers that fail over to each other must agree on it.
+    /// Email: the default `From` address. Providers that fail over to each other must have the same one.
     fn default_sender(&self) -> Option<&str> {
         None
     }

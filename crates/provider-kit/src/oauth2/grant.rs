@@ -107,7 +107,8 @@ impl CredentialSource for OAuth2Grant {
     async fn fetch(&self) -> Result<(AccessToken, Duration), AccessTokenError> {
         let request = self.build_request().await;
         let mut response = self.client.send(request, &|| Ok(())).await?;
-        // Remove `Date`, so that a refusal is not attributed to clock skew: these grants contain no timestamp.
+        // Remove `Date`, so that `parse_response` does not attribute a rejection to clock skew: these grants contain no
+        // timestamp.
         response.headers.remove(DATE);
         let mut granted_token = response::parse_response(&response, self.clock.now())?;
         if let Some((refresh_token, replacement)) = self.refresh_token.as_ref().zip(granted_token.refresh_token.take())

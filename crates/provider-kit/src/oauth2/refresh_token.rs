@@ -54,9 +54,9 @@ impl RefreshToken {
         if let Some(file) = &self.file
             && let Some(text) = reread_secret(file).await
         {
-            let (in_file, mut state) = (text.expose_secret().trim(), self.lock());
-            if in_file != state.stored.expose_secret() {
-                *state = TokenState { latest: in_file.into(), stored: in_file.into(), save_error: None };
+            let (token_in_file, mut state) = (text.expose_secret().trim(), self.lock());
+            if token_in_file != state.stored.expose_secret() {
+                *state = TokenState { latest: token_in_file.into(), stored: token_in_file.into(), save_error: None };
             }
         }
         self.lock().latest.clone()

@@ -84,13 +84,13 @@ fn parse_token(body: &[u8]) -> Option<GrantedToken> {
 fn classify_rejection(status: u16, body: &[u8], is_clock_skewed: bool) -> Outcome {
     let error_body: Value = serde_json::from_slice(body).unwrap_or_default();
     let error_code = ERROR_CODES.into_iter().find(|code| error_body["error"] == *code);
-    // An assertion with a wrong timestamp is rejected with the same error as one signed by a deleted key.
+    // A JWT assertion with a wrong timestamp is rejected with the same error as one signed by a deleted key.
     let code = match error_code {
         Some("invalid_grant") if is_clock_skewed => ReasonCode::ClockSkew,
         _ => ReasonCode::CredentialRefused,
     };
     let error_code = error_code.map(|error_code| format!(" {error_code}")).unwrap_or_default();
-    // Microsoft Entra ID adds the number under which it documents the cause.
+    // Microsoft Entra ID adds its own numeric error code (AADSTS…), which its documentation explains.
     let entra_code = error_body["error_codes"][0].as_u64().map(|number| format!(" AADSTS{number}")).unwrap_or_default();
     credential_throttled(Reason::with_detail(code, format!("token endpoint: {status}{error_code}{entra_code}")))
 }

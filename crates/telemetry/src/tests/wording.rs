@@ -10,7 +10,7 @@ use super::*;
 fn log_messages() {
     let attempt_events = OutcomeKind::ALL.iter().map(|outcome| attempt_event(*outcome, ReasonCode::TryLater));
     let mut events: Vec<TelemetryEvent> = (0..3_000).map(random_event).chain(attempt_events).collect();
-    // This message quotes its reason, and most random reasons cannot occur in it.
+    // Use a realistic reason: the misconfiguration message quotes it, and most random ones never occur there.
     for event in &mut events {
         if let TelemetryEvent::Provider { event: ProviderEvent::Misconfigured { reason }, .. } = event {
             *reason = ReasonCode::PolicyRefused;

@@ -127,7 +127,7 @@ fn to_system_time(timestamp: UnixMs) -> SystemTime {
 impl Tracer for Traces {
     fn record_accept(
         &self,
-        AcceptTrace { id, class, entry_point: via, accepted_at: at, traceparent }: &AcceptTrace,
+        AcceptTrace { id, class, entry_point, accepted_at, traceparent }: &AcceptTrace,
         outcome: &AcceptResult,
     ) {
         if !self.is_sampled(*id, traceparent.as_deref()) {
@@ -135,8 +135,11 @@ impl Tracer for Traces {
         }
         let caller_context = ids::caller_context(traceparent.as_deref());
         let duplicate_context = || {
-            let parts =
-                [id.0.as_bytes().as_slice(), &at.0.to_be_bytes(), traceparent.as_deref().unwrap_or("").as_bytes()];
+            let parts = [
+                id.0.as_bytes().as_slice(),
+                &accepted_at.0.to_be_bytes(),
+                traceparent.as_deref().unwrap_or("").as_bytes(),
+            ];
             ids::with_parent(caller_context.as_ref(), ids::derive_root(&parts))
         };
         let (context, original_traceparent) = match outcome {
@@ -144,7 +147,7 @@ impl Tracer for Traces {
             AcceptResult::Duplicate(record) => (duplicate_context(), Some(record.notification.traceparent.as_deref())),
             AcceptResult::Tombstoned(_) => (duplicate_context(), None),
         };
-        let mut span = self.build_span(ACCEPT, class, context, *at);
+        let mut span = self.build_span(ACCEPT, class, context, *accepted_at);
         if let Some(caller_context) = &caller_context {
             (span.parent_span_id, span.parent_span_is_remote) = (caller_context.span_id(), true);
         }
@@ -157,7 +160,7 @@ impl Tracer for Traces {
         span.attributes.extend([
             KeyValue::new("messaging.message.id", id.to_string()),
             KeyValue::new("belfry.class", class.clone()),
-            KeyValue::new("belfry.via", *via),
+            KeyValue::new("belfry.via", *entry_point),
             KeyValue::new("belfry.repeat", !matches!(outcome, AcceptResult::Created)),
         ]);
         self.exporter.push(span);
@@ -203,7 +206,7 @@ impl Tracer for Traces {
 
     fn record_transition(&self, delivery: &Delivery, event: &StepTelemetry) {
         let StepTelemetry::ReceiptApplied { kind } = event else { return };
-        // The caller's `traceparent` is stored on the notification, which is not loaded for a receipt.
+        // Sample by id only: the caller's `traceparent` is on the notification, which is not loaded for a receipt.
         if !self.is_sampled(delivery.notification, None) {
             return;
         }

@@ -13,9 +13,9 @@ impl WorkflowService {
     pub(crate) async fn close_batch(&self, mut record: Tracked<Batch>, restored_at: Option<UnixMs>) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let keys: Vec<Key> = record.value.items.iter().map(|(run, _)| run.0).collect();
-            let mut items = self.activate(self.records.get_all(keys).await?).await?;
-            let waiting = RunStatus::Batched { batch: record.value.id };
-            items.retain(|item| item.state().status == waiting);
+            let mut items = self.attach_triggers(self.records.get_all(keys).await?).await?;
+            let batched_status = RunStatus::Batched { batch: record.value.id };
+            items.retain(|item| item.state().status == batched_status);
             self.load_facts_of_all(&mut items).await?;
             if self.records.commit_all(vec![self.plan_close(&record, items, restored_at)]).await? {
                 return Ok(());

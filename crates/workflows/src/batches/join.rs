@@ -13,7 +13,7 @@ use crate::records::{Change, Index, Result, Tracked};
 use crate::runs::record::{ActiveRun, Run};
 
 impl WorkflowService {
-    /// Lets one run of each group join its batch. Returns the runs that must try again.
+    /// Adds one run per group to the group's batch. Returns the runs that must try again.
     pub(crate) async fn join_batches(&self, joins: Vec<(ActiveRun, JoinBatch)>) -> Result<Vec<ActiveRun>> {
         let (mut groups, mut keys, mut first_joins, mut retries) =
             (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
@@ -77,8 +77,8 @@ impl WorkflowService {
             Some(open_batch) => open_batch,
             None => Tracked::new(group_key, new_batch),
         };
-        // Remove any stale entry with this run's id. One can be left by a cancelled or erased run of an expired trigger
-        // that had the same idempotency key.
+        // Remove any stale entry with this run's id. An expired trigger with the same idempotency key had the same run
+        // ids, and its cancelled or erased run may have left one.
         record.value.items.retain(|(item, _)| *item != run.id());
         record.value.items.push((run.id(), run.trigger.content.data.len()));
         if record.value.is_full(join.max_items) {

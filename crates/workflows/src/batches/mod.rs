@@ -1,5 +1,5 @@
-//! Batches of runs. A group's open batch is stored under the group's key, so concurrent first items conflict and open
-//! only one. A batch that takes no more items moves to its own id until it is closed.
+//! Batches of runs. A group's open batch is stored under the group's key, so runs that try to open it concurrently
+//! conflict and only one succeeds. A full or overdue batch is stored under its own id until it is closed.
 //!
 //! A batch shares its partition with its recipient's runs, so joining and closing are single transactions. It holds
 //! only ids; the items' data stays with their triggers.

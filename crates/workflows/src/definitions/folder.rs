@@ -26,7 +26,7 @@ impl WorkflowFolder {
     /// Loads and validates the folder. The default folder need not exist.
     ///
     /// # Errors
-    /// Every mistake, each with its file's path.
+    /// Every validation error, each with its file's path.
     pub fn load(dir: &Path, classes: &[&str]) -> Result<Self, Vec<String>> {
         let paths = match list_files(dir) {
             Ok(paths) => paths,
@@ -51,11 +51,11 @@ impl WorkflowFolder {
         if problems.is_empty() { Ok(Self { by_name, has_ignored_files: false }) } else { Err(problems) }
     }
 
-    /// Like [`Self::load`], for a folder that may belong to another program. It is ignored unless a file in it is meant
-    /// as a workflow: one that has `steps` and names one of `classes`.
+    /// Like [`Self::load`], for a folder that may belong to another program. The folder is ignored unless one of its
+    /// files looks like a workflow, i.e. has `steps` and names one of `classes`.
     ///
     /// # Errors
-    /// Every mistake, each with its file's path.
+    /// Every validation error, each with its file's path.
     pub fn load_unless_unrelated(dir: &Path, classes: &[&str]) -> Result<Self, Vec<String>> {
         let is_definition = |document: Value| {
             document.get("steps").is_some() && document["class"].as_str().is_some_and(|class| classes.contains(&class))
@@ -92,7 +92,7 @@ impl WorkflowFolder {
 
 fn list_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<Vec<_>>>()?;
-    // Hidden files include editors' lock files.
+    // Skip hidden files, such as editors' lock files.
     let is_hidden = |path: &Path| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "toml") && !is_hidden(path));
     paths.sort();
@@ -117,7 +117,7 @@ pub fn read_document(path: &Path, max_bytes: usize) -> Result<Value, String> {
 /// Loads one workflow, which is named after its file.
 ///
 /// # Errors
-/// Every mistake, each with the file's path.
+/// Every validation error, each with the file's path.
 pub fn load_file(path: &Path, classes: &[&str]) -> Result<Workflow, Vec<String>> {
     let document = read_document(path, MAX_DEFINITION_BYTES).map_err(|problem| vec![problem])?;
     let name = path.file_stem().unwrap_or_default().to_string_lossy();

@@ -199,8 +199,8 @@ impl Definitions {
         let current =
             |change: &LastChange| CurrentWorkflow { workflow: workflow.clone(), last_change: Some(change.clone()) };
         let replace = |stored: &mut Option<StoredWorkflow>| {
-            if let Some(same) = stored.as_ref().filter(|stored| stored.version == workflow.version) {
-                return SaveResult::Unchanged(current(&same.last_change));
+            if let Some(unchanged) = stored.as_ref().filter(|stored| stored.version == workflow.version) {
+                return SaveResult::Unchanged(current(&unchanged.last_change));
             }
             let previous = stored.replace(StoredWorkflow {
                 name: workflow.name.clone(),

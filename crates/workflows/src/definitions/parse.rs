@@ -19,27 +19,27 @@ pub const MAX_DEFINITION_BYTES: usize = 64 * 1024;
 /// # Errors
 /// The syntax error, with its line.
 pub fn toml_to_json(text: &str) -> Result<Value, String> {
-    text.parse::<toml::Table>().map(|table| convert(toml::Value::Table(table))).map_err(|error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        format!("line {}: {}", before.matches('\n').count() + 1, error.message().trim().replace('\n', ": "))
+    text.parse::<toml::Table>().map(|table| toml_value_to_json(toml::Value::Table(table))).map_err(|error| {
+        let preceding_text = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        format!("line {}: {}", preceding_text.matches('\n').count() + 1, error.message().trim().replace('\n', ": "))
     })
 }
 
-fn convert(value: toml::Value) -> Value {
+fn toml_value_to_json(value: toml::Value) -> Value {
     match value {
         toml::Value::String(text) => text.into(),
         toml::Value::Integer(number) => number.into(),
         toml::Value::Float(number) => number.into(),
         toml::Value::Boolean(flag) => flag.into(),
         toml::Value::Datetime(time) => time.to_string().into(),
-        toml::Value::Array(items) => Value::Array(items.into_iter().map(convert).collect()),
+        toml::Value::Array(items) => Value::Array(items.into_iter().map(toml_value_to_json).collect()),
         toml::Value::Table(table) => {
-            Value::Object(table.into_iter().map(|(key, value)| (key, convert(value))).collect())
+            Value::Object(table.into_iter().map(|(key, value)| (key, toml_value_to_json(value))).collect())
         }
     }
 }
 
-/// Deserializes a document. The problem has the field's pointer and does not quote its value.
+/// Deserializes a document. An error has the field's JSON pointer and does not quote its value.
 pub(crate) fn deserialize<T: DeserializeOwned>(document: &Value) -> Result<T, FieldProblem> {
     serde_path_to_error::deserialize(document).map_err(|error| {
         let pointer = error.path().iter().fold(String::new(), |pointer, segment| match segment {
@@ -64,15 +64,16 @@ pub(crate) fn deserialize<T: DeserializeOwned>(document: &Value) -> Result<T, Fi
 /// Validates a definition's fields and expressions.
 ///
 /// # Errors
-/// The mistakes, with pointers into the document. Each detail names the step and the field.
+/// The validation errors, with JSON pointers into the document. Each detail names the step and the field.
 pub fn parse_workflow(name: &str, document: &Value) -> Result<Workflow, Vec<FieldProblem>> {
-    let definition: Definition = deserialize(document).map_err(|problem| vec![name_the_step(problem, document)])?;
+    let definition: Definition =
+        deserialize(document).map_err(|problem| vec![prefix_step_and_field(problem, document)])?;
     let workflow = Workflow::new(name, definition).map_err(|errors| to_problems(&errors))?;
     let errors = check_expressions(&workflow);
     if errors.is_empty() { Ok(workflow) } else { Err(to_problems(&errors)) }
 }
 
-fn name_the_step(problem: FieldProblem, document: &Value) -> FieldProblem {
+fn prefix_step_and_field(problem: FieldProblem, document: &Value) -> FieldProblem {
     let segments: Vec<&str> = problem.pointer.split('/').skip(1).collect();
     let (step, field) = match segments.as_slice() {
         ["steps", index, field @ ..] => {

@@ -114,7 +114,7 @@ fn type_errors_name_the_step_and_field_but_not_the_value() {
 }
 
 #[test]
-fn a_folder_reports_every_file_with_its_mistake() {
+fn loading_a_folder_reports_each_invalid_file_with_its_error() {
     let wrong_class = COMMENT_TOML.replace("transactional", "transactionl");
     let problems = folder_with(&[("a.toml", "class = \"x\"\nsteps = = 1"), ("b.toml", &wrong_class)]).unwrap_err();
     assert!(problems[0].contains("a.toml: line 2: "), "{problems:?}");

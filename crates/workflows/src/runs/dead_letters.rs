@@ -28,7 +28,7 @@ impl WorkflowService {
         self.list_runs(owner, List::failed_runs(owner), after, limit).await
     }
 
-    /// Makes a failed run try its failed step again. Steps that are done are not repeated.
+    /// Retries a failed run's failed step. Steps that are done are not repeated.
     ///
     /// # Errors
     /// A store error.

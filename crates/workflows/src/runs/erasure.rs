@@ -1,7 +1,7 @@
 //! Erases a recipient's runs. Deleting a run does not stop a worker that has already read it, because a step accepts
 //! its notification before it writes the run. So the ids of the run's unsent notifications get tombstones first. If the
-//! worker's accept comes after the tombstone, it creates nothing. If it came before, it left a record that the erasure
-//! finds.
+//! worker's accept comes after the tombstone, it creates nothing. If the accept came first, the erasure finds its
+//! record.
 
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::retention::RetentionStore;
@@ -54,7 +54,7 @@ impl WorkflowService {
             return Ok(true);
         }
         let records = self.records.get_all::<Run>(page.items.clone()).await?;
-        let (runs, now) = (self.activate(records).await?, self.now());
+        let (runs, now) = (self.attach_triggers(records).await?, self.now());
         let tombstones: Vec<Tombstone> = runs.iter().flat_map(|run| run.tombstones_of_unsent_steps(now)).collect();
         for batch in tombstones.chunks(MAX_BATCH_ITEMS) {
             retention.tombstone_unused_ids(batch.to_vec()).await?;
@@ -63,7 +63,7 @@ impl WorkflowService {
         if !self.records.commit_all(deletions).await? || page.next_cursor.is_some() {
             return Ok(false);
         }
-        // A batch that closed after the list was read continues as a new run.
+        // Read the list again: a batch that closed in the meantime has created a new run.
         let remaining = self.records.list(list, None, MAX_PAGE_SIZE).await?;
         Ok(remaining.items.iter().all(|key| page.items.contains(key)))
     }

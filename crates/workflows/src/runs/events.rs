@@ -73,8 +73,8 @@ impl RunEvent {
     }
 }
 
-/// The node that publishes a sink's events. The lease is only an optimization that stops every node from publishing
-/// them.
+/// The node that publishes a sink's events. The lease is only an optimization, so that other nodes do not publish the
+/// same events.
 #[derive(Clone, Serialize, Deserialize)]
 struct PublisherLease {
     node: String,
@@ -137,7 +137,7 @@ impl WorkflowService {
         Ok(RunEventBatch { events: events.collect(), lag })
     }
 
-    /// Returns whether `node` holds the lease.
+    /// Acquires or renews the lease unless another node holds it. Returns whether `node` holds it.
     async fn take_publisher_lease(&self, key: Key, node: &str) -> Result<bool> {
         let lease = PublisherLease { node: node.to_owned(), taken_at: self.now() };
         let mut record = match self.records.get::<PublisherLease>(key).await? {

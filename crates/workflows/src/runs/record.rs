@@ -14,8 +14,8 @@ use crate::lists::{List, newest_first};
 use crate::records::{Change, Index, Result, Tracked};
 use crate::triggers::record::{Trigger, Triggers};
 
-/// A trigger has one counter for each run state, and the two below. This one counts the unfinished runs that continue a
-/// batch in which the trigger has an item.
+/// Per-trigger counter of the unfinished runs that continue a batch containing one of the trigger's runs. A trigger
+/// also has one counter per run state, and [`NO_ADDRESS_COUNTER`].
 pub(crate) const OPEN_BATCH_RUNS_COUNTER: &str = "open_batch_runs";
 /// Counts the runs whose recipient had no address for one of the `send` steps.
 pub(crate) const NO_ADDRESS_COUNTER: &str = "no_address";
@@ -84,7 +84,7 @@ impl Run {
         self.state.batch().filter(|_| self.state.end() == Some(RunEnd::Merged)).map(RunId::from_batch)
     }
 
-    /// Returns since when the run could have taken its next step, or `None` if it waits for a batch or has ended.
+    /// Returns when the run became or becomes runnable, or `None` if it waits for a batch or has ended.
     pub const fn runnable_at(&self) -> Option<UnixMs> {
         match self.state.status {
             RunStatus::Ready | RunStatus::Decided => Some(self.updated_at),
@@ -114,14 +114,14 @@ impl Run {
         let failed_at = self.ended_at().filter(|_| self.is_dead_letter());
         index.lists.extend(failed_at.map(|at| newest_first(List::failed_runs(&trigger.state.owner()).key, at)));
         let group = trigger.step_counters;
-        let current = match self.state.status {
+        let current_step = match self.state.status {
             RunStatus::Sleeping { .. } | RunStatus::Batched { .. } => {
                 self.state.current_step().map(|step| (step, "waiting"))
             }
             _ => failed_at.map(|_| (self.state.next_step(), "failed")),
         };
         let outcomes = self.state.steps().map(|(step, record)| (step, record.outcome.name()));
-        for (step, outcome) in outcomes.chain(current) {
+        for (step, outcome) in outcomes.chain(current_step) {
             index.counters.extend(trigger.workflow.step(step).map(|step| (group, format!("{outcome}/{}", step.name))));
         }
         index
@@ -229,14 +229,14 @@ impl WorkflowService {
     }
 
     /// Loads the runs' triggers. Omits runs whose trigger does not exist.
-    pub(crate) async fn activate(&self, records: Vec<Tracked<Run>>) -> Result<Vec<ActiveRun>> {
+    pub(crate) async fn attach_triggers(&self, records: Vec<Tracked<Run>>) -> Result<Vec<ActiveRun>> {
         let triggers = self.load_triggers_of(&records).await;
         records.into_iter().filter_map(|record| ActiveRun::from_loaded(record, &triggers).transpose()).collect()
     }
 
-    /// Like [`Self::activate`], for workers: a run whose trigger cannot be read is reported and does not hold up the
-    /// others. A run whose trigger the store has lost can never continue, and is deleted.
-    pub(crate) async fn activate_readable(&self, records: Vec<Tracked<Run>>) -> Vec<ActiveRun> {
+    /// Like [`Self::attach_triggers`], for workers: a run whose trigger cannot be read is reported and does not block
+    /// the others. A run whose trigger the store has lost can never continue, and is deleted.
+    pub(crate) async fn attach_readable_triggers(&self, records: Vec<Tracked<Run>>) -> Vec<ActiveRun> {
         let triggers = self.load_triggers_of(&records).await;
         let (mut runs, mut deletions) = (Vec::new(), Vec::new());
         for record in records {

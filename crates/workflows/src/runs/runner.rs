@@ -16,8 +16,8 @@ use super::sends::{PendingSend, items_json};
 use crate::records::{Change, Index, Result};
 use crate::{WORK_LEASE, WorkflowService};
 
-/// Maximum number of rounds, in each of which every run takes one action. Only one run can join a given batch in each
-/// round.
+/// Maximum number of rounds per call to `resume`. Each run takes one action per round. The limit is high because only
+/// one run per round can join a given batch.
 const MAX_ROUNDS: usize = 512;
 
 impl ActiveRun {
@@ -137,7 +137,7 @@ impl WorkflowService {
     /// Loads the data that a run's conditions read. Ends the run if it is cancelled or was due before a restore.
     async fn prepare_run(&self, mut run: ActiveRun, restored_at: Option<UnixMs>) -> Result<ActiveRun> {
         if run.record.value.is_dead_letter() {
-            // A dead letter is due only when its retention ends.
+            // A failed run becomes due only when its retention ends, so discard it.
             run.record.value.is_discarded = true;
             return Ok(run);
         }
@@ -152,7 +152,7 @@ impl WorkflowService {
         Ok(run)
     }
 
-    /// Records the notifications that a worker accepted before it crashed, for a run that will not repeat those steps.
+    /// Records in a cancelled run the notifications that a worker accepted but did not record before it crashed.
     async fn recover_sends(&self, run: &mut ActiveRun) -> Result<()> {
         let (workflow, now) = (run.trigger.workflow.clone(), self.now());
         let (mut state, mut has_recovered) = (run.state().clone(), false);
@@ -228,7 +228,7 @@ impl WorkflowService {
         for ((run, should_continue), result) in saved_runs.into_iter().zip(results?) {
             match result {
                 CommitResult::Done if should_continue => runs_after_save.push(run),
-                // The run belongs to the other writer, which has also set when it is due.
+                // Another writer changed the run and set its due time, so this worker stops advancing it.
                 CommitResult::Conflict => self.record_late_sends(run).await?,
                 CommitResult::Done | CommitResult::Unavailable => {}
             }

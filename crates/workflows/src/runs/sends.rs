@@ -69,14 +69,14 @@ impl StepRequest<'_> {
     /// Builds the request and passes it to `validate`. If the recipient has an address on only some of the step's
     /// channels, the request is built again without the others.
     pub fn validate_with<T>(&self, validate: impl Fn(&Node<'_>) -> T, problems_of: fn(&T) -> &[FieldProblem]) -> T {
-        let attempt = |channels: &[&String]| {
+        let validate_for = |channels: &[&String]| {
             let request = self.to_json(channels);
-            // The request is built from valid JSON. If it were not, validation would refuse it.
+            // The request is built from valid JSON, so parsing should not fail. Validation rejects the `null` fallback.
             let node = parse(request.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null });
             validate(&node)
         };
         let all_channels: Vec<&String> = self.send.channels.iter().collect();
-        let result = attempt(&all_channels);
+        let result = validate_for(&all_channels);
         let unaddressable_indexes: Vec<usize> =
             (problems_of(&result).iter().filter(|problem| is_missing_address(problem)))
                 .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
@@ -86,7 +86,7 @@ impl StepRequest<'_> {
         }
         let usable_channels =
             all_channels.into_iter().enumerate().filter(|(index, _)| !unaddressable_indexes.contains(index));
-        attempt(&usable_channels.map(|(_, channel)| channel).collect::<Vec<_>>())
+        validate_for(&usable_channels.map(|(_, channel)| channel).collect::<Vec<_>>())
     }
 
     /// Builds the request by concatenating JSON text, because parsing the data could round its numbers.
@@ -227,9 +227,9 @@ impl WorkflowService {
         // window as the cutoff, to allow for clock skew.
         let cutoff = trigger.created_at.minus(trigger.window / 2);
         let record = self.deps.intake.deps().deliveries.read(&owner, send.id).await?;
-        let is_of_expired_trigger = record.is_some_and(|record| record.notification.created_at < cutoff);
+        let is_from_expired_trigger = record.is_some_and(|record| record.notification.created_at < cutoff);
         let result =
-            if is_of_expired_trigger { ActionResult::Failed(RunError::Refused) } else { ActionResult::Accepted };
+            if is_from_expired_trigger { ActionResult::Failed(RunError::Refused) } else { ActionResult::Accepted };
         Ok(self.record_result(send.run, result))
     }
 

@@ -63,7 +63,7 @@ impl RunView {
     }
 }
 
-/// The runs at one step of a workflow, over all versions that have a step of this name.
+/// Run counts for one step of a workflow, across all versions that have a step of this name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepCounts {
     /// Runs that wait in this delay or batch now.
@@ -149,7 +149,7 @@ impl WorkflowService {
 
     /// Loads the runs with these keys, omitting those that do not exist or belong to another owner.
     pub(crate) async fn load_runs(&self, owner: &Owner, keys: Vec<Key>) -> Result<Vec<ActiveRun>> {
-        let mut runs = self.activate(self.records.get_all(keys).await?).await?;
+        let mut runs = self.attach_triggers(self.records.get_all(keys).await?).await?;
         runs.retain(|run| run.trigger.state.owner() == *owner);
         Ok(runs)
     }

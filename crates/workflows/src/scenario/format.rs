@@ -1,4 +1,4 @@
-//! The scenario file: who exists, what happens when, and which messages are expected.
+//! The scenario file: recipients, topics, timed events and expected messages.
 
 use std::collections::BTreeMap;
 
@@ -125,7 +125,7 @@ pub(super) struct ExpectedMessage {
 
 impl Scenario {
     /// # Errors
-    /// The first mistake, with the field that has it.
+    /// The first validation error, naming its field.
     pub fn parse(document: &Value) -> Result<Self, String> {
         let file: ScenarioFile = deserialize(document).map_err(|problem| match problem.pointer.as_str() {
             "" => problem.detail.clone(),
@@ -140,9 +140,9 @@ impl Scenario {
         }
         let mut events = Vec::new();
         for (number, fields) in (1_usize..).zip(file.events) {
-            let in_event = |problem: &str| format!("event {number}: {problem}");
-            let at = parse_at(fields.at.as_deref(), start).map_err(in_event)?;
-            events.push((at, number, fields.into_event().map_err(in_event)?));
+            let prefix_event_number = |problem: &str| format!("event {number}: {problem}");
+            let at = parse_at(fields.at.as_deref(), start).map_err(prefix_event_number)?;
+            events.push((at, number, fields.into_event().map_err(prefix_event_number)?));
         }
         events.sort_by_key(|(at, number, _)| (*at, *number));
         let with_time = |(number, message): (usize, ExpectedMessage)| match parse_at(message.at.as_deref(), start) {

@@ -1,4 +1,4 @@
-//! Applies a scenario's events in order, and lets delays and batch windows pass between them.
+//! Applies a scenario's events in order, advancing virtual time through delays and batch windows between them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -83,7 +83,7 @@ struct Player<'a> {
     runs: Vec<Run<'a>>,
     timers: BTreeSet<(UnixMs, Timer)>,
     open_batches: HashMap<Key, OpenBatch>,
-    /// When runs passed each throttle.
+    /// For each throttle's ledger key, the times at which it let a run through.
     throttles: HashMap<Key, Vec<UnixMs>>,
     report: Report,
 }

@@ -48,7 +48,8 @@ pub struct PlayedRun {
 }
 
 impl Report {
-    /// Renders each message. A template that is not in `catalog` is only noted, because it may be a stored one.
+    /// Renders each message. A template missing from `catalog` gives a note, not a problem, because it may be a stored
+    /// template.
     pub fn render(&mut self, catalog: &TemplateCatalog) {
         for message in &mut self.messages {
             let options = PreviewOptions {

@@ -90,7 +90,7 @@ fn a_throttle_lets_one_run_pass_in_each_window() {
 }
 
 #[test]
-fn a_skipped_mail_is_explained_by_when_the_message_was_seen() {
+fn a_skipped_email_steps_explanation_says_when_the_message_was_seen() {
     let steps = json!([
         {"name": "in_app", "send": {"template": "t", "channels": ["inbox"]}},
         {"name": "wait", "delay": "10m"},
@@ -118,7 +118,7 @@ fn bad_data_and_unmet_expectations_are_problems() {
 }
 
 #[test]
-fn mistakes_in_a_scenario_name_the_event() {
+fn scenario_errors_name_the_event() {
     for (event, expected) in [
         (json!({"at": "soon", "cancel": {"cancel_key": "a"}}), "event 1: `at`: expected"),
         (json!({"at": "1m"}), "event 1: must have exactly one of"),

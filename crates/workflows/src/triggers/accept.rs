@@ -26,7 +26,7 @@ use crate::WorkflowService;
 use crate::lists::List;
 use crate::records::{Change, Index, Result, Tracked};
 
-/// How a trigger arrived.
+/// The parts of a trigger request other than its body.
 #[derive(Clone, Debug)]
 pub struct TriggerArrival<'a> {
     /// Derived from the caller's key, the event or the schedule's slot.
@@ -101,7 +101,7 @@ impl WorkflowService {
         Ok(self.records.commit_all(vec![change]).await?.then_some(receipt))
     }
 
-    /// Returns the response to a request whose id is known, or `None` if the id is new.
+    /// Compares the request with the stored trigger of the same id. Returns `None` if there is none.
     pub(super) async fn compare_with_stored(
         &self,
         caller: &Caller,
@@ -254,7 +254,7 @@ impl WorkflowService {
     }
 }
 
-/// Maps a problem with a step's notification to the trigger's request, and names the step.
+/// Rewrites a problem with a step's notification so that it points into the trigger's request and names the step.
 fn problem_in_step(problem: FieldProblem, step: &str, follows_batch: bool) -> FieldProblem {
     let FieldProblem { pointer, detail, .. } = &problem;
     let reads_outside_items = follows_batch && pointer.starts_with("/data/") && !pointer.starts_with("/data/items");

@@ -94,12 +94,12 @@ impl WorkflowService {
         let policy = (self.deps.intake.deps().policy)();
         recipients.retain(|recipient| {
             let is_excluded = audience.excluded.contains(recipient);
-            let is_foreign = !is_excluded
+            let is_in_other_region = !is_excluded
                 && policy.regions.is_enabled()
                 && policy.regions.intent_home(&owner.tenant, Some(recipient.as_str())).is_some();
             skipped.excluded += u64::from(is_excluded);
-            skipped.other_region += u64::from(is_foreign);
-            !is_excluded && !is_foreign
+            skipped.other_region += u64::from(is_in_other_region);
+            !is_excluded && !is_in_other_region
         });
         Ok(AudiencePage { limit, recipients, rest: audience, skipped })
     }

@@ -1,7 +1,7 @@
 //! Cancellation by `cancel_key`. It is stored on each trigger that has the key, so it affects exactly the triggers that
-//! were accepted before it. Workers read the trigger before they create, resume or batch a run, which is what stops
-//! the run; ending waiting runs at once only makes that visible. Notifications that were already accepted are not
-//! affected.
+//! were accepted before it. Workers read the trigger before they create, resume or batch a run, and that check is what
+//! stops the run. Waiting runs are also ended at once, but only so that their status shows the cancellation.
+//! Notifications that were already accepted are not affected.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ use crate::{WORK_LEASE, WorkflowService};
 
 /// Maximum number of individually cancelled recipients per trigger.
 pub const MAX_CANCELLED_RECIPIENTS: usize = 10_000;
-/// Number of pages of runs that a request ends itself. The worker ends the rest.
+/// Number of pages of runs that are ended during the cancel request. The worker ends the rest.
 const MAX_PAGES_PER_REQUEST: usize = 16;
 /// Number of triggers that one page of a bulk cancellation examines.
 const BULK_CANCEL_PAGE_SIZE: u16 = 64;
@@ -195,13 +195,13 @@ impl WorkflowService {
     }
 
     /// Ends each of these runs, and each run that continues one of their batches, if it is cancelled and not due. A due
-    /// run may have a notification that its record does not show yet, so only the worker ends it.
+    /// run may have sent a notification that it has not recorded yet, so only the worker ends it.
     async fn end_cancelled_runs(&self, keys: Vec<Key>, counts: &mut CancelCounts) -> Result<()> {
         let mut records = self.records.get_all::<Run>(keys.clone()).await?;
         let continuations = records.iter().filter_map(|record| record.value.merged_into()).map(|run| run.0);
         let continuations: BTreeSet<Key> = continuations.filter(|key| !keys.contains(key)).collect();
         records.extend(self.records.get_all::<Run>(continuations.into_iter().collect()).await?);
-        let runs = self.activate(records).await?;
+        let runs = self.attach_triggers(records).await?;
         let (now, mut changes, mut batch_item_flags) = (self.now(), Vec::new(), Vec::new());
         for mut run in runs {
             if !run.is_cancelled() {

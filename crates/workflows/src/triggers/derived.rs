@@ -55,7 +55,7 @@ impl WorkflowService {
         };
         match self.compare_with_stored(caller, &arrival, &source_fingerprint).await?.or(refusal) {
             Some(TriggerOutcome::Created(_) | TriggerOutcome::Duplicate(_)) => Ok(DerivedOutcome::Duplicate),
-            // The same event, whose route now names another workflow.
+            // Only the target differs: this is the same event, but its route now names another workflow.
             Some(TriggerOutcome::KeyReused { pointers, .. }) if pointers.is_empty() => Ok(DerivedOutcome::Duplicate),
             Some(TriggerOutcome::KeyReused { .. }) => Ok(DerivedOutcome::Mismatch),
             Some(TriggerOutcome::UnknownWorkflow) => {

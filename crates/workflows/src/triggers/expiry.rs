@@ -57,7 +57,7 @@ impl WorkflowService {
     /// Deletes the first page of a trigger's runs, and returns whether none is left.
     async fn delete_run_page(&self, id: TriggerId) -> Result<bool> {
         let page = self.records.list(List::runs_of_trigger(id), None, MAX_PAGE_SIZE).await?;
-        let runs = self.activate(self.records.get_all(page.items).await?).await?;
+        let runs = self.attach_triggers(self.records.get_all(page.items).await?).await?;
         let changes: Vec<Change> = runs.iter().map(|run| run.deletion()).collect();
         Ok(self.records.commit_all(changes).await? && page.next_cursor.is_none())
     }

@@ -1,6 +1,6 @@
 //! Creates a trigger's runs, one page at a time. The runs are created first and the cursor advances second, so after a
-//! crash the page is repeated and finds them. A run's id derives from its recipient, so a person who is reached again,
-//! in any page, gets no second run.
+//! crash the page is processed again and its runs already exist. A run's id derives from its recipient, so a person who
+//! is reached again, in any page, gets no second run.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::records::{Change, Result, Tracked};
 use crate::runs::record::{ActiveRun, Run};
 use crate::{WORK_LEASE, WorkflowService};
 
-/// The size of a page. A trigger whose audience fits one page bypasses the pacing of large ones.
+/// The size of an audience page. A trigger whose audience fits one page bypasses the pacing of large ones.
 pub const MAX_SMALL_AUDIENCE: u16 = 128;
 /// Number of pages that are in progress at once, so that the node prepares one while the store writes another.
 const MAX_CONCURRENT_PAGES: usize = 4;
@@ -101,7 +101,7 @@ impl WorkflowService {
             if remaining_count == 0 {
                 return None;
             }
-            // After a failure the page is read again when it is needed.
+            // Ignore a failed read-ahead: the page is read again when it is needed.
             self.read_audience_page(&owner, &rest, &skipped, remaining_count.min(MAX_SMALL_AUDIENCE)).await.ok()
         };
         let (created, next_page) =
@@ -115,7 +115,7 @@ impl WorkflowService {
         }
         if !is_page_durable || !self.records.commit_all(vec![change]).await? {
             // Reload the runs' trigger, which may have been cancelled since it was read.
-            return Ok((self.activate_readable(runs.into_iter().map(|run| run.record).collect()).await, None));
+            return Ok((self.attach_readable_triggers(runs.into_iter().map(|run| run.record).collect()).await, None));
         }
         let fan_out = FanOut { record, trigger: Some(trigger), remaining_count, next_page };
         Ok((runs, (remaining_count > 0).then_some(fan_out)))
@@ -134,7 +134,7 @@ impl WorkflowService {
         self.assemble_trigger(id, record.value.clone(), content.value).await.map(Some)
     }
 
-    /// Returns the runs that this call created and that have not ended, leased to this worker, and whether every
+    /// Creates runs, leased to this worker. Returns the newly created runs that have not ended, and whether every
     /// recipient is known to have a run.
     async fn create_runs(&self, trigger: &Arc<Trigger>, recipients: Vec<String>) -> Result<(Vec<ActiveRun>, bool)> {
         let now = self.now();

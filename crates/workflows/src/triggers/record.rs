@@ -97,7 +97,7 @@ pub(crate) struct TopicNotification {
     pub class: String,
     pub template: Option<String>,
     pub channels: Vec<String>,
-    /// The notification's other members, as JSON text by name.
+    /// The request's other JSON fields, as JSON text by name.
     pub members: BTreeMap<String, String>,
 }
 

@@ -21,9 +21,9 @@ pub const MAX_DATA_BYTES: usize = 128 * 1024;
 const MAX_DATA_DEPTH: usize = MAX_DEPTH - 4;
 
 pub const TRIGGER_MEMBERS: &[&str] = &["to", "actor", "exclude", "data", "brand", "cancel_key"];
-/// The members of a notification that identify one intent to one recipient, which a topic notification cannot have.
+/// Request fields that apply only to a single-recipient notification, and so are not allowed in a topic notification.
 pub const SINGLE_INTENT_MEMBERS: &[&str] = &["to", "unique", "intent_at"];
-/// The members of a topic notification that are not passed on to its notifications as they are.
+/// Fields of a topic notification that are parsed here. The others are copied to each recipient's notification.
 const INTERPRETED_MEMBERS: &[&str] = &["class", "template", "channels", "data", "brand", "actor", "exclude"];
 
 pub(super) struct TriggerRequest {

@@ -55,7 +55,7 @@ impl WorkflowService {
     }
 }
 
-/// Returns the channels that the step can use, apart from those that it uses for the [`BASIC_SAMPLE`].
+/// Returns the step's possible channels that the check with [`BASIC_SAMPLE`] does not cover.
 fn remaining_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind> {
     let is_basic = |channel: &ChannelKind| BASIC_CHANNELS.contains(channel);
     if !send.channels.is_empty() {

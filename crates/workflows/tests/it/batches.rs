@@ -63,7 +63,7 @@ async fn an_item_that_arrives_after_the_window_opens_the_next_batch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_item_leaves_the_others_and_frees_its_place() {
+async fn a_cancelled_item_is_not_sent_and_does_not_count_towards_max_items() {
     let harness = Harness::new(&comment_steps(3)).await;
     for title in ["a", "b"] {
         harness.start(title, &comment(title, "7")).await;

@@ -53,7 +53,7 @@ async fn a_run_cancelled_after_a_crash_still_shows_what_it_had_sent() {
     let harness =
         Harness::new(&[send("in_app", "inbox", "welcome"), delay("10m"), send("mail", "email", "welcome")]).await;
     let id = harness.trigger("k", &to(&["ann"])).await;
-    // The commits after the trigger's are the run's creation, the cursor, and the run's first step.
+    // After the trigger is stored, three commits create the run, advance the cursor and record the run's first step.
     *harness.records.failure.lock().unwrap() = Some((harness.records.commit_count.load(Ordering::SeqCst) + 3, false));
     harness.advance_time(Duration::ZERO).await;
     assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted().len()), ("running", 1));

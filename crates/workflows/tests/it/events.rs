@@ -84,7 +84,7 @@ async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_of_a_run_waits_for_each_sink_of_its_owner_and_one_node_publishes_it() {
+async fn a_run_ended_event_is_queued_for_each_of_its_owners_sinks_and_published_by_one_node() {
     let harness = new_harness().await;
     let other = Owner { tenant: "other".into(), environment: "live".into() };
     harness.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other)]);

@@ -46,7 +46,7 @@ async fn a_page_takes_three_commits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_write_between_pages_misses_nobody() {
+async fn a_lost_write_between_pages_skips_no_recipient() {
     for number in 7..=10 {
         let (harness, id) = trigger_for_topic().await;
         *harness.records.failure.lock().unwrap() = Some((number, number % 2 == 0));
@@ -79,7 +79,7 @@ async fn a_cancellation_between_pages_stops_the_fan_out_and_the_runs_that_it_cre
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancelling_for_one_recipient_does_not_hold_up_the_fan_out() {
+async fn cancelling_for_one_recipient_does_not_delay_the_fan_out() {
     let (harness, id) = trigger_for_topic().await;
     cancel_during_fan_out(&harness, 6, json!({"cancel_key": "all", "recipients": ["user200", "user399"]})).await;
     assert_eq!(harness.status(id).await.runs, counts(&[("cancelled", 2), ("waiting", SUBSCRIBER_COUNT - 2)]));

@@ -60,12 +60,12 @@ impl Clock for VirtualClock {
 
 /// Records the telemetry that the tests check.
 #[derive(Default)]
-pub struct Observed {
+pub struct TelemetrySpy {
     accepted_ids: Mutex<Vec<NotificationId>>,
     pub throttled_step_count: AtomicU64,
 }
 
-impl TelemetrySink for Observed {
+impl TelemetrySink for TelemetrySpy {
     fn record(&self, event: &TelemetryEvent) {
         if let TelemetryEvent::IntentAccepted { notification, .. } = event {
             self.accepted_ids.lock().unwrap().push(*notification);
@@ -124,7 +124,7 @@ impl Stall {
 pub struct FailingStore {
     inner: Arc<SqliteStore>,
     pub commit_count: AtomicU64,
-    /// The number of the commit that fails, from 1, and whether it is applied first.
+    /// The 1-based number of the commit that fails, and whether it is applied before the error is returned.
     pub failure: Mutex<Option<(u64, bool)>>,
     /// Whether a commit first yields, so that other work can happen between a worker's reads and its writes.
     pub is_slow: AtomicBool,
@@ -180,7 +180,7 @@ pub struct Harness {
     pub store: Arc<SqliteStore>,
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
-    pub observed: Arc<Observed>,
+    pub observed: Arc<TelemetrySpy>,
 }
 
 fn caller() -> Caller {
@@ -212,7 +212,7 @@ impl Harness {
     pub async fn new(steps: &[Value]) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
         let (store, observed, policy) =
-            (SqliteStore::in_memory(clock.clone()), Arc::new(Observed::default()), Arc::new(policy()));
+            (SqliteStore::in_memory(clock.clone()), Arc::new(TelemetrySpy::default()), Arc::new(policy()));
         let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
         let intake_deps = IntakeDeps {
             vault: vault.clone(),

@@ -82,7 +82,7 @@ async fn an_erased_person_gets_nothing_from_a_waiting_run_or_an_unfinished_fan_o
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_key_that_is_used_again_puts_its_item_in_a_batch_once() {
+async fn a_reused_idempotency_key_adds_its_run_to_a_batch_only_once() {
     let batch = json!({"name": "gather", "batch": {"window": "40d"}});
     let harness = Harness::new(&[batch, send("mail", "email", "digest")]).await;
     harness.start("k", &comment("old", "7")).await;

@@ -71,7 +71,7 @@ async fn a_run_sends_under_the_brand_as_it_was_at_the_trigger() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn seen_is_remembered_after_the_notification_has_expired() {
+async fn a_run_keeps_the_seen_status_after_the_notification_has_expired() {
     let harness =
         Harness::new(&[send("in_app", "inbox", "welcome"), delay("30d"), mail_if("not steps.in_app.seen")]).await;
     harness.put_profile("bob", &[]).await;

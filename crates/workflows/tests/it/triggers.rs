@@ -16,7 +16,7 @@ async fn in_app() -> Harness {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_person_gets_one_run_and_those_left_out_are_counted() {
+async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
     let harness = in_app().await;
     harness.subscribe("doc", ["ann", "bob", "cat", "dan", "eve"]).await;
     harness.subscribe("team", ["ann", "eve"]).await;
