@@ -222,7 +222,7 @@ fn redis_topic_recipients(connection: &mut redis::Connection, prefix: &str) -> B
         redis::cmd("KEYS").arg(format!("{prefix}:{{*}}:tp:{kinds}*")).query(connection).unwrap()
     };
     let (recipient_keys, subscriber_keys) = (keys("[rm]"), keys("s"));
-    // A recipient's keys end with a letter, the owner's 16-byte digest and the id.
+    // A recipient's Redis keys end with a one-letter kind, the owner's 16-byte digest and the recipient id.
     let id_of = |key: Vec<u8>| {
         let kind_offset = key.windows(5).position(|window| window == b"}:tp:").unwrap() + 5;
         String::from_utf8(key[kind_offset + 17..].to_vec()).unwrap()

@@ -21,7 +21,7 @@ use crate::harness::{AllStores, BackendAccess, Harness, ManualClock, RecordStore
 /// The retention of records that move, unless a test calls [`Harness::with_retention`].
 pub const RECORD_RETENTION: Duration = Duration::from_secs(5 * 86_400);
 
-/// A clock that shows the harness's time but whose sleeps never end, so that no call times out.
+/// A clock that returns the harness's time but whose sleeps never end, so that no call times out.
 struct NoTimeoutClock(Arc<ManualClock>);
 
 #[async_trait]
@@ -83,8 +83,8 @@ impl Harness {
         harness
     }
 
-    /// Sets the retention and archive mode of the history store, if there is one. A live store needs no such call,
-    /// because it learns both from each purge.
+    /// Sets the retention and archive mode of the history store, if there is one. A live store gets both as arguments
+    /// of each purge call.
     #[must_use]
     pub fn with_retention(mut self, retention: Duration, archive: Archive) -> Self {
         if let Some(old) = self.history_parts() {
@@ -175,8 +175,8 @@ impl Harness {
         }
     }
 
-    /// Purges every store. A history store reports no counts, so with one, the result counts what can no longer be read
-    /// since the last purge.
+    /// Purges every store. A history store reports no counts, so if there is one, they are computed from what has
+    /// become unreadable since the last purge.
     pub async fn purge_all(&self, request: PurgeRequest) -> PurgeCounts {
         let live_counts = self.records().purge(request).await.unwrap();
         let Some(parts) = self.history_parts() else { return live_counts };

@@ -5,7 +5,8 @@ use std::error::Error as _;
 use belfry_core::ports::StoreError;
 use tokio_postgres::error::SqlState;
 
-/// The SQLSTATE classes whose messages describe the server, the connection or the schema. Others may quote a value.
+/// The SQLSTATE classes whose messages are safe to show, because they describe only the server, the connection or the
+/// schema. Other classes may quote a stored value.
 const CLASSES_WITHOUT_VALUES: [&str; 11] = ["08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "55", "57"];
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;

@@ -1,4 +1,4 @@
-//! Identifies the database, and keeps the store from using another one.
+//! Gives the database a unique id, and detects when the URL leads to a different database.
 
 use std::sync::{MutexGuard, PoisonError};
 
@@ -24,7 +24,7 @@ impl PostgresHistory {
         self.bound_identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the database's identity, and gives it one if it has none.
+    /// Returns the database's identity, creating it if there is none.
     pub(crate) async fn identify(&self) -> Result<HistoryIdentity> {
         self.ensure_migrated().await?;
         let transaction = self.pool.begin(Priority::Request).await?;

@@ -101,7 +101,7 @@ impl PostgresOptions {
         if config.get_application_name().is_none() {
             config.application_name("belfry");
         }
-        // With several hosts, one that does not answer must leave time for the next.
+        // Use half of the timeout per host, so that an unresponsive host leaves time to try the next one.
         if config.get_connect_timeout().is_none() {
             config.connect_timeout(self.timeout / 2);
         }

@@ -66,7 +66,7 @@ impl Partition {
         match self.drop_in(&transaction, keep_rows).await {
             Ok(is_gone) => transaction.commit().await.map(|()| is_gone),
             Err(error) if error.has_code(&SqlState::LOCK_NOT_AVAILABLE) => Ok(false),
-            // Another node has dropped it.
+            // Another node has already dropped the partition.
             Err(error) if error.has_code(&SqlState::UNDEFINED_TABLE) => Ok(true),
             Err(error) => Err(error),
         }

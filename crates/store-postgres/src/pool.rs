@@ -32,7 +32,7 @@ pub(crate) type Param<'a> = (&'a (dyn ToSql + Sync), Type);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Priority {
-    /// A request is waiting for the result.
+    /// An API request is waiting for the result.
     Request,
     /// Limited to half of the connections.
     Background,

@@ -29,7 +29,7 @@ pub(crate) fn readable_rows(rows: &[Row]) -> Vec<HistoryRow> {
     rows.iter().filter_map(|row| decode_row(row).ok()).collect()
 }
 
-/// Returns, for each id, the row that was created last.
+/// Returns the most recently created row of each id. An id has several rows if it was reused.
 pub(crate) fn latest_by_id(rows: &[Row]) -> Result<BTreeMap<NotificationId, &Row>> {
     let mut by_creation = BTreeMap::new();
     for row in rows {

@@ -88,7 +88,7 @@ pub(crate) fn search(candidates: &str) -> String {
     )
 }
 
-// Expiry order is close to the physical order, so the table is read almost sequentially.
+// Ordered by expiry time, which is close to the physical order, so that the table is read almost sequentially.
 pub(crate) const RECORD_TOMBSTONES: &str = "
     SELECT id, fingerprint, state, greatest(dedup_until, expires_at), expires_at, revision, position
     FROM belfry_records WHERE expires_at >= $1 AND (expires_at, id) > ($1, $2) ORDER BY expires_at, id LIMIT $3";
@@ -164,7 +164,7 @@ pub(crate) const SET_DUPLICATES: &str = "
     FROM unnest($1, $2, $3, $4, $5) AS u (id, created_at, expires_at, body, duplicates)
     WHERE r.id = u.id AND r.created_at = u.created_at AND r.expires_at = u.expires_at";
 
-// A reused id still has only one erasure marker, which blocks all of its records.
+// An id has one erasure marker even if it was reused, and that marker blocks all of the id's erased records.
 pub(crate) const INSERT_ERASURES: &str = "
     INSERT INTO belfry_erasures AS e
     SELECT DISTINCT ON (id) id, created_at, max(expires_at) OVER (PARTITION BY id), dedup_until, state, fingerprint

@@ -78,14 +78,14 @@ impl HistoryStore for PostgresHistory {
     async fn probe(&self) -> Result<HistoryIdentity, StoreError> {
         let result = self.identify().await;
         if result.is_err() {
-            // The database may have been replaced with an empty one.
+            // Migrate again on the next call, in case the database was replaced with an empty one.
             self.is_migrated.store(false, Ordering::Release);
         }
         Ok(result?)
     }
 
-    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError> {
-        Ok(self.bind_identity(found, installation).await?)
+    async fn bind(&self, probed_identity: &HistoryIdentity, installation: &str) -> Result<bool, StoreError> {
+        Ok(self.bind_identity(probed_identity, installation).await?)
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>, StoreError> {

@@ -26,7 +26,7 @@ fn decode_tombstone(row: &Row) -> Result<Tombstone> {
     })
 }
 
-/// Returns the last row of a full page.
+/// Returns the last row if the page is full, which means that more rows may follow.
 fn last_of_full_page(rows: &[Row]) -> Option<&Row> {
     rows.get(usize::from(PAGE_ROWS) - 1)
 }

@@ -114,7 +114,7 @@ async fn insert_markers(
     transaction.execute(sql::INSERT_ERASURES, &params).await.map(drop)
 }
 
-/// A row whose duplicates are being counted.
+/// A row and its log of duplicate requests, while new duplicates are added.
 struct RowWithDuplicates {
     row: HistoryRow,
     log: Vec<DuplicateRequest>,

@@ -17,7 +17,8 @@ use crate::terms::Terms;
 use crate::update::{RowSelection, lock_rows};
 use crate::{attachments, codec, search, sql};
 
-/// Limited because each record takes an entry in the server's lock table, which by default holds a few thousand.
+/// Batches are split, because each record takes an entry in the server's lock table, which by default holds a few
+/// thousand.
 const MAX_RECORDS_PER_TRANSACTION: usize = 128;
 
 /// The values of [`sql::INSERT_RECORDS`], one array per column.
@@ -206,7 +207,7 @@ impl PostgresHistory {
         let (mut outdated_rows, mut rows_moved_again) = (RowSelection::default(), RowSelection::default());
         for entry in entries {
             let version = entry.row.version();
-            if erasures.get(&version.id).is_some_and(|blocked_until| version.created_at <= *blocked_until) {
+            if erasures.get(&version.id).is_some_and(|blocked_created_at| version.created_at <= *blocked_created_at) {
                 results.push(UpsertResult::Erased);
                 continue;
             }

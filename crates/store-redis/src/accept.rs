@@ -32,10 +32,10 @@ pub(super) struct AcceptItem {
     id: NotificationId,
     encoded: EncodedNotification,
     position: u64,
-    /// The entry to record if the notification turns out to be a duplicate.
+    /// The log entry to record if the notification turns out to be a duplicate.
     duplicate_entry: String,
     waiting_deliveries: Vec<WaitingDelivery>,
-    /// Set if the caller offers to claim any of the deliveries.
+    /// Set if the caller wants to claim any of the deliveries at accept.
     claimant: Option<Claimant>,
 }
 
@@ -153,7 +153,7 @@ impl RedisStore {
     /// Stores a batch of notifications and returns the results in input order, with the claims granted on `offer`.
     ///
     /// # Errors
-    /// [`StoreError`]. Part of the batch may have been stored anyway; repeating the call finds it.
+    /// [`StoreError`]. Part of the batch may have been stored anyway; a retry reports that part as duplicates.
     pub(super) async fn accept_all(
         &self,
         batch: Vec<NewNotification>,
@@ -255,7 +255,7 @@ impl RedisStore {
         self.process_accept_reply(shard, items, reply?)
     }
 
-    /// Returns each item's result, records the granted claims and announces the queued deliveries.
+    /// Returns each item's result, records the granted claims and wakes workers for the queued deliveries.
     fn process_accept_reply(
         &self,
         shard: u16,
@@ -300,14 +300,14 @@ fn groups_to_raise(
     requested_groups: Vec<(Vec<Option<CollapseGroup>>, UnixMs)>,
 ) -> Vec<(CollapseGroup, UnixMs)> {
     let mut groups = Vec::new();
-    for ((_, result), (requested_groups, remembered_until)) in results.iter().zip(requested_groups) {
+    for ((_, result), (requested_groups, dedup_until)) in results.iter().zip(requested_groups) {
         match &result.outcome {
             AcceptResult::Created => {
-                groups.extend(requested_groups.into_iter().flatten().map(|group| (group, remembered_until)));
+                groups.extend(requested_groups.into_iter().flatten().map(|group| (group, dedup_until)));
             }
             AcceptResult::Duplicate(record) => {
-                let remembered_until = record.notification.dedup_until;
-                groups.extend(result.collapse_groups.iter().map(|group| (group.clone(), remembered_until)));
+                let dedup_until = record.notification.dedup_until;
+                groups.extend(result.collapse_groups.iter().map(|group| (group.clone(), dedup_until)));
             }
             AcceptResult::Tombstoned(_) => {}
         }

@@ -82,14 +82,14 @@ impl RedisStore {
     ) {
         let (due_by, monotonic_now) = (self.clock.now().minus(CROSS_SHARD_TOLERANCE), self.clock.monotonic());
         let has_backlog = |lane: &Lane| {
-            // An unreachable shard's work cannot be claimed, so nothing waits for it.
+            // Ignore unreachable shards, because their backlog cannot be claimed.
             self.shards.iter().enumerate().any(|(index, other_shard)| {
                 index != usize::from(shard)
                     && other_shard.had_work_due_by(lane, due_by)
                     && !other_shard.is_paused(monotonic_now)
             })
         };
-        // Most deliveries are in the same lane as the one before.
+        // Cache the last result, because consecutive deliveries usually share a lane.
         let mut last_checked: Option<(&Lane, bool)> = None;
         for WaitingDelivery { lane, offer_position, .. } in deliveries {
             if offer_position.is_none() {

@@ -60,7 +60,7 @@ impl RedisStore {
         }
     }
 
-    /// Marks the templates that this node uses, and deletes those that no node has used for a long time.
+    /// Refreshes the last-used time of this node's templates, and deletes those that no node has used for a long time.
     pub(super) async fn purge_templates(&self, now: UnixMs) -> Result<()> {
         let versions_in_use: BTreeSet<String> =
             self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).clone();

@@ -141,7 +141,7 @@ impl ApiKeyStore for RedisStore {
             }
             let args = vec![id.as_bytes().to_vec(), previous_body, encode_api_key(&key)?];
             let swap_reply = self.run_installation_op("put_key", args, WaitFor::Durable).await?;
-            // Otherwise the key was modified concurrently, so read it again.
+            // Any reply but 1 means that the key was modified concurrently, so read it again.
             if matches!(swap_reply, Some(Value::Int(1))) {
                 return Ok(true);
             }

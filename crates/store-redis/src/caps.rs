@@ -1,8 +1,8 @@
-//! Cap ledgers. Each is a sorted set whose members are reservations (12 bytes), scored by their latest time. Ledgers
-//! are spread over the shards but take no part in a shard's counters or failover recovery. Redis expires a ledger once
-//! none of its entries count.
+//! Ledgers that count usage against frequency caps. Each is a sorted set whose members are reservations (12 bytes),
+//! scored by their latest time. Ledgers are spread over the shards but take no part in a shard's counters or failover
+//! recovery. Redis expires a ledger once none of its entries count.
 //!
-//! Without hash slots, one script reserves for many calls. On a Cluster each reservation is a separate call, made in
+//! Outside a Cluster, one script call handles many requests. On a Cluster each reservation is a separate call, made in
 //! order; if one is refused, the earlier ones are released.
 
 use std::collections::BTreeMap;

@@ -350,8 +350,8 @@ impl RedisStore {
                 .extend(self.skip_unreadable(id, decode_claim(id, ClaimToken { fence, nonce: request.nonce }, values)));
         }
         if !is_retry {
-            // A script that was rerun after a disconnect also returns the claims it has handed out since this request
-            // began.
+            // A script that was rerun after a disconnect also returns claims that were already passed to the worker
+            // since this request began. Drop those.
             decoded_claims.retain(|(claim, _)| !shard_state.recent_writes.holds_claim(claim.delivery.id, claim.token));
         }
         let claims = decoded_claims;
@@ -363,8 +363,8 @@ impl RedisStore {
         Ok(claims)
     }
 
-    /// Adds each collapse group's newest version to the claims. They are already made, so a failed lookup only flags
-    /// the claims it concerns.
+    /// Adds each collapse group's newest version to the claims. The claims are already stored, so a failed lookup only
+    /// flags the affected ones.
     async fn attach_newest_versions(&self, claims: Vec<ShardClaim>) -> Vec<Claim> {
         let groups: Vec<String> = claims.iter().filter_map(|(_, group)| Some(group.as_ref()?.group.clone())).collect();
         let newest_versions =
@@ -398,11 +398,15 @@ impl RedisStore {
 }
 
 /// Parses the earliest due time of each lane.
-fn parse_due_times(lanes: &[&Lane], solo: bool, due_times: redis::Value) -> Result<Vec<((Lane, bool), LaneDueState)>> {
+fn parse_due_times(
+    lanes: &[&Lane],
+    claim_alone: bool,
+    due_times: redis::Value,
+) -> Result<Vec<((Lane, bool), LaneDueState)>> {
     let parse_lane = |(lane, earliest): (&&Lane, redis::Value)| {
         let earliest =
             replies::parse_score(&earliest)?.map_or(LaneDueState::Empty, |due| LaneDueState::DueAt(UnixMs(due)));
-        Ok((((*lane).clone(), solo), earliest))
+        Ok((((*lane).clone(), claim_alone), earliest))
     };
     lanes.iter().zip(replies::into_list(due_times)?).map(parse_lane).collect()
 }

@@ -1,5 +1,5 @@
 //! Encoding of the values stored in Redis: a fixed-length header that scripts read and write, followed by a body that
-//! only Belfry reads. The `layout` module defines the headers for both.
+//! only Belfry reads. The `layout` module defines the headers for both Rust and Lua.
 
 mod claim;
 mod compression;

@@ -24,7 +24,7 @@ impl DocumentStore for RedisStore {
         ttl: Option<Duration>,
     ) -> Result<bool> {
         let keys: Vec<Key> = std::iter::once(document_key.key).chain(document_key.list_key).collect();
-        let ttl_ms = ttl.map_or(0, |ttl_ms| ttl_ms.as_millis().max(1)).to_string();
+        let ttl_ms = ttl.map_or(0, |ttl| ttl.as_millis().max(1)).to_string();
         let args = [b"swap", expected_stamp, new_document, ttl_ms.as_bytes(), document_key.key.as_bytes()];
         Ok(replies::parse_i64(&self.run_document_script(&keys, &args, WaitFor::Durable).await?)? == 1)
     }

@@ -11,8 +11,8 @@ use crate::store::{RedisStore, ShardCall, decimal_arg};
 
 impl RedisStore {
     /// Checks the servers' configuration and that each shard accepts a write and a claim, and returns the partial
-    /// failures. A Cluster that has lost one server keeps working on the others; if every node reported itself not
-    /// ready, none would get any traffic.
+    /// failures. Those are not errors, because a Cluster that has lost one server still works, and failing readiness on
+    /// every Belfry node would stop all traffic.
     pub(super) async fn probe_all(&self) -> Result<Vec<String>> {
         let probes = (0..self.key_names.shard_count()).map(|shard| self.probe_shard(shard));
         let results = futures::future::join_all(probes).await;
@@ -25,8 +25,7 @@ impl RedisStore {
             return Err(error.clone());
         }
         let findings = self.client.check().await;
-        // A setting that may drop records makes the whole store unavailable, rather than being listed as a partial
-        // failure. So does having no usable server.
+        // The whole store is unavailable if no server is usable, or if a server's settings allow it to evict records.
         let all_servers_unusable = findings.len() >= self.client.primary_count();
         if let Some(finding) = findings.iter().find(|finding| all_servers_unusable || finding.risks_data_loss()) {
             return Err(StoreError::Unavailable(finding.text.clone()));
@@ -74,7 +73,7 @@ impl RedisStore {
         findings.chain(self.client.refused_commands().await).collect()
     }
 
-    /// Returns the checks that are weaker or impossible because a server withholds information.
+    /// Returns the checks that are weaker or impossible because a server restricts `INFO` or `CONFIG`.
     pub async fn server_limitations(&self) -> Vec<String> {
         self.client.limitations().await
     }

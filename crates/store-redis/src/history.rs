@@ -1,4 +1,4 @@
-//! Moves finished records out to the history store and back. `lua/take_movable.lua` describes how they are found.
+//! Moves finished records to the history store and restores them. `lua/take_movable.lua` describes how they are found.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_re
 
 /// A shard returns no further records once they add up to this many bytes.
 const MAX_BYTES_PER_CALL: u32 = 1 << 20;
-/// Maximum number of records that one script call takes, so that it delays other clients only briefly.
+/// Maximum number of records that one script call leases, so that it delays other clients only briefly.
 const MAX_RECORDS_PER_CALL: u16 = 256;
 /// Later than any stored time.
 const END_OF_TIME_MS: i64 = (1 << 48) - 1;
@@ -102,8 +102,8 @@ impl LiveRecordStore for RedisStore {
 impl RedisStore {
     async fn take_from_shard(&self, shard: u16, request: MovableRequest) -> Result<MovableBatch> {
         let MovableRequest { now, move_after, lease, limit } = request;
-        let changed_by = if move_after.is_zero() { END_OF_TIME_MS } else { now.minus(move_after).0 };
-        let mut args = [now.0, changed_by, now.plus(lease).0].map(signed_arg).to_vec();
+        let changed_at_cutoff = if move_after.is_zero() { END_OF_TIME_MS } else { now.minus(move_after).0 };
+        let mut args = [now.0, changed_at_cutoff, now.plus(lease).0].map(signed_arg).to_vec();
         args.extend([decimal_arg(limit.clamp(1, MAX_RECORDS_PER_CALL)), decimal_arg(MAX_BYTES_PER_CALL)]);
         // Wait for durability, so that the history store never gets a revision that a failover then rolls back.
         let script = &self.scripts.take_movable;
@@ -184,7 +184,7 @@ impl RedisStore {
     }
 }
 
-/// Returns each item's flag; `false` for an item without a reply.
+/// Returns each item's boolean reply in input order; `false` for an item without a reply.
 fn flags_in_order(item_count: usize, shard_replies: Vec<Vec<(usize, Value)>>) -> Result<Vec<bool>> {
     let mut flags = vec![false; item_count];
     for (index, reply) in shard_replies.into_iter().flatten() {

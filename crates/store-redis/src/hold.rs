@@ -1,5 +1,6 @@
-//! The hold after a restore. It is stored once for the installation, which records its time, and again in every shard,
-//! because a claim is one script on one slot and must check it there.
+//! The post-restore hold, which blocks claims of deliveries that were due when a backup was restored. It is stored once
+//! for the installation, which records its time, and again in every shard, because a claim is one script on one slot
+//! and must check it there.
 
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::holds::{HeldPage, HoldStore};
@@ -11,7 +12,7 @@ use crate::codec::{self, Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
 
-/// Passed instead of a score to mean the time of the hold.
+/// Placeholder for a due-time score, which the script replaces with the time of the hold.
 const HOLD_SCORE: &str = "";
 
 /// Position of a scan within one shard, as `list_due_by.lua` takes and returns it: the lane partition, the tenant's
@@ -106,7 +107,7 @@ impl RedisStore {
             if self.installation_hold().await? == Some(at) {
                 break;
             }
-            // The hold was released in the meantime.
+            // The hold was released while it was being copied, so remove the copies.
             self.update_hold_in_all_shards("release", at).await?;
         }
         Ok(())

@@ -72,7 +72,7 @@ impl RedisStore {
             replies::into_list(oldest_changes)?.into_iter().map(decode_change).collect::<Result<_>>()?;
         let keys = oldest_changes.iter().map(|change| self.key_names.delivery(change.delivery)).collect();
         let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_shard_records(shard, keys).await? };
-        // An unreadable record must not block the rest, so it counts as lost.
+        // Treat an unreadable record as missing, so that it does not block the other changes.
         let oldest_changes =
             oldest_changes.into_iter().zip(records.into_iter().map(Result::unwrap_or_default)).collect();
         Ok(JournalBatch { entries: oldest_changes, lag: replies::parse_i64(&lag)?.cast_unsigned() })

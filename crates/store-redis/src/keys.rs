@@ -68,7 +68,7 @@ impl KeyNames {
         self.key_in_shard(shard, &[b"rcps".as_slice(), owner_digest].concat())
     }
 
-    /// Key that maps a device token to its holder, by a digest of owner, kind, app and token.
+    /// Key that maps a push token to the device that owns it, by a digest of owner, kind, app and token.
     #[must_use]
     pub fn device_token(&self, digest: &[u8; 16]) -> Vec<u8> {
         self.digest_key(b"tok", digest)

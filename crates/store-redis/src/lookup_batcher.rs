@@ -30,22 +30,22 @@ struct LookupRequest<T> {
 pub(super) struct LookupBatcher<T>(Vec<mpsc::Sender<LookupRequest<T>>>);
 
 impl<T: Clone + Send + 'static> LookupBatcher<T> {
-    /// Spawns one batching task for each of `queue_count` queues. `find` receives keys that a single script call can
+    /// Spawns one batching task for each of `queue_count` queues. `fetch` receives keys that a single script call can
     /// access and returns one result per key.
-    pub(super) fn start<Find, Found>(
+    pub(super) fn start<Fetch, FetchFuture>(
         store: &Weak<RedisStore>,
         queue_count: u16,
         tasks: &mut JoinSet<()>,
-        find: Find,
+        fetch: Fetch,
     ) -> Self
     where
-        Find: Fn(Arc<RedisStore>, Vec<Key>) -> Found + Copy + Send + Sync + 'static,
-        Found: Future<Output = Vec<Result<T>>> + Send + 'static,
+        Fetch: Fn(Arc<RedisStore>, Vec<Key>) -> FetchFuture + Copy + Send + Sync + 'static,
+        FetchFuture: Future<Output = Vec<Result<T>>> + Send + 'static,
     {
         let spawn_queue = |_| {
             let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
             let store = store.clone();
-            tasks.spawn(run_batches(receiver, move |keys| Some(find(store.upgrade()?, keys))));
+            tasks.spawn(run_batches(receiver, move |keys| Some(fetch(store.upgrade()?, keys))));
             sender
         };
         Self((0..queue_count).map(spawn_queue).collect())
@@ -65,11 +65,13 @@ impl<T: Clone + Send + 'static> LookupBatcher<T> {
     }
 }
 
-/// Runs queued lookups in batches until every sender is dropped, or `find` returns `None` because the store is gone.
-async fn run_batches<T, Found>(mut receiver: mpsc::Receiver<LookupRequest<T>>, find: impl Fn(Vec<Key>) -> Option<Found>)
-where
+/// Runs queued lookups in batches until every sender is dropped, or `fetch` returns `None` because the store is gone.
+async fn run_batches<T, FetchFuture>(
+    mut receiver: mpsc::Receiver<LookupRequest<T>>,
+    fetch: impl Fn(Vec<Key>) -> Option<FetchFuture>,
+) where
     T: Clone + Send + 'static,
-    Found: Future<Output = Vec<Result<T>>> + Send + 'static,
+    FetchFuture: Future<Output = Vec<Result<T>>> + Send + 'static,
 {
     let (mut queued_requests, mut in_flight) = (Vec::new(), JoinSet::new());
     while receiver.recv_many(&mut queued_requests, QUEUE_CAPACITY).await > 0 {
@@ -78,7 +80,8 @@ where
         let mut distinct_keys: Vec<Key> = requests.iter().flat_map(|request| &request.keys).copied().collect();
         distinct_keys.sort_unstable();
         distinct_keys.dedup();
-        let calls: Option<Vec<Found>> = distinct_keys.chunks(MAX_BATCH_ITEMS).map(|keys| find(keys.to_vec())).collect();
+        let calls: Option<Vec<FetchFuture>> =
+            distinct_keys.chunks(MAX_BATCH_ITEMS).map(|keys| fetch(keys.to_vec())).collect();
         let Some(calls) = calls else { return };
         while in_flight.try_join_next().is_some() {}
         in_flight.spawn(async move {
@@ -106,7 +109,7 @@ mod tests {
         let ((first_tx, first_rx), (second_tx, second_rx)) = (oneshot::channel(), oneshot::channel());
         sender.send(LookupRequest { keys: vec![second_key, first_key], reply: first_tx }).await.unwrap();
         sender.send(LookupRequest { keys: vec![second_key], reply: second_tx }).await.unwrap();
-        let find = move |keys: Vec<Key>| {
+        let fetch = move |keys: Vec<Key>| {
             assert_eq!(keys, [first_key, second_key]);
             Some(std::future::ready(keys.into_iter().map(Ok).collect::<Vec<_>>()))
         };
@@ -116,7 +119,7 @@ mod tests {
                 assert_eq!(first.unwrap(), [Ok(second_key), Ok(first_key)]);
                 assert_eq!(second.unwrap(), [Ok(second_key)]);
             }
-            () = run_batches(receiver, find) => panic!("the batching task exited unexpectedly"),
+            () = run_batches(receiver, fetch) => panic!("the batching task exited unexpectedly"),
         }
     }
 
@@ -124,7 +127,7 @@ mod tests {
     async fn a_lookup_on_a_hanging_server_does_not_block_later_lookups() {
         let (hanging_key, working_key) = (Key::from_bytes([1; 12]), Key::from_bytes([2; 12]));
         let ((sender, receiver), (started_tx, mut started_rx)) = (mpsc::channel(QUEUE_CAPACITY), mpsc::channel(2));
-        let find = move |keys: Vec<Key>| {
+        let fetch = move |keys: Vec<Key>| {
             started_tx.try_send(()).unwrap();
             Some(async move { if keys == [hanging_key] { std::future::pending().await } else { vec![Ok(keys[0])] } })
         };
@@ -139,7 +142,7 @@ mod tests {
         tokio::select! {
             biased;
             results = caller => assert_eq!(results, [Ok(working_key)]),
-            () = run_batches(receiver, find) => panic!("the batching task exited unexpectedly"),
+            () = run_batches(receiver, fetch) => panic!("the batching task exited unexpectedly"),
         }
     }
 }

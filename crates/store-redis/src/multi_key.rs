@@ -37,6 +37,6 @@ impl RedisStore {
         let results = futures::future::join_all(calls).await.into_iter().flatten();
         let mut indexed: Vec<(usize, Result<T>)> = grouped_indexes.iter().copied().zip(results).collect();
         indexed.sort_by_key(|(index, _)| *index);
-        indexed.into_iter().map(|(_, indexed)| indexed).collect()
+        indexed.into_iter().map(|(_, result)| result).collect()
     }
 }

@@ -28,7 +28,7 @@ impl RedisStore {
     }
 
     pub(super) async fn backfill_phone_index(&self) -> Result<()> {
-        // An unavailable shard must not interrupt the others.
+        // Run every backfill to completion, so that an unavailable shard does not interrupt the others.
         join_all((0..self.key_names.shard_count()).map(|shard| self.backfill_shard_phones(shard)))
             .await
             .into_iter()
@@ -51,8 +51,8 @@ impl RedisStore {
         }
     }
 
-    /// Indexes the records that older nodes stored before this call, one epoch at a time. Safe to interrupt, and to run
-    /// on several nodes at once.
+    /// Indexes the records that nodes of older versions stored without indexing, one epoch (index segment) at a time.
+    /// Safe to interrupt, and to run on several nodes at once.
     async fn backfill_shard_phones(&self, shard: u16) -> Result<()> {
         let mut backfill_end = i64::MAX;
         loop {

@@ -17,7 +17,7 @@ use crate::store::{RedisStore, ShardCall, signed_arg};
 
 /// Interval between a node's heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// A node that has sent no heartbeat for this long counts as gone.
+/// A node that has sent no heartbeat for this long is considered dead.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A reply that takes longer than this is too stale for comparing clocks.
 const MAX_CLOCK_SAMPLE_LATENCY: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ enum PresenceAction {
     ClockOnly = 3,
 }
 
-/// Whether this node's clock can be trusted, judged against the other nodes' clocks.
+/// Whether this node's clock can be trusted, based on a comparison with the other nodes' clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum NodeClockStatus {
     /// The node does not compare its clock with others.
@@ -57,8 +57,8 @@ pub(super) struct ClockComparison {
 
 impl RedisStore {
     /// Joins the cluster under the name `node` until [`Self::leave`] is called. The node compares its clock with the
-    /// other nodes' and, if `is_worker`, shares the shards with them. It accepts and claims nothing until the first
-    /// reply.
+    /// other nodes' and, if `is_worker`, shares the shards with them. It accepts and claims nothing until its first
+    /// heartbeat is answered.
     pub async fn join(&self, node: &str, is_worker: bool) {
         self.lock_clock_comparison().status = NodeClockStatus::NotCompared;
         let action = if is_worker { PresenceAction::Heartbeat } else { PresenceAction::ClockOnly };

@@ -1,5 +1,5 @@
-//! This node's record of acknowledged writes, held for as long as a server may still turn out to have lost them: the
-//! claims the node holds, and its most recent settles and accepts.
+//! An in-memory log of this node's acknowledged writes: the claims it holds, and its most recent settles and accepts.
+//! Failover recovery uses it to replay or report the writes that a server has lost.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -313,8 +313,8 @@ impl RedisStore {
         Ok(true)
     }
 
-    /// Applies `change` to the device that `report` names. Returns the flag from `change`, or false if there is no such
-    /// device.
+    /// Applies `change` to the device that `report` names. `change` returns the device to write, if any, and a flag.
+    /// Returns that flag, or false if there is no such device.
     async fn update_reported_device(
         &self,
         owner: &Owner,

@@ -39,7 +39,7 @@ pub(super) struct ShardInspection {
 
 impl ShardInspection {
     /// Whether the server has been restarted or replaced since the last check. Other nodes may then hold writes that
-    /// the server lacks; a new era tells them so.
+    /// the server lacks; starting a new era makes them run recovery.
     fn has_server_changed(&self) -> bool {
         !self.previous_run_id.is_empty() && self.previous_run_id != self.run_id
     }
@@ -57,24 +57,24 @@ pub(super) fn is_rollback_error(error: &RedisErrorKind) -> bool {
 }
 
 /// Describes a shard's data loss in one human-readable line. The time range runs from the newest write known to have
-/// survived until now. `found_sequence` is the shard's current sequence number and `seen_sequence` the highest seen
+/// survived until now. `current_sequence` is the shard's current sequence number and `seen_sequence` the highest seen
 /// before.
 fn describe_loss(
     shard: u16,
     (since, until): (UnixMs, UnixMs),
-    (found_sequence, seen_sequence): (u64, u64),
+    (current_sequence, seen_sequence): (u64, u64),
     lost_count: usize,
 ) -> String {
     let until = codec::format_time(until);
     let lost_summary = format!("lost notifications accepted by this node: {lost_count}");
     // A shard whose sequence has restarted has lost everything, however old.
-    if found_sequence * 100 < seen_sequence {
+    if current_sequence * 100 < seen_sequence {
         return format!(
             "shard {shard}: found empty at {until}: all of its data is lost, regardless of age; {lost_summary}"
         );
     }
     let since = codec::format_time(since);
-    let missing_count = seen_sequence.saturating_sub(found_sequence);
+    let missing_count = seen_sequence.saturating_sub(current_sequence);
     format!(
         "shard {shard}: possibly lost from {since} to {until}: {missing_count} of its {seen_sequence} writes; {lost_summary}"
     )
@@ -120,7 +120,7 @@ impl RedisStore {
         }
         let since = newest_surviving_at.unwrap_or(UnixMs(now.0 - RETENTION_MS));
         let loss_report = describe_loss(shard, (since, now), (inspection.sequence, seen_sequence), lost_ids.len());
-        // The first node to detect the rollback starts a new era, which alerts all other nodes.
+        // The first node to detect the rollback starts a new era, which makes all other nodes run recovery.
         let has_rolled_back = inspection.sequence < seen_sequence;
         let is_same_era =
             known_era.is_some_and(|known_era| known_era.trim_end_matches(UNVERIFIED_ERA_SUFFIX) == inspection.era);
@@ -148,9 +148,9 @@ impl RedisStore {
         Ok(())
     }
 
-    /// Finishes a shard check, after which this node uses the shard. With `starts_new_era`, a new era alerts the other
-    /// nodes, and no claims are granted until they have had time to notice. `seen_sequence` is the highest sequence
-    /// number seen before; `loss_report` describes the loss for operators and may be empty.
+    /// Finishes a shard check, after which this node uses the shard. With `starts_new_era`, the era changes, which
+    /// makes the other nodes run recovery, and no claims are granted until they have had time to do so. `seen_sequence`
+    /// is the highest sequence number seen before; `loss_report` describes the loss for operators and may be empty.
     async fn enter_era(
         &self,
         shard: u16,

@@ -15,7 +15,7 @@ use crate::codec::{self, IndexKind, Result, corrupt};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
 
-/// Entries read per round trip, once the first ones have not filled the page.
+/// Index entries read per round trip if the first read did not fill the page.
 const SCAN_CHUNK_SIZE: usize = 100;
 
 /// The state of the index scan in one shard.
@@ -49,7 +49,7 @@ impl RedisStore {
         Ok(SearchPage { records: records.into_iter().map(|(_, record)| record).collect(), next_cursor })
     }
 
-    /// Runs a query that has no ids.
+    /// Runs a query that does not list notification ids, by scanning an index.
     pub(super) async fn scan_index(&self, query: &SearchQuery) -> Result<PositionedPage> {
         let limit = usize::from(query.limit.clamp(1, 100));
         let (kind, hash) = choose_index(query);
@@ -197,7 +197,7 @@ fn shard_resume_position(after: Option<u64>, shard: u16) -> Option<u64> {
 }
 
 /// Takes up to `limit` of the newest entries across all shards. Stops early if the next entry may be in a shard whose
-/// buffer is empty, which keeps the order. Every entry still buffered is then no newer than that shard's scan position.
+/// buffer is empty, which preserves the order: no buffered entry is then newer than that shard's scan position.
 fn take_newest(scans: &mut [ShardScan], limit: usize) -> Vec<(u64, Key)> {
     let take_next = || {
         let scan = scans.iter_mut().max_by_key(|scan| scan.next_position())?;

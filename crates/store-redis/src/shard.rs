@@ -1,4 +1,5 @@
-//! This node's view of one shard: its sequence number, its era and which lanes may have work due.
+//! This node's view of one shard: its write sequence number, its era (recovery generation) and which lanes may have
+//! work due.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -73,7 +74,7 @@ impl Default for LaneDueCache {
 /// How long cached due times are trusted when no wake-up arrives.
 const DUE_CACHE_TTL: Duration = Duration::from_secs(1);
 
-/// Seconds for which a shard is skipped after failing to reply once, twice, and so on.
+/// Seconds for which a shard is skipped after its first, second and later consecutive failures to reply.
 const BACKOFF_SECONDS: [u64; 3] = [1, 2, 4];
 
 /// Maximum number of unanswered claim requests retried per shard. Deliveries taken by older requests wait for their
@@ -139,14 +140,14 @@ impl Shard {
         *paused_until = until.max(*paused_until);
     }
 
-    /// Skips the shard for a while, longer each time, after it failed to reply while others did. Every poll of a frozen
-    /// server delays all other shards.
+    /// Skips the shard for a while, longer each time, after it failed to reply while others did. Every poll of an
+    /// unresponsive server delays all other shards.
     pub fn back_off(&self, now: MonotonicTime) {
         let backoff_index = self.consecutive_failures.fetch_add(1, Ordering::SeqCst).min(BACKOFF_SECONDS.len() - 1);
         self.pause(now + Duration::from_secs(BACKOFF_SECONDS[backoff_index]));
     }
 
-    /// Records that the outcome of `claim` is known, whether or not it took anything.
+    /// Records that the outcome of the request `claim` is known, whether or not it claimed any deliveries.
     pub fn confirm_claim(&self, claim: &UnconfirmedClaim) {
         self.consecutive_failures.store(0, Ordering::Relaxed);
         self.lock_unconfirmed_claims().retain(|unconfirmed| unconfirmed != claim);
@@ -245,7 +246,7 @@ impl Shard {
         self.due_cache.lock().unwrap_or_else(PoisonError::into_inner).version
     }
 
-    /// Whether the lane's last poll left a delivery that this node could have claimed by `due_by`.
+    /// Whether the lane's last poll reported an unclaimed delivery that this node could have claimed by `due_by`.
     #[must_use]
     pub fn had_work_due_by(&self, lane: &Lane, due_by: UnixMs) -> bool {
         let polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
@@ -302,7 +303,7 @@ impl Shard {
         due_state
     }
 
-    /// Returns the lane's due state as this node should act on it: delayed if another node is preferred for the shard.
+    /// Returns the lane's due state, plus the work stealing delay if another node is preferred for the shard.
     #[must_use]
     pub fn effective_due_state(&self, lane: &Lane, alone: bool) -> LaneDueState {
         let delay = self.claim_delay();

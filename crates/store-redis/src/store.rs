@@ -41,7 +41,7 @@ const MAX_RECENT_CLAIM_REQUESTS: usize = 256;
 pub enum StoreClock {
     /// The Redis server's clock, shared by all nodes.
     Server,
-    /// A clock that a test controls, which can stand still or jump.
+    /// A clock that a test controls, which can be paused or advanced.
     Custom(Arc<dyn Clock>),
 }
 
@@ -151,7 +151,7 @@ impl RedisStore {
         let (accept_senders, accept_receivers) = accept::create_shard_queues(names.shard_count());
         let Clocks { node: clock, store: store_clock } = clocks;
         let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { names.shard_count() } else { 1 });
-        let store = Arc::new_cyclic(|this| Self {
+        let store = Arc::new_cyclic(|weak_self| Self {
             client,
             shards: (0..names.shard_count()).map(|_| Shard::default()).collect(),
             key_names: names,
@@ -163,12 +163,17 @@ impl RedisStore {
             newest_position: AtomicU64::new(0),
             recent_claim_requests: Mutex::default(),
             accept_senders,
-            suppression_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_suppressions_batch),
-            preference_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_preferences_batch),
-            document_lookups: LookupBatcher::start(this, queue_count, &mut tasks, Self::fetch_documents_batch),
+            suppression_lookups: LookupBatcher::start(
+                weak_self,
+                queue_count,
+                &mut tasks,
+                Self::fetch_suppressions_batch,
+            ),
+            preference_lookups: LookupBatcher::start(weak_self, queue_count, &mut tasks, Self::fetch_preferences_batch),
+            document_lookups: LookupBatcher::start(weak_self, queue_count, &mut tasks, Self::fetch_documents_batch),
             stored_template_versions: Mutex::default(),
             tasks: Mutex::new(tasks),
-            weak_self: this.clone(),
+            weak_self: weak_self.clone(),
             health_listener,
             instance_id,
             skew_reported: AtomicBool::new(false),
@@ -206,8 +211,8 @@ impl RedisStore {
         self.client.wait_durable().await.map_err(PrepareError::NotDurable)?;
         self.check_layout_compatible(self.init_layout(LAYOUT_VERSION, self.key_names.shard_count()).await?)?;
         self.initialized.store(true, Ordering::SeqCst);
-        // Best effort: if one shard is unavailable, the others still get the restore hold. The node that places a hold
-        // is the one that waits for all shards.
+        // Best effort: if one shard is unavailable, the others still get the restore hold. Only the node that places a
+        // hold must reach all shards.
         self.propagate_hold().await.ok();
         Ok(())
     }

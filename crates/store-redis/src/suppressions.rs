@@ -138,7 +138,7 @@ impl RedisStore {
         let rows = loop {
             let args = vec![after.to_vec(), decimal_arg(limit)];
             match self.run_suppression_script("list", vec![list_key.clone()], args, WaitFor::Executed).await? {
-                // The call only removed list members whose entries no longer exist, so repeat it.
+                // The script returned no rows because it was removing stale list members, so call it again.
                 Value::Int(reply::STALE) => {}
                 rows => break replies::into_rows::<2>(rows)?,
             }

@@ -1,7 +1,7 @@
 //! Index from a push token to the device that owns it. The device and the index entry are in different shards and are
 //! written in sequence: write the device, write the index entry, remove the token's previous device, then record that
 //! removal in the index. Each registration has a unique stamp and removes a device only if the device still has the
-//! stamp that was read. A device that was registered again meanwhile is left alone, since its own registration updates
+//! stamp that was read. A device that was registered again meanwhile is not removed, since its own registration updates
 //! the index later.
 
 use belfry_core::ports::deliveries::Owner;

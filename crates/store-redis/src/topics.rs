@@ -147,12 +147,12 @@ impl RedisStore {
         Ok(())
     }
 
-    /// Returns the shard of a recipient's subscriptions and mutes, which also has their profile.
+    /// Returns the shard of a recipient's subscriptions and mutes, which also holds the recipient's profile.
     fn subscription_shard(&self, owner: &Owner, recipient: &str) -> u16 {
         self.key_names.shard_of_digest(&recipient_digest(owner, recipient))
     }
 
-    /// Runs every call to completion, and fails if any of them did.
+    /// Runs the script on every shard to completion, and returns an error if any call failed.
     async fn run_topic_script_on_all_shards(&self, args: Vec<Vec<u8>>, wait_for: WaitFor) -> Result<Vec<Value>> {
         let calls = (0..self.key_names.shard_count()).map(|shard| self.run_topic_script(shard, args.clone(), wait_for));
         join_all(calls).await.into_iter().collect()

@@ -127,7 +127,8 @@ impl RedisStore {
         let items = batch.iter().map(to_item).collect();
         let replies = self.run_write_batch(&self.scripts.apply, items, WaitFor::Durable).await;
         let replies = self.wake_for_writes(batch.iter(), replies)?;
-        // Claims update the cached due times themselves; this is the only other way a delivery leaves a queue.
+        // Invalidate the cached due times of lanes that a delivery has left. Claims, the only other way out of a queue,
+        // update that cache themselves.
         for next in batch.iter().filter(|next| !next.state.is_waiting()) {
             self.shards[usize::from(self.key_names.shard_of(&next.id.0))].record_dequeued(&next.lane);
         }

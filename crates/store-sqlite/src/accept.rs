@@ -24,15 +24,16 @@ struct OfferProgress<'a> {
     fences: Vec<Option<u64>>,
 }
 
-/// The columns that position a delivery's row: its key, its notification's delivery count and its collapse group.
+/// The columns that link a delivery's row to other rows: its key, its notification's delivery count and its collapse
+/// group.
 struct DeliveryRowPosition {
     seq: i64,
     sibling_count: i64,
     collapse_group_id: Option<i64>,
 }
 
-/// A new notification with its rows already serialized. Serializing happens before the writer thread is involved,
-/// because all writes wait for that thread.
+/// A new notification with its rows already serialized. The caller serializes them, to keep that work off the single
+/// writer thread.
 #[derive(Clone)]
 pub struct NewNotificationRows {
     input: NewNotification,
@@ -161,7 +162,7 @@ impl SqliteCore {
             };
             self.add_delivery(&position, delivery, delivery_json, is_claimed)?;
         }
-        let template_version = notification.template.as_ref().map(|template_version| template_version.version.as_str());
+        let template_version = notification.template.as_ref().map(|template| template.version.as_str());
         self.conn.prepare_cached(sql::ADD_INPUTS)?.execute(params![seq, template_version, input.inputs])?;
         self.attach(seq, &input.attachments)
     }
@@ -197,8 +198,8 @@ impl SqliteCore {
         Ok(true)
     }
 
-    /// Upserts a collapse group and returns its row id. The row holds the newest version seen, and is retained as long
-    /// as any of the group's intents is remembered.
+    /// Upserts a collapse group and returns its row id. The row holds the newest version seen, and is retained until
+    /// the last deduplication window of the group's notifications ends.
     fn upsert_collapse_group(&self, group: &CollapseGroup, retain_until: i64) -> Result<i64> {
         let mut statement = self.conn.prepare_cached(sql::UPSERT_COLLAPSE_GROUP)?;
         Ok(statement.query_row(params![group.group, group.version, retain_until], |row| row.get(0))?)

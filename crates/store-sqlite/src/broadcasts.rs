@@ -73,8 +73,8 @@ impl SqliteCore {
         let args = params![broadcast.id.0.as_bytes(), rev_to_sql(broadcast.rev)?];
         let deleted_seq: Option<i64> =
             self.conn.prepare_cached(sql::DROP_BROADCAST)?.query_row(args, |row| row.get(0)).optional()?;
-        if let Some(args) = deleted_seq {
-            self.conn.prepare_cached(sql::DROP_BROADCAST_CONTENT)?.execute([args])?;
+        if let Some(seq) = deleted_seq {
+            self.conn.prepare_cached(sql::DROP_BROADCAST_CONTENT)?.execute([seq])?;
             return Ok(true);
         }
         Ok(self.reads().broadcast(&broadcast_owner(broadcast), broadcast.id)?.is_none())

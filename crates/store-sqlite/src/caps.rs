@@ -1,5 +1,5 @@
-//! Cap ledgers: one row for each reservation that a provider call holds. All reservations of a call are made in one
-//! transaction.
+//! Ledgers that count usage against frequency caps: one row for each reservation that a provider call holds. All
+//! reservations of a call are made in one transaction.
 //!
 //! A cap is full if its `limit`-th most recent reservation is still inside the window, so a check scans at most `limit`
 //! index entries however many are stored.

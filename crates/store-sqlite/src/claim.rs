@@ -85,7 +85,7 @@ struct LanePartition {
     lane_id: i64,
     alone: bool,
     now: i64,
-    /// Deliveries due at or before this time are held after a restore.
+    /// Deliveries due at or before this time are blocked by the post-restore hold.
     hold_cutoff: i64,
 }
 
@@ -136,7 +136,7 @@ impl SqliteCore {
     }
 
     /// Handles a retry with the same nonce by returning those of its claims that are still held, and returns whether
-    /// there were any. Their leases restart, because the worker measures them from before this request.
+    /// there were any. Their leases are renewed, because the worker times them from when it sent the retry.
     fn replay_claims(&mut self, now: UnixMs, request: &ClaimRequest, batch: &mut ClaimAccumulator) -> Result<bool> {
         let claim_rows: Vec<(i64, i64, IdBytes)> = self
             .conn
@@ -216,8 +216,8 @@ impl SqliteCore {
                 }
             }
         }
-        // Many tenants are waiting but few are due. Falling back to the longest overdue deliveries ensures that they
-        // are served.
+        // Many tenants are waiting but few are due. The scan limit was reached, so save the position and, if no due
+        // tenant was found, fall back to the longest overdue deliveries.
         if let Some(last_tenant) = last_tenant {
             self.last_served_tenant.insert(partition.lane_id, last_tenant);
         }
@@ -244,7 +244,7 @@ impl SqliteCore {
         if earliest_due > partition.hold_cutoff || earliest_due > partition.now {
             return Ok(earliest_due <= partition.now);
         }
-        // The earliest delivery is held after a restore; check the first one that is not.
+        // The earliest delivery is blocked by the post-restore hold; check the first one that is not.
         let mut statement = self.conn.prepare_cached(sql::NEXT_DUE_OF_TENANT)?;
         let args = params![partition.lane_id, partition.alone, tenant, partition.hold_cutoff];
         let next_due_at: Option<i64> = statement.query_row(args, |row| row.get(0)).optional()?;
@@ -290,14 +290,14 @@ impl SqliteCore {
             )?
             .collect::<rusqlite::Result<_>>()?;
         cursor.has_more = due_rows.len() == max_count;
-        if let Some((seq, due_rows)) = due_rows.last() {
-            cursor.after = (*due_rows, *seq);
+        if let Some((seq, due_at)) = due_rows.last() {
+            cursor.after = (*due_at, *seq);
         }
         Ok(due_rows.into_iter().map(|(seq, _)| seq).collect())
     }
 
-    /// Claims one delivery. Only columns change, not the JSON body or the notification; the rest goes in the claim's
-    /// own row.
+    /// Claims one delivery. Only columns change, not the JSON body or the notification. The worker, nonce and lease go
+    /// in the claim's own row.
     fn claim_delivery(
         &mut self,
         seq: i64,

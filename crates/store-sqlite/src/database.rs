@@ -26,8 +26,8 @@ pub struct SqliteCore {
     pub(super) conn: Connection,
     lane_ids: HashMap<Lane, i64>,
     owner_ids: HashMap<(String, String), i64>,
-    /// The tenant served last in each lane. Only used for fairness: losing it at a restart costs a tenant at most one
-    /// turn.
+    /// The tenant served last in each lane. Only used for fairness: losing it at a restart makes a tenant miss at most
+    /// one round-robin turn.
     pub(super) last_served_tenant: HashMap<i64, String>,
     deltas: CounterDeltas,
     /// Set when the transaction wrote a waiting delivery, so that claimers are woken after the commit.

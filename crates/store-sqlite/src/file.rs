@@ -54,10 +54,10 @@ impl DatabaseFile {
             Err(error) => return Err(io_error(error.into())),
         }
         if !path.try_exists().map_err(io_error)? {
-            // Build the database under a temporary name and rename it into place. An empty file at the path is then
-            // never Belfry's, and is not mistaken for an empty store.
+            // Build the database under a temporary name and rename it into place. Belfry thus never leaves an empty
+            // file at the path, so it can reject one instead of mistaking it for an empty store.
             let temp_path = path_with_suffix(path, ".new");
-            // Remove leftovers of a killed start, whose WAL would be replayed into the new file.
+            // Remove the files of an interrupted startup, whose WAL would be replayed into the new file.
             for suffix in ["", "-wal", "-shm", "-journal"] {
                 match fs::remove_file(path_with_suffix(&temp_path, suffix)) {
                     Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(io_error(error)),
@@ -66,7 +66,7 @@ impl DatabaseFile {
             }
             open_private(&temp_path)?;
             schema::create_file(&temp_path)?;
-            File::open(&temp_path).and_then(|identity| identity.sync_all()).map_err(io_error)?;
+            File::open(&temp_path).and_then(|file| file.sync_all()).map_err(io_error)?;
             fs::rename(&temp_path, path).map_err(io_error)?;
             let dir = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             File::open(dir).and_then(|dir| dir.sync_all()).map_err(io_error)?;
@@ -79,7 +79,7 @@ impl DatabaseFile {
     /// exits.
     ///
     /// # Errors
-    /// [`DbError::Unavailable`] if it is not; the file may yet be put back.
+    /// [`DbError::Unavailable`] if the file was removed or replaced; it may still be put back.
     pub fn ensure_in_place(&self) -> Result<(), DbError> {
         match file_identity(&self.path) {
             Ok(identity) if identity == self.identity => Ok(()),

@@ -1,4 +1,4 @@
-//! The hold after a restore: a single cutoff time, which every claim checks within its own transaction.
+//! The post-restore hold: deliveries due by a cutoff time cannot be claimed. Each claim checks it in its transaction.
 
 use belfry_core::ports::deliveries::{DueUrgency, MAX_BATCH_ITEMS};
 use belfry_core::ports::holds::HeldPage;
@@ -120,7 +120,7 @@ impl ReadQueries<'_> {
     ) -> Result<WaitingCursor> {
         let WaitingCursor { lane, alone, due_at, seq } = cursor;
         let remaining = i64::try_from(limit - page.deliveries.len()).unwrap_or(0);
-        let mut statement = self.conn.prepare_cached(sql::HELD_BACK)?;
+        let mut statement = self.conn.prepare_cached(sql::WAITING_DUE_BY)?;
         let mut rows = statement.query(params![lane, alone, due_by, due_at, seq, remaining])?;
         let mut next_cursor = cursor;
         while let Some(row) = rows.next()? {

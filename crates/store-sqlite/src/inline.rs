@@ -22,7 +22,7 @@ impl InlineExecutor {
     pub fn new(clock: Arc<dyn Clock>) -> Self {
         match SqliteCore::in_memory(clock.now()) {
             Ok(db) => Self { db: Mutex::new(db), clock, due_signal: DueSignal::default() },
-            // No Belfry code can fail here: the tables are created from a constant.
+            // Not expected to happen: the tables are created from a constant schema.
             Err(error) => panic!("cannot create the in-memory store: {error}"),
         }
     }

@@ -48,7 +48,7 @@ impl JournalStore for SqliteStore {
         let query = move |reads: ReadQueries<'_>, _| {
             let lag = reads.conn.prepare_cached(sql::SINK_LAG)?.query_row([&sink], |row| row.get(0)).optional()?;
             let with_record = |row: JournalRow| match reads.load_record(row.notification_seq) {
-                // A corrupt record counts as lost and must not block the rest.
+                // Treat a corrupt record as missing, so that it does not block the other changes.
                 Err(DbError::Corrupt(_)) => Ok((row.change, None)),
                 record => Ok((row.change, record?)),
             };

@@ -23,7 +23,7 @@ struct ExpiredRecord {
     seq: i64,
     id: NotificationId,
     state: StateName,
-    remembered_until: i64,
+    dedup_until: i64,
     body: String,
 }
 
@@ -33,7 +33,7 @@ impl ExpiredRecord {
             seq: row.get(0)?,
             id: NotificationId(row.get::<_, IdBytes>(1)?.0),
             state: row.get::<_, StateColumn>(2)?.0,
-            remembered_until: row.get(3)?,
+            dedup_until: row.get(3)?,
             body: row.get(4)?,
         })
     }
@@ -49,7 +49,7 @@ impl RetentionStore for SqliteStore {
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> StoreResult<Vec<bool>> {
         self.executor
             .write(OnDisk, move |db, now| {
-                batch.iter().map(|snapshot| db.tombstone_if_unchanged(*snapshot, now)).collect()
+                batch.iter().map(|version| db.tombstone_if_unchanged(*version, now)).collect()
             })
             .await
     }
@@ -114,11 +114,11 @@ impl SqliteCore {
         for seq in self.select_expired(sql::EXPIRED_RECORD_HOLDS, request)? {
             self.conn.prepare_cached(sql::RELEASE_RECORD_HOLD)?.execute([seq])?;
         }
-        let ended_by = request.now.minus(request.record_retention).0;
+        let ended_at_cutoff = request.now.minus(request.record_retention).0;
         let expired_records: Vec<ExpiredRecord> = self
             .conn
             .prepare_cached(sql::EXPIRED_RECORDS)?
-            .query_map(params![ended_by, request.limit], ExpiredRecord::from_row)?
+            .query_map(params![ended_at_cutoff, request.limit], ExpiredRecord::from_row)?
             .collect::<rusqlite::Result<_>>()?;
         let mut processed_count = 0;
         for record in &expired_records {
@@ -158,14 +158,14 @@ impl SqliteCore {
     }
 
     fn tombstone_record(&mut self, record: &ExpiredRecord, now: UnixMs) -> Result<()> {
-        if record.remembered_until > now.0 {
+        if record.dedup_until > now.0 {
             let fingerprint =
                 FingerprintColumn(rows::parse_notification(&record.body)?.fingerprint.short_hash().to_owned());
             self.conn.prepare_cached(sql::ADD_TOMBSTONE)?.execute(params![
                 notification_key(&record.id),
                 fingerprint,
                 record.state.name(),
-                record.remembered_until,
+                record.dedup_until,
             ])?;
         }
         self.delete_record(record.seq)

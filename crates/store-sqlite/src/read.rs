@@ -136,8 +136,8 @@ impl<'a> ReadQueries<'a> {
     }
 
     /// Returns queue depths. Waiting and sending counts come from counters. Due deliveries are counted in the index up
-    /// to a limit; beyond it, they are derived as waiting minus held minus not yet due. The result is only a lower
-    /// bound if both counts exceed the limit.
+    /// to a limit; beyond it, they are computed as `waiting - on hold - not yet due`. If the not-yet-due count also
+    /// reaches the limit, the result is only a lower bound.
     ///
     /// # Errors
     /// As [`ReadQueries::read`].
@@ -196,7 +196,7 @@ impl<'a> ReadQueries<'a> {
                 .into_iter()
                 .flatten()
                 .min()
-                .filter(|due_count| *due_count <= now)
+                .filter(|due_at| *due_at <= now)
                 .map(rows::timestamp),
         })
     }

@@ -186,7 +186,7 @@ pub struct Rollup {
 
 impl Rollup {
     pub fn from_states(states: &[(StateName, Option<i64>)]) -> Self {
-        let end_times: Option<Vec<i64>> = states.iter().map(|(_, end_times)| *end_times).collect();
+        let end_times: Option<Vec<i64>> = states.iter().map(|(_, ended_at)| *ended_at).collect();
         Self {
             state: least_finished_state(states.iter().map(|(state, _)| *state)),
             ended_at: end_times.and_then(|times| times.into_iter().max()),

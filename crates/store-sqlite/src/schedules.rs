@@ -53,7 +53,7 @@ impl ScheduleStore for SqliteStore {
     }
 
     async fn take_due_schedules(&self, now: UnixMs, retry_at: UnixMs, limit: u16) -> StoreResult<DueSchedules> {
-        // Usually nothing is due, and no write is needed.
+        // Check with a read first, because usually nothing is due and no write is needed.
         let next_check = self.executor.read(|reads, _| reads.next_schedule_check(i64::MIN)).await?;
         if next_check.is_none_or(|next_check| next_check > now) {
             return Ok(DueSchedules { next_due: next_check, ..DueSchedules::default() });

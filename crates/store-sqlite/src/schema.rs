@@ -3,8 +3,8 @@
 //! - Large tables are in time order, keyed by an increasing integer. A delivery's key combines its notification's key
 //!   and its index within the notification, so a record is one key range and needs no index.
 //! - Derived ids are random, so each appears in one narrow unique index and nowhere else.
-//! - Frequent queries have partial indexes holding only the rows that can match; no statement scans rows that are
-//!   merely retained.
+//! - Frequent queries have partial indexes holding only the rows that can match; no statement scans finished rows that
+//!   are awaiting expiry.
 
 use std::path::Path;
 

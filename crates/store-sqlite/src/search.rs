@@ -44,7 +44,7 @@ impl ReadQueries<'_> {
         let mut candidates = self.find_candidate_seqs(query, owner, before_seq)?;
         let hit_scan_limit = candidates.len() == MAX_SCANNED_RECORDS;
         let last_candidate = candidates.last().copied();
-        // Several deliveries of one record may have gone to the same address.
+        // A record is listed once for each of its deliveries that matches, so remove the repetitions.
         candidates.dedup();
         let limit = usize::from(query.limit.clamp(1, 100));
         let mut page = SearchPage {

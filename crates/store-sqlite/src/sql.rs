@@ -133,7 +133,7 @@ statements! {
     LANES = "SELECT id, name, waiting, sending FROM lanes ORDER BY name";
     DUE_UP_TO = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND due_at > ?5 LIMIT ?4)";
-    HELD_BACK = "SELECT due_at, seq, state, rev, fence, spent, body FROM deliveries
+    WAITING_DUE_BY = "SELECT due_at, seq, state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND (due_at, seq) > (?4, ?5) ORDER BY due_at, seq LIMIT ?6";
     LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 AND substr(name, 1, length(?2)) = ?2 ORDER BY id";
     FIRST_DUE = "SELECT state, rev, fence, spent, body FROM deliveries
@@ -189,7 +189,7 @@ statements! {
     RESTORE_NOTIFICATION = "INSERT INTO notifications (seq, id, owner, class, state, reference, grp, remembered_until,
         keep_content_ms, repeats, ended_at, hold_until, content_due, recipient, body, event, trace)
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
-    // The fence is restored from `rev`: every claim increments both, so no earlier fence is higher than `rev`.
+    // The fence is set to `rev`: every claim increments both, so no earlier fence is higher than `rev`.
     RESTORE_DELIVERY = "INSERT INTO deliveries (seq, id, siblings, collapse, lane, tenant, address, lease_ms, state,
         alone, due_at, rev, fence, spent, ended_at, receipt_until, body, provider_ref)
         VALUES (?1, ?2, ?3, (SELECT id FROM collapse_groups WHERE grp = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?12,
@@ -401,8 +401,8 @@ statements! {
     SLOT_ITEMS = "SELECT item FROM gathered WHERE grp = ?1 AND until = ?2 LIMIT ?3";
 }
 
-/// Counts all notifications by scanning an index. Use it only for progress reports, and only when a history store keeps
-/// the count low.
+/// Counts all notifications by scanning an index. Use it only for progress reports, and only with a history store,
+/// which keeps the table small.
 pub const COUNT_NOTIFICATIONS: &str = "SELECT count(*) FROM notifications";
 
 /// Run when the database is opened. The previous process's claims are known to be dead, because its lock was released.

@@ -97,9 +97,11 @@ impl DeliveryStore for SqliteStore {
     async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> StoreResult<AcceptedBatch> {
         let batch = batch.into_iter().map(NewNotificationRows::new).collect::<Result<Vec<_>>>()?;
         let request = Arc::new((batch, offer));
-        let shared = request.clone();
-        let (results, fences) =
-            self.executor.write(OnDisk, move |db, now| db.accept_and_claim(now, &shared.0, &shared.1)).await?;
+        let shared_request = request.clone();
+        let (results, fences) = self
+            .executor
+            .write(OnDisk, move |db, now| db.accept_and_claim(now, &shared_request.0, &shared_request.1))
+            .await?;
         let (batch, offer) = Arc::unwrap_or_clone(request);
         let claims = offer.build_claims(batch.into_iter().map(NewNotificationRows::into_input), &fences);
         Ok(AcceptedBatch { results, claims })

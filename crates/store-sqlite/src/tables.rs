@@ -53,7 +53,7 @@ pub const UPGRADES: &[LayoutUpgrade] = &[
     LayoutUpgrade { to: 12, changes: &[BROADCASTS] },
     LayoutUpgrade { to: 13, changes: &[DOCUMENTS] },
     LayoutUpgrade { to: 14, changes: &[JOURNAL] },
-    // Notifications accepted earlier cannot be searched by these ids.
+    // Notifications accepted earlier cannot be searched by event id, trace id or provider reference.
     LayoutUpgrade { to: 15, changes: &[crate::support::TABLES] },
 ];
 
@@ -454,8 +454,8 @@ CREATE TABLE IF NOT EXISTS workflow_counters (
 ) WITHOUT ROWID;
 ";
 
-/// Records that may be ready to move to the history store, by their notification's seq, and the revision of each
-/// tombstone whose record has moved. Both are empty without history.
+/// `move_queue` lists the records that may be ready to move to the history store, by their notification's seq.
+/// `moved_revisions` holds the revision of each moved record's tombstone. Both are empty without a history store.
 const HISTORY: &str = "
 CREATE TABLE IF NOT EXISTS move_queue (seq INTEGER PRIMARY KEY, changed_at INTEGER NOT NULL, lease_until INTEGER);
 CREATE INDEX IF NOT EXISTS move_ages ON move_queue (changed_at) WHERE lease_until IS NULL;

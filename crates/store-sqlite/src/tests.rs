@@ -55,7 +55,8 @@ fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, impl Into<StoreError
 
 async fn set_max_pages(store: &SqliteStore, max_pages: i64) {
     let set_page_limit = move |db: &mut SqliteCore, _| {
-        // Takes effect immediately, even inside a transaction. A value below the file's size means the current size.
+        // The limit takes effect immediately, even inside a transaction. A value below the file's size means the
+        // current size.
         Ok(db.conn.pragma_update_and_check(None, "max_page_count", max_pages, |_| Ok(()))?)
     };
     store.executor.write(AckMode::OnDisk, set_page_limit).await.unwrap();
@@ -182,7 +183,7 @@ fn replies_wait_for_their_sync_and_a_failed_sync_fails_later_writes() {
     };
     let first_reply = commit();
     started_rx.recv().unwrap();
-    // Committed while the first sync is running, so only the second sync covers them.
+    // These two are committed while the first sync is running, so only the second sync covers them.
     let (second_reply, third_reply) = (commit(), commit());
     assert!(first_reply.try_recv().is_err());
     sync_result_tx.send(Ok(())).unwrap();

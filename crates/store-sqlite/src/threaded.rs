@@ -130,7 +130,7 @@ impl ThreadedExecutor {
         if refused_count == 0 {
             return Ok(());
         }
-        // Two transactions: pages that are added and freed in one might never be written.
+        // Use two transactions, because pages that are added and freed in the same one might never reach the disk.
         self.write(AckMode::OnDisk, |db, _| Ok(db.conn.execute(sql::PUT_PADDING, [FREE_SPACE_PROBE_BYTES])?)).await?;
         self.write(AckMode::Committed, |db, _| Ok(db.conn.execute(sql::DROP_PADDING, [])?)).await?;
         // If another write was refused meanwhile, the count stays and the next probe checks again.

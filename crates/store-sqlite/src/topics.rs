@@ -138,7 +138,7 @@ impl SqliteStore {
     /// Removes subscriptions of deleted topics, one batch per transaction.
     pub(super) async fn purge_deleted_topics(&self) -> StoreResult<()> {
         for _ in 0..MAX_BATCHES_PER_PURGE {
-            // Usually no topic is deleted, and no write is needed.
+            // Check with a read first, because usually no topic is deleted and no write is needed.
             if self.executor.read(|reads, _| reads.first_deleted_topic()).await?.is_none() {
                 break;
             }

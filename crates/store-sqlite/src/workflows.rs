@@ -38,7 +38,7 @@ impl WorkflowStore for SqliteStore {
         now: UnixMs,
         retry_at: UnixMs,
     ) -> StoreResult<DueRecords> {
-        // Usually nothing is due, and no write is needed.
+        // Check with a read first, because usually nothing is due and no write is needed.
         let polled_queues = requests.clone();
         let next_due = self.executor.read(move |reads, _| reads.next_workflow_due(&polled_queues)).await?;
         if next_due.is_none_or(|next_due| next_due > now) {
@@ -76,23 +76,19 @@ impl SqliteCore {
         let mut deltas: BTreeMap<(Key, &str), i64> = BTreeMap::new();
         let mut results = Vec::with_capacity(transactions.len());
         for Transaction { writes, counters } in transactions {
-            let (mut is_as_expected, mut is_already_applied) = (true, true);
+            let (mut stamps_match, mut is_already_applied) = (true, true);
             for write in writes {
                 let stamp = self.reads().workflow_record_bytes(sql::WORKFLOW_RECORD_STAMP, write.key)?;
-                is_as_expected &= stamp == write.expected_stamp;
+                stamps_match &= stamp == write.expected_stamp;
                 is_already_applied &= stamp == version_stamp(&write.body);
             }
-            if is_as_expected {
+            if stamps_match {
                 writes.iter().try_for_each(|write| self.write_workflow_record(write))?;
                 for CounterChange { group, name, delta } in counters {
                     *deltas.entry((*group, name.as_str())).or_default() += delta;
                 }
             }
-            results.push(if is_as_expected || is_already_applied {
-                CommitResult::Done
-            } else {
-                CommitResult::Conflict
-            });
+            results.push(if stamps_match || is_already_applied { CommitResult::Done } else { CommitResult::Conflict });
         }
         for ((group, name), delta) in deltas {
             let mut statement = self.conn.prepare_cached(sql::ADD_TO_WORKFLOW_COUNTER)?;

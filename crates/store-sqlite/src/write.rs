@@ -14,7 +14,7 @@ use crate::database::{Result, SqliteCore};
 use crate::rows::{self, DeliveryColumns, RawDelivery, Rollup, StateColumn, delivery_key, signed, unsigned};
 use crate::{schema, sql};
 
-/// A delivery's next state with its JSON body, serialized before the writer thread is involved.
+/// A delivery's next state with its JSON body, serialized by the caller to keep that work off the writer thread.
 pub struct DeliveryUpdate {
     next: Arc<Delivery>,
     body: String,

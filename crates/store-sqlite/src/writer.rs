@@ -23,7 +23,7 @@ pub enum AckMode {
     /// Once the write would survive a power cut.
     OnDisk,
     /// Once the write would survive a crash of this process. It reaches the disk shortly afterwards, and before any
-    /// later write. For writes whose loss only leaves a claim in place until its lease expires.
+    /// later write. Used for writes whose loss only leaves a claim in place until its lease expires.
     Committed,
 }
 
@@ -79,7 +79,7 @@ where
 
     fn finish(self: Box<Self>, commit_result: Result<()>) {
         let Self { operation, reply, result, .. } = *self;
-        // Dropped before the reply, so that the caller can take back data that it shared with the operation.
+        // Drop the operation before replying, so that the caller can unwrap an `Arc` that the operation captured.
         drop(operation);
         let response = match result {
             // The operation's own error is more informative than the transaction's.
@@ -95,7 +95,7 @@ fn aborted_error() -> DbError {
     DbError::Unavailable("the operation was aborted".into())
 }
 
-/// Sends a reply, ignoring a caller that has gone away: the write persists, and a retry finds it.
+/// Sends a reply, ignoring a dropped receiver: the write is still stored, and a retry detects that.
 pub fn send_reply<T>(reply: oneshot::Sender<T>, value: T) {
     drop(reply.send(value));
 }
@@ -172,8 +172,8 @@ impl Writer {
         self.db.vacuum_if_needed();
     }
 
-    /// Runs the operations, plus any that arrive while a sync is running: committing earlier would only wait for the
-    /// next sync with a smaller batch. If one fails, all are rerun, each in its own savepoint.
+    /// Runs the operations, plus any that arrive while a sync is running: an earlier commit would have to wait for the
+    /// next sync anyway. If an operation fails, all are rerun, each in its own savepoint.
     fn run_all(&mut self, operations: &mut OperationBatch, commands: &mut mpsc::Receiver<WriterCommand>) -> Result<()> {
         let (mut completed_count, mut use_savepoints) = (0, false);
         loop {

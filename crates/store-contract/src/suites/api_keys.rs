@@ -68,7 +68,7 @@ async fn a_revoked_key_stays_listed_with_its_first_revocation_time(h: Harness) {
 }
 
 async fn keys_are_paged_for_all_tenants_and_for_one(h: Harness) {
-    // Pages end between keys with the same creation time.
+    // Keys share creation times, so that page boundaries fall between keys with the same time.
     let key = |n: i64| ApiKey { tenant: format!("t{}", n % 2), created_at: UnixMs(n / 5), ..api_key(n) };
     let keys: Vec<ApiKey> = (0..12).map(key).collect();
     for key in &keys {

@@ -35,7 +35,8 @@ impl Installation {
     }
 }
 
-/// Asserts that the database was refused for this cause, and returns the adoption code in the message.
+/// Asserts that the history database was rejected for `cause`. Returns the adoption code in the message, with which an
+/// operator can approve that database.
 #[track_caller]
 fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
     let Err(error) = result else { panic!("the database was not refused") };
@@ -69,7 +70,7 @@ async fn an_adoption_code_permits_one_change_of_one_installation() {
 }
 
 #[tokio::test]
-async fn a_backup_keeps_its_database_but_a_new_store_must_adopt_it() {
+async fn a_restored_backup_stays_paired_but_a_new_live_store_needs_an_adoption_code() {
     let (original, history) = (Installation::new(1), MemoryHistory::with_id("a"));
     original.connect(&history, None).await.unwrap();
     // Simulates a backup from before history was turned on: it has the installation's secret, but no pairing.

@@ -65,7 +65,7 @@ async fn the_first_hold_stays_until_exactly_that_hold_is_released(h: Harness) {
     let first_hold = h.store.place_hold(h.now()).await.unwrap();
     h.clock.step(5_000);
     h.create(intent(&h, "b")).await;
-    // A restart does not move the hold, so deliveries accepted since are sent.
+    // Placing the hold again, as a restart does, keeps its time, so deliveries accepted since are sent.
     assert_eq!(h.store.place_hold(h.now()).await.unwrap(), first_hold);
     assert_eq!(claim_all(&h, 1).await.len(), 1);
     h.store.lift_hold(h.now()).await.unwrap();
@@ -211,7 +211,7 @@ async fn many_tenants_with_held_deliveries_do_not_block_new_ones(h: Harness) {
         served_tenants.extend(
             h.claim_batch(claim_request(nonce, 100)).await.claims.into_iter().map(|claim| claim.delivery.tenant),
         );
-        // A node caches what it knows about a lane and checks again after a new accept.
+        // A node caches a lane's due times, so accept another intent to make it poll again.
         h.create(intent_for(&h, &format!("more{nonce}"), "zealous", 1)).await;
     }
     assert!(served_tenants.contains(&tenant_names[TENANTS - 1]), "{served_tenants:?}");

@@ -74,7 +74,7 @@ macro_rules! on_every_store_of_one_shard {
     };
 }
 
-/// A test's name, and the test.
+/// A test's name and its function.
 type Case = (&'static str, fn(crate::harness::Harness) -> futures::future::LocalBoxFuture<'static, ()>);
 
 /// Runs each named test with a history store, to which every record moves as soon as it is finished. [`moved_records`]

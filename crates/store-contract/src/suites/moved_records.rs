@@ -42,7 +42,7 @@ with_every_record_moved!(
     an_erased_record_cannot_be_stored_again,
     a_search_deletes_the_row_of_an_interrupted_erasure,
     a_journal_entry_finds_its_moved_record,
-    an_erasure_leaves_no_expired_row_behind_a_reused_id,
+    an_erasure_also_deletes_the_expired_row_of_a_reused_id,
     a_rebuild_keeps_the_record_that_reuses_an_erased_id,
     a_slow_mover_cannot_undo_a_later_change,
 );
@@ -197,7 +197,7 @@ async fn content_and_record_expire_separately(h: Harness) {
     assert_eq!(h.records().get_inputs(notification_id("sent")).await.unwrap(), None);
     assert!(h.records().get_inputs(notification_id("failed")).await.unwrap().is_some());
 
-    // The deduplication window has closed by now, but the record still makes a request a duplicate.
+    // The deduplication window has closed by now, but a repeated request is a duplicate while the record exists.
     step(&h, LONG_RETENTION - keep_content - Duration::from_millis(1));
     let purge_request = || PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 100 };
     h.records().purge(purge_request()).await.unwrap();
@@ -276,7 +276,7 @@ async fn finish_with_short_window(h: &Harness, nonce: u64, recipient: &str) {
     h.claim_and_finish(nonce, State::Delivered).await;
 }
 
-async fn an_erasure_leaves_no_expired_row_behind_a_reused_id(h: Harness) {
+async fn an_erasure_also_deletes_the_expired_row_of_a_reused_id(h: Harness) {
     let h = h.with_retention(Duration::from_secs(1), Archive::Off);
     finish_with_short_window(&h, 1, "anna").await;
     h.clock.step(1_000);
@@ -351,8 +351,8 @@ async fn an_outage_affects_only_moved_records() {
 /// tombstone changes, a restore that has already read the row can put the record back in the live store. If the row
 /// were gone by then, a retry of the erasure would find nothing to erase.
 #[tokio::test]
-async fn an_interrupted_erasure_keeps_the_row_until_the_record_cannot_come_back() {
-    // The erasure's calls to the history store read the row, write the marker and delete the row.
+async fn an_interrupted_erasure_keeps_the_row_while_the_record_can_be_restored() {
+    // Fail each of the erasure's three history store calls in turn: read the row, write the marker, delete the row.
     for successful_calls in 0..3 {
         let history = Arc::new(MemoryHistory::default());
         let h = in_memory_with(&history);

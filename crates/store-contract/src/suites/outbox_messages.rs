@@ -10,8 +10,8 @@ use crate::samples::outbox_message;
 
 on_every_store!(
     messages_are_listed_newest_first_with_increasing_sequence_numbers,
-    a_second_copy_is_a_second_message,
-    addresses_compare_without_case,
+    adding_the_same_message_twice_stores_two_copies,
+    addresses_are_compared_case_insensitively,
     only_messages_after_a_sequence_number_are_listed,
     the_oldest_messages_are_dropped_beyond_the_limit,
     older_messages_are_listed_before_a_sequence_number,
@@ -43,13 +43,13 @@ async fn messages_are_listed_newest_first_with_increasing_sequence_numbers(h: Ha
     assert_eq!(list_messages(&h, None, None, 2).await, expected[..2]);
 }
 
-async fn a_second_copy_is_a_second_message(h: Harness) {
+async fn adding_the_same_message_twice_stores_two_copies(h: Harness) {
     add_message(&h, outbox_message("acme", "a@x.example")).await;
     add_message(&h, outbox_message("acme", "a@x.example")).await;
     assert_eq!(list_messages(&h, Some("a@x.example"), None, 100).await.len(), 2);
 }
 
-async fn addresses_compare_without_case(h: Harness) {
+async fn addresses_are_compared_case_insensitively(h: Harness) {
     add_message(&h, outbox_message("acme", "Ann@X.Example")).await;
     add_message(&h, outbox_message("acme", "ÅSA@x.example")).await;
     assert_eq!(list_messages(&h, Some("aNN@x.eXAMPLE"), None, 100).await[0].to, "Ann@X.Example");

@@ -48,7 +48,7 @@ async fn several_nodes_split_the_rate_as_evenly_as_possible(h: Harness) {
         }
     }
     assert_eq!(parts_in_use, [3, 2, 2]);
-    // With fewer parts than nodes, some nodes get none.
+    // If the rate limit is divided into fewer parts than there are nodes, some nodes get none.
     for sequence in 1..=4 {
         for (node, node_parts) in nodes.iter().zip(&mut parts_in_use) {
             *node_parts = request_share(

@@ -30,7 +30,7 @@ fn numbered(prefix: &str, count: usize) -> Vec<String> {
     (0..count).map(|number| format!("{prefix}{number:05}")).collect()
 }
 
-/// Follows a list's cursors to its end.
+/// Reads all pages of a list.
 async fn read_all<T>(read_page: impl AsyncFn(Option<String>) -> TopicPage<T>) -> Vec<T> {
     let (mut items, mut after) = (Vec::new(), None);
     loop {
@@ -198,7 +198,8 @@ async fn paging_returns_each_initial_subscriber_once_despite_concurrent_changes(
 }
 
 async fn a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_purge(h: Harness) {
-    // More than one batch on each of four shards. The last recipients are the last to be purged.
+    // Enough subscribers for more than one removal batch on each of four shards. The last recipients are the last to be
+    // purged.
     let recipients = numbered("user-", 2_500);
     let (former_subscriber, resubscriber) = (recipients[2_498].as_str(), recipients[2_499].as_str());
     h.subscribe("news", &recipients).await;

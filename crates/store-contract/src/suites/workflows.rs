@@ -15,7 +15,7 @@ use crate::harness::{Harness, START};
 use crate::samples::{workflow_body, workflow_key, workflow_write};
 
 on_every_store!(
-    a_transaction_is_applied_whole_and_once,
+    a_transaction_is_atomic_and_idempotent,
     transactions_are_independent_and_applied_in_order,
     only_one_of_several_concurrent_writers_wins,
     a_record_is_in_at_most_one_queue,
@@ -81,7 +81,7 @@ impl Harness {
     }
 }
 
-async fn a_transaction_is_applied_whole_and_once(h: Harness) {
+async fn a_transaction_is_atomic_and_idempotent(h: Harness) {
     let (first, second, list) = (workflow_key(1, 1), workflow_key(1, 2), workflow_key(7, 7));
     let create = with_counter(vec![workflow_write(first, 0, 1), workflow_write(second, 0, 1)], "open", 2);
     for _ in ["first attempt", "retry after a lost reply"] {

@@ -25,7 +25,7 @@ async fn run_contract<S: HistoryStore>(empty_store: impl Fn() -> S) {
     the_higher_revision_wins(&empty_store()).await;
     a_reused_id_finds_the_latest_row(&empty_store()).await;
     duplicates_are_counted_if_the_request_matches(&empty_store()).await;
-    restored_rows_need_no_attention_until_they_move_again(&empty_store()).await;
+    restored_rows_are_excluded_from_attention_counts_until_moved_again(&empty_store()).await;
     erasure_deletes_rows_and_blocks_later_upserts(&empty_store()).await;
     content_and_rows_expire_separately(&empty_store()).await;
     expired_rows_wait_for_the_archive(&empty_store()).await;
@@ -146,7 +146,7 @@ async fn duplicates_are_counted_if_the_request_matches(store: &dyn HistoryStore)
     assert_eq!(stored.duplicates, expected_log);
 }
 
-async fn restored_rows_need_no_attention_until_they_move_again(store: &dyn HistoryStore) {
+async fn restored_rows_are_excluded_from_attention_counts_until_moved_again(store: &dyn HistoryStore) {
     let in_state = |number: u64, state: State, ended_at: Option<UnixMs>, receipt_ms: i64| {
         record_with(number, |record| {
             let delivery = &mut record.deliveries[0];

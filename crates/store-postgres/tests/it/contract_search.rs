@@ -1,4 +1,4 @@
-//! The contract's cases about search.
+//! The search cases of the history store contract.
 
 use belfry_core::ports::history::{HistoryEntry, HistoryStore};
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};

@@ -1,5 +1,5 @@
-//! The history store's contract, and what is particular to Postgres. Starting a server is slow, so each test runs
-//! several cases on one.
+//! The history store's contract, and Postgres-specific tests. Starting a server is slow, so each test runs several
+//! cases on the same server.
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 

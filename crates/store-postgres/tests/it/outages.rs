@@ -11,8 +11,8 @@ use belfry_test_support::postgres::PostgresServer;
 use crate::fixture::{entry, id, load, open, options, put};
 
 #[tokio::test]
-async fn the_store_survives_outages_and_keeps_what_it_confirmed() {
-    // By default, this server would confirm a commit long before it writes it.
+async fn the_store_survives_outages_without_losing_acknowledged_writes() {
+    // With these settings, the server confirms a commit long before writing it, unless the store overrides them.
     let settings = "synchronous_commit = off\nwal_writer_delay = 10s";
     let hba = "host all postgres 127.0.0.1/32 trust\nhost all belfry 127.0.0.1/32 scram-sha-256";
     let mut server = PostgresServer::start_with(settings, &[("pg_hba.conf", hba)]);

@@ -46,7 +46,7 @@ async fn tables() {
     deleted_records_leave_nothing_behind(&Database::create(&server)).await;
     a_long_lived_record_keeps_only_its_own_partitions(&Database::create(&server)).await;
     a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
-    a_search_by_time_starts_at_its_last_second(&Database::create(&server)).await;
+    a_time_range_search_starts_scanning_at_the_end_of_the_range(&Database::create(&server)).await;
     a_damaged_row_fails_only_its_own_lookup(&Database::create(&server)).await;
     errors_do_not_quote_values(&Database::create(&server)).await;
     only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
@@ -94,7 +94,7 @@ async fn a_search_scans_a_bounded_number_of_records(database: &Database<'_>) {
 }
 
 /// Stores ten records per second, so that one five-minute period holds more of them than one call scans.
-async fn a_search_by_time_starts_at_its_last_second(database: &Database<'_>) {
+async fn a_time_range_search_starts_scanning_at_the_end_of_the_range(database: &Database<'_>) {
     let timed_entry = |number: u64| {
         entry_with(number, |entry| {
             (entry.row.record.notification.created_at, entry.content) = (at(number as i64 * 100), None);
@@ -122,7 +122,7 @@ async fn a_damaged_row_fails_only_its_own_lookup(database: &Database<'_>) {
 
 async fn errors_do_not_quote_values(database: &Database<'_>) {
     database.store.probe().await.unwrap();
-    // The server's message about this check quotes the state.
+    // The server's error message for this constraint quotes the row's state.
     database.sql("ALTER TABLE belfry_records ADD CHECK (state::integer > 0)");
     let error = database.store.upsert(&[entry(1)]).await.unwrap_err().to_string();
     assert!(error.contains("22P02") && !error.contains("delivered"), "{error}");

@@ -1,4 +1,4 @@
-//! The meanings of `sslmode`.
+//! Tests that each `sslmode` behaves as in libpq.
 
 use belfry_core::ports::history::HistoryStore;
 use belfry_store_postgres::{PostgresHistory, PostgresOptions};
@@ -25,7 +25,7 @@ fn certificates() -> [String; 3] {
 }
 
 #[tokio::test]
-async fn sslmode_means_what_it_does_in_libpq() {
+async fn each_sslmode_behaves_as_in_libpq() {
     let ([ca, certificate, key], [other_ca, ..]) = (certificates(), certificates());
     let files = [("server.crt", certificate.as_str()), ("server.key", key.as_str()), ("pg_hba.conf", PG_HBA)];
     let mut server = PostgresServer::start_with("ssl = on", &files);

@@ -1,4 +1,4 @@
-//! Checks that the servers are fit for use. Backs `/readyz` and `doctor`.
+//! Health checks of the Redis servers, used by `/readyz` and `doctor`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ pub(super) async fn refused_commands(servers: &ServerMap, deadline: Instant) -> 
     problems
 }
 
-/// Describes the checks that are weaker or impossible because a primary withholds information.
+/// Describes the checks that are weaker or impossible because a primary restricts `INFO` or `CONFIG`.
 pub(super) async fn limitations(servers: &ServerMap, deadline: Instant) -> Vec<String> {
     let Ok(primaries) = servers.primaries(deadline).await else { return Vec::new() };
     let checks = primaries.nodes.iter().map(|node| node_limitations(servers, node, deadline));

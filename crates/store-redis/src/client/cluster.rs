@@ -27,7 +27,7 @@ struct SlotRange {
 /// Queries the known servers, then the configured seeds, until one returns the slot assignment.
 ///
 /// # Errors
-/// No server did.
+/// No server returned the slot assignment.
 pub async fn discover(servers: &ServerMap, seeds: &[Address], deadline: Instant) -> Result<(), RedisErrorKind> {
     let primaries = servers.snapshot();
     let other_seeds = seeds.iter().filter(|seed| !primaries.nodes.iter().any(|node| node.server.address == **seed));

@@ -63,7 +63,8 @@ pub const REQUIRED_COMMANDS: &[(&str, usize)] = &[
     ("ZSCORE", 2),
 ];
 
-/// Commands that Belfry can do without, that depend on the configuration, or without which no script runs at all.
+/// Commands that are not checked in advance: optional ones, those that depend on the configuration, and those without
+/// which no script runs, including the check.
 const OTHER_COMMANDS: &[&str] = &[
     "AUTH",
     "CLUSTER",
@@ -97,7 +98,7 @@ pub enum RefusedOperation {
 }
 
 impl RefusedOperation {
-    /// Extracts what was refused from an error text. Only names of Belfry's own commands are passed on.
+    /// Extracts what was refused from an error text. Only the names of commands that Belfry uses are returned.
     pub(super) fn from_error_text(text: &str) -> Self {
         // An unknown command's arguments are quoted after its name.
         let text = text.split(", with args").next().unwrap_or(text);
@@ -122,7 +123,7 @@ impl RefusedOperation {
         let line = script.lines().nth(line_number.saturating_sub(1)).unwrap_or_default();
         let mut commands: Vec<&str> = quoted_commands(line).collect();
         if commands.is_empty() {
-            // Only `call_chunked` runs a command that is not written on its line.
+            // A line that names no command is inside `call_chunked`, so use the commands that its callers pass.
             commands.extend(script.lines().filter(|line| line.contains("call_chunked(")).flat_map(quoted_commands));
         }
         commands.sort_unstable();
@@ -142,7 +143,7 @@ impl fmt::Display for RefusedOperation {
     }
 }
 
-/// Returns Belfry's commands that `text` has in quotes, in order.
+/// Returns the known commands that are quoted in `text`, in order.
 fn quoted_commands(text: &str) -> impl Iterator<Item = &'static str> {
     text.split(['\'', '`']).filter_map(|word| {
         let mut known_commands = REQUIRED_COMMANDS.iter().map(|(name, _)| *name).chain(OTHER_COMMANDS.iter().copied());

@@ -61,7 +61,7 @@ impl Dialer {
     }
 
     /// Connects to a sentinel without selecting a database, and logs in only if `authenticate` is set. Sentinels have
-    /// no databases, and have either no login or their own default one.
+    /// no databases, and have either no authentication or their own default user.
     ///
     /// # Errors
     /// The connection was refused or timed out.

@@ -130,7 +130,7 @@ const ERROR_PHRASES: [(&str, RedisErrorKind); 13] = [
     ("AUTH <password> called without any password", RedisErrorKind::WrongPassword),
 ];
 
-/// Phrases by which a script's error says that the ACL forbids something.
+/// Phrases in a script error that indicate an ACL denial.
 const NOT_PERMITTED_PHRASES: [&str; 3] = ["The user executing the script can't", "ACL failure in script", "-NOPERM"];
 /// Phrases that say that a command is unavailable to every user.
 const UNKNOWN_COMMAND_PHRASES: [&str; 4] =

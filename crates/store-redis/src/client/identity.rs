@@ -12,7 +12,7 @@ use super::errors::RedisErrorKind;
 /// Prefix of a server id that is based on a marker script. The script's hash follows.
 const MARKER_PREFIX: &str = "marker:";
 
-/// Tells the operator that markers are in use.
+/// Warning for operators when the server is identified by a marker script.
 pub(super) const MARKER_WARNING: &str = "INFO is unavailable or has no run_id, so restarts and failovers are detected \
     through the script cache. On a service that preserves scripts across them, a failover may go unnoticed and cause \
     duplicates. Allow INFO, or see docs/redis.md";

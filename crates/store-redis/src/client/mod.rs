@@ -94,8 +94,8 @@ impl ScriptCall<'_> {
     }
 }
 
-/// The error for a call whose shard is now on a different server process. It has the code with which scripts report a
-/// rolled-back shard, because the new server may have lost data too.
+/// The error for a call whose shard is now on a different server process. It uses the same code (`BELFRYPAST`) as a
+/// script that detects a rolled-back shard, because the new server may have lost data too.
 const SERVER_CHANGED_ERROR: &str = "BELFRYPAST another server has the shard";
 
 /// Checks that the trusted CA certificates can be loaded, without connecting.
@@ -194,7 +194,7 @@ impl RedisClient {
     /// [`StoreError::Unavailable`]. The script may have run anyway.
     pub async fn run(&self, call: ScriptCall<'_>) -> Result<Value, StoreError> {
         let reply = match self.try_run(&call).await {
-            // A call without a generation does not care that the server restarted, so retry it.
+            // A call without a generation does not depend on the old server's state, so retry it.
             Err(RedisErrorKind::Script(text)) if call.generation.is_none() && text == SERVER_CHANGED_ERROR => {
                 self.try_run(&call).await
             }
@@ -318,7 +318,7 @@ impl RedisClient {
         check::refused_commands(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
-    /// Describes the checks that are weaker or impossible because a primary withholds information.
+    /// Describes the checks that are weaker or impossible because a primary restricts `INFO` or `CONFIG`.
     pub async fn limitations(&self) -> Vec<String> {
         self.ensure_topology_watch();
         check::limitations(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await

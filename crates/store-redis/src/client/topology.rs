@@ -128,7 +128,7 @@ impl ServerMap {
     /// Returns the node that serves `key`, refreshing the topology if none is known.
     ///
     /// # Errors
-    /// [`RedisErrorKind::NoServer`] if no server serves the key or none can say which does.
+    /// [`RedisErrorKind::NoServer`] if the key's slot is unassigned or discovery finds no primary.
     pub async fn node_for_key(&self, key: &[u8], deadline: Instant) -> Result<Arc<RedisNode>, RedisErrorKind> {
         if let Some(node) = self.cached_node_for_key(key) {
             return Ok(node);

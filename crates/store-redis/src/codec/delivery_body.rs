@@ -232,8 +232,8 @@ pub(super) fn to_cbor<T: Encode<()>>(value: &T) -> Vec<u8> {
 pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
     let (until, state_reason) = match delivery.state {
         State::Scheduled { until } => (Some(until.0), None),
-        State::Deferred { until, reason: why } => (Some(until.0), Some(why.name())),
-        State::Parked { reason: why } => (None, Some(why.name())),
+        State::Deferred { until, reason } => (Some(until.0), Some(reason.name())),
+        State::Parked { reason } => (None, Some(reason.name())),
         _ => (None, None),
     };
     to_cbor(&StoredDelivery {

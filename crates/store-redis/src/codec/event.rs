@@ -77,40 +77,40 @@ impl<'a> StoredTimelineEntry<'a> {
         let with_claim =
             |claim: &'a ClaimRef| Self { worker: Some(&claim.worker), fence: Some(claim.fence), ..Self::default() };
         match &entry.event {
-            TimelineEvent::Received { entry_point: via } => Self { kind: RECEIVED, name: Some(via.name()), ..base },
-            TimelineEvent::Attempt { send, attempt, claim, outcome, reason: why, duration: took } => Self {
+            TimelineEvent::Received { entry_point } => Self { kind: RECEIVED, name: Some(entry_point.name()), ..base },
+            TimelineEvent::Attempt { send, attempt, claim, outcome, reason, duration } => Self {
                 at: base.at,
                 kind: ATTEMPT,
                 send: Some(*send),
                 attempt: Some(*attempt),
                 name: Some(outcome.name()),
-                reason: Some(StoredReason::new(why)),
-                duration_ms: Some(u64::try_from(took.as_millis()).unwrap_or(u64::MAX)),
+                reason: Some(StoredReason::new(reason)),
+                duration_ms: Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)),
                 ..with_claim(claim)
             },
             TimelineEvent::LeaseExpired { claim, may_have_sent } => {
                 Self { at: base.at, kind: LEASE_EXPIRED, flag: Some(*may_have_sent), ..with_claim(claim) }
             }
-            TimelineEvent::StaleReport { claim, outcome, reason: why } => Self {
+            TimelineEvent::StaleReport { claim, outcome, reason } => Self {
                 at: base.at,
                 kind: STALE_REPORT,
                 name: Some(outcome.name()),
-                reason: Some(StoredReason::new(why)),
+                reason: Some(StoredReason::new(reason)),
                 ..with_claim(claim)
             },
-            TimelineEvent::Deferred { until, reason: why, cap, count: times } => Self {
+            TimelineEvent::Deferred { until, reason, cap, count } => Self {
                 kind: DEFERRED,
                 until: Some(until.0),
-                name: Some(why.name()),
+                name: Some(reason.name()),
                 text: cap.as_deref(),
-                repeat_count: (*times > 1).then_some(*times),
+                repeat_count: (*count > 1).then_some(*count),
                 ..base
             },
-            TimelineEvent::CapFull { cap, available_at: opens } => {
-                Self { kind: CAP_FULL, until: Some(opens.0), text: Some(cap), ..base }
+            TimelineEvent::CapFull { cap, available_at } => {
+                Self { kind: CAP_FULL, until: Some(available_at.0), text: Some(cap), ..base }
             }
-            TimelineEvent::MergedIntoDigest { digest_id: into } => {
-                Self { kind: MERGED_INTO_DIGEST, digest: Some(encode_notification_id(*into)), ..base }
+            TimelineEvent::MergedIntoDigest { digest_id } => {
+                Self { kind: MERGED_INTO_DIGEST, digest: Some(encode_notification_id(*digest_id)), ..base }
             }
             TimelineEvent::LookedUp { found } => Self { kind: LOOKED_UP, flag: Some(*found), ..base },
             TimelineEvent::Escalated => Self { kind: ESCALATED, ..base },
@@ -123,23 +123,23 @@ impl<'a> StoredTimelineEntry<'a> {
                 ..base
             },
             TimelineEvent::TokenChanged => Self { kind: TOKEN_CHANGED, ..base },
-            TimelineEvent::StopRequested { actor: by_key, reason: why } => {
-                Self { kind: STOP_REQUESTED, by: Some(by_key), text: Some(why), ..base }
+            TimelineEvent::StopRequested { actor, reason } => {
+                Self { kind: STOP_REQUESTED, by: Some(actor), text: Some(reason), ..base }
             }
             TimelineEvent::Receipt { kind } => Self { kind: RECEIPT, name: Some(kind.name()), ..base },
-            TimelineEvent::Reported(DeliveryReport { provider_ref, status, reason: why }) => Self {
+            TimelineEvent::Reported(DeliveryReport { provider_ref, status, reason }) => Self {
                 kind: REPORTED,
                 name: Some(status.name()),
                 text: Some(provider_ref),
-                reason: Some(StoredReason::new(why)),
+                reason: Some(StoredReason::new(reason)),
                 ..base
             },
-            TimelineEvent::Redriven { actor: by_key } => Self { kind: REDRIVEN, by: Some(by_key), ..base },
-            TimelineEvent::SentAgain { actor: by_key, send } => {
-                Self { kind: SENT_AGAIN, by: Some(by_key), send: Some(*send), ..base }
+            TimelineEvent::Redriven { actor } => Self { kind: REDRIVEN, by: Some(actor), ..base },
+            TimelineEvent::SentAgain { actor, send } => {
+                Self { kind: SENT_AGAIN, by: Some(actor), send: Some(*send), ..base }
             }
-            TimelineEvent::Resolved { actor: by_key, to, reason: why } => {
-                Self { kind: RESOLVED, by: Some(by_key), name: Some(to.name()), text: Some(why), ..base }
+            TimelineEvent::Resolved { actor, to, reason } => {
+                Self { kind: RESOLVED, by: Some(actor), name: Some(to.name()), text: Some(reason), ..base }
             }
             TimelineEvent::Ended { state } => Self { kind: ENDED, name: Some(state.name()), ..base },
         }
@@ -151,7 +151,7 @@ impl<'a> StoredTimelineEntry<'a> {
         let name = self.name.unwrap_or_default();
         let (by, text) = (to_owned_or_empty(self.by), to_owned_or_empty(self.text));
         let claim = || ClaimRef { worker: to_owned_or_empty(self.worker), fence: self.fence.unwrap_or_default() };
-        let why = || Some(self.reason.as_ref()?.decode());
+        let decode_reason = || Some(self.reason.as_ref()?.decode());
         let (send, flag) = (self.send.unwrap_or_default(), self.flag.unwrap_or_default());
         let event = match self.kind {
             RECEIVED => TimelineEvent::Received { entry_point: name.parse().ok()? },
@@ -160,11 +160,13 @@ impl<'a> StoredTimelineEntry<'a> {
                 attempt: self.attempt.unwrap_or_default(),
                 claim: claim(),
                 outcome: name.parse().ok()?,
-                reason: why()?,
+                reason: decode_reason()?,
                 duration: Duration::from_millis(self.duration_ms.unwrap_or_default()),
             },
             LEASE_EXPIRED => TimelineEvent::LeaseExpired { claim: claim(), may_have_sent: flag },
-            STALE_REPORT => TimelineEvent::StaleReport { claim: claim(), outcome: name.parse().ok()?, reason: why()? },
+            STALE_REPORT => {
+                TimelineEvent::StaleReport { claim: claim(), outcome: name.parse().ok()?, reason: decode_reason()? }
+            }
             DEFERRED => TimelineEvent::Deferred {
                 until: UnixMs(self.until.unwrap_or_default()),
                 reason: name.parse().ok()?,
@@ -184,7 +186,7 @@ impl<'a> StoredTimelineEntry<'a> {
             REPORTED => TimelineEvent::Reported(DeliveryReport {
                 provider_ref: text,
                 status: name.parse().ok()?,
-                reason: why()?,
+                reason: decode_reason()?,
             }),
             REDRIVEN => TimelineEvent::Redriven { actor: by },
             SENT_AGAIN => TimelineEvent::SentAgain { actor: by, send },

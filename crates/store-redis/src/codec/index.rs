@@ -43,14 +43,15 @@ impl IndexKind {
     }
 }
 
-/// Returns a 48-bit hash. Collisions are harmless because matches are compared again.
+/// Returns a 48-bit hash. Collisions are harmless because each match is verified against its record.
 #[must_use]
 pub fn index_hash(kind: IndexKind, parts: &[&str]) -> u64 {
     let digest = belfry_domain::sha256_of_parts(&[kind.code()], parts.iter().map(|part| part.as_bytes()));
     digest[..index_entry::HASH.len].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
 }
 
-/// Returns the index hash of an owner's records in one of the rare states. Must match `index_state` in `record.lua`.
+/// Returns the index hash of an owner's records in one of the states that are indexed because they are rare. Must match
+/// `index_state` in `record.lua`.
 #[must_use]
 pub fn state_hash(owner_hash: u64, state: StateName) -> u64 {
     (owner_hash + (u64::from(state_code(state)) + 1) * STATE_HASH_MULTIPLIER) % (1 << 48)

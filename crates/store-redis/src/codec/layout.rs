@@ -18,7 +18,7 @@ pub const INDEX_TERM_LEN: usize = index_entry::HASH.end();
 pub const STATE_HASH_MULTIPLIER: u64 = 2_654_435_761;
 /// Format tag (first byte) of stored inputs that have attachments. A count and that many attachment digests follow it.
 pub const TAG_ATTACHMENTS: u8 = 2;
-/// The ordinal of every record that was restored from the history store.
+/// The ordinal (sequence number within a shard) of every record that was restored from the history store.
 pub const RESTORED_ORDINAL: u64 = (1 << 40) - 1;
 
 /// The delivery must be claimed alone. Scripts rely on this being the lowest bit.
@@ -117,7 +117,8 @@ layouts! {
     /// A notification's header. The delivery ids, body and inputs follow.
     notification {
         POSITION: 7,
-        /// The notification's sequence number within its shard. Selects the search index epoch.
+        /// The notification's sequence number within its shard. Determines which epoch (segment) of the search index
+        /// lists it.
         ORDINAL: 5,
         STATE: 1,
         /// 1 while the record is exempt from purging, as when a delivery has failed or is parked.

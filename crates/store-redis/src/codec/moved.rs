@@ -1,4 +1,4 @@
-//! Encodes moved tombstones, and records that come back from the history store.
+//! Encodes the tombstones of records moved to the history store, and records restored from it.
 
 use belfry_core::message::attachments::DIGEST_LEN;
 use belfry_core::ports::StoreError;
@@ -49,9 +49,9 @@ pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
     let NotificationRecord { notification, deliveries, duplicate_count } = record;
     let (inputs, attachments) = content.map(|content| (content.inputs, content.attachments)).unwrap_or_default();
     let entry_point = notification.entry_point;
-    let as_accepted =
+    let new_notification =
         NewNotification { notification, entry_point, deliveries, inputs, attachments, recipient_hash, collapse_groups };
-    let encoded = EncodedNotification::new(&as_accepted)?;
+    let encoded = EncodedNotification::new(&new_notification)?;
 
     let position = low_bytes(shard_position(position), layout::notification::POSITION);
     let ordinal = low_bytes(RESTORED_ORDINAL, layout::notification::ORDINAL);
@@ -64,13 +64,13 @@ pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
         set_number(&mut value, layout::notification::INPUTS_LEN, 0)?;
     }
     let mut terms = encoded.index_entries;
-    terms.extend(as_accepted.deliveries.iter().filter_map(provider_term).flatten());
+    terms.extend(new_notification.deliveries.iter().filter_map(provider_term).flatten());
     let duplicates = &duplicates[duplicates.len().saturating_sub(MAX_STORED_DUPLICATES)..];
 
     let mut args = vec![decimal_arg(moved_revision), value, terms];
     args.extend([duplicates.len(), encoded.attachments.len()].map(|count| decimal_arg(count as u64)));
     args.extend(duplicates.iter().map(|duplicate| duplicate.to_line().into_bytes()));
-    for (delivery, encoded) in as_accepted.deliveries.iter().zip(encoded.deliveries) {
+    for (delivery, encoded) in new_notification.deliveries.iter().zip(encoded.deliveries) {
         let receipt_until = receipt_deadline(delivery).map_or(0, |deadline| deadline.0);
         args.extend([[position.as_slice(), &encoded.value].concat(), signed_arg(receipt_until)]);
     }

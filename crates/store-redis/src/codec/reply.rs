@@ -19,6 +19,6 @@ codes! {
     LIMIT_REACHED = 4;
     /// An API key is missing, and Redis may have lost all of them.
     KEYS_LOST = 5;
-    /// The key holds another Redis type than Belfry writes there.
+    /// The key holds a value of an unexpected Redis type.
     WRONG_TYPE = 6;
 }

@@ -154,7 +154,7 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
 fn truncated_or_malformed_values_are_errors() {
     let (notification, delivery) = stored_values(&sample_intent());
     for length in 0..notification.len() {
-        // May succeed: without its last part the value is a record whose inputs were purged.
+        // Decoding may succeed, because a value without its last part is a record whose inputs were purged.
         drop(read_notification(&notification[..length]));
     }
     for length in 0..delivery.len() {

@@ -162,7 +162,7 @@ async fn nodes_whose_clocks_agree_keep_working_when_the_stores_clock_is_wrong() 
     let disconnected_node = Node::connect(&RedisServer::start_default(), 0);
     for (node, name) in [(&first_node, "one"), (&second_node, "other")] {
         node.store.join(name, true).await;
-        // With two clocks it is undecidable which is wrong; with three, the store's is outvoted.
+        // Two clocks cannot show which one is wrong. With three, the two nodes outvote the store's clock.
         node.store.claim(claim_request(1, 10)).await.unwrap();
     }
     wait_until("both nodes have reported their clocks", REDIS_TIMEOUT, || {

@@ -206,7 +206,7 @@ async fn a_node_that_saw_later_writes_runs_recovery_again() {
     assert_eq!(lost[..], ["b", "c", "d"].map(notification_id));
 }
 
-/// Pause in claiming after a server restart, long enough for every node to detect the restart.
+/// How long no claims are granted after a server restart: long enough for every node to detect the restart.
 const RECOVERY_GRACE_MS: i64 = 3_000;
 
 /// A node that starts together with the server does not know which deliveries the other nodes are working on.
@@ -304,7 +304,7 @@ async fn a_restart_is_detected_without_info() {
     let (node, events) = fixture.start_node();
     node.create(intent(&node, "kept")).await;
     fixture.save_snapshot();
-    // A node that starts while the server stays up causes no pause.
+    // A node that starts while the server stays up does not suspend claims.
     let (second_node, _) = fixture.start_node();
     second_node.claim_one(1).await;
     node.create(intent(&node, "lost")).await;

@@ -33,7 +33,7 @@ async fn accept_all(node: &Harness, intents: &[NewNotification]) {
     }
 }
 
-/// Returns the tenants that have texted Ann, in order.
+/// Returns the tenants that have sent an SMS to the test recipient Ann, in order.
 async fn senders_to_ann(node: &Harness) -> Vec<String> {
     node.store.latest_sms_to("ann").await.unwrap().into_iter().map(|(owner, _)| owner.tenant).collect()
 }
@@ -124,7 +124,7 @@ async fn looking_up_a_phone_number_costs_the_same_however_many_records_exist() {
     let initial_intents: Vec<_> = (0..300).map(|n| sms("k", &format!("t{n}"), "ann")).collect();
     accept_all(&node, &initial_intents).await;
     let initial_cost = lookup_cost().await;
-    // More than one epoch of the search index, half of it to the same number.
+    // Enough SMS to fill more than one epoch (segment) of the search index, half of them to the same number.
     let additional_intents: Vec<_> = (0..4_200).map(|n| sms(&format!("k{n}"), "t0", ["ann", "bob"][n % 2])).collect();
     accept_all(&node, &additional_intents).await;
     assert_eq!(lookup_cost().await, initial_cost);

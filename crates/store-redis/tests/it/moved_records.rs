@@ -1,4 +1,4 @@
-//! What moved records leave behind in Redis.
+//! The data that remains in Redis after records move to the history store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,7 +52,8 @@ fn shard_keys(server: &RedisServer) -> Vec<Vec<u8>> {
 
 #[tokio::test]
 async fn a_moved_record_takes_under_64_bytes_even_beside_scheduled_ones() {
-    // More than one index epoch, with the first kept alive by a scheduled record.
+    // Enough records to fill more than one epoch (segment) of the search index. A scheduled record prevents the first
+    // epoch from being deleted.
     const COUNT: usize = 4_500;
     let server = RedisServer::start_default();
     let harness = new_harness(&server);

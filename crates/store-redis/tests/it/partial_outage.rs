@@ -250,7 +250,7 @@ async fn claims_granted_by_a_frozen_server_when_it_resumes_are_recovered() {
     let frozen_server = &cluster.servers[0];
     let is_available =
         |id: &DeliveryId| cluster.slot_owner(key_slot(&key_names().sequence(key_names().shard_of(&id.0)))) != 0;
-    // Warm up, so that a claim request reaches the server while it is frozen.
+    // Open the connections first, so that a claim request can reach the server while it is frozen.
     assert!(harness.claim_batch(claim_request(0, 0)).await.claims.is_empty());
     frozen_server.signal(Signal::STOP);
     let claims_while_frozen: Vec<_> = harness.claim_batch(claim_request(1, 100)).await.claims;

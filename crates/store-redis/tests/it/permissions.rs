@@ -29,7 +29,7 @@ use belfry_test_support::wait::wait_until;
 
 use crate::script_client::client_settings;
 
-/// Returns the rule from the documentation.
+/// Returns the ACL rule given in the documentation.
 fn documented_acl() -> Vec<&'static str> {
     let page = include_str!("../../../../docs/redis.md");
     page.split("```text").nth(1).unwrap().split("```").next().unwrap().split_whitespace().collect()

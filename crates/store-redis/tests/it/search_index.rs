@@ -15,7 +15,7 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
 
-/// Number of records per index epoch, as defined in `lua/record.lua`.
+/// Number of records per epoch (segment) of the search index, as defined in `lua/record.lua`.
 const RECORDS_PER_EPOCH: usize = 4_096;
 const ENTRY_BYTES: usize = 26;
 const RETENTION: Duration = Duration::from_secs(60);

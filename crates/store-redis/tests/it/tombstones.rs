@@ -13,7 +13,7 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
 
-/// Tombstones in a bucket before it is split, and scans of each bucket per deduplication window. Both match
+/// The number of tombstones at which a bucket is split, and of scans per bucket and deduplication window. Both match
 /// `lua/purge.lua`.
 const BUCKET_CAPACITY: usize = 56;
 const SCANS_PER_WINDOW: usize = 8;

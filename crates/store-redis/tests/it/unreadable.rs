@@ -83,7 +83,7 @@ async fn an_unreadable_delivery_blocks_no_claim_settle_or_sweep() {
     let claims = harness.claim_batch(claim_request(1, 10)).await.claims;
     assert_eq!(claims.len(), 3);
     assert_eq!(*fixture.unreadable_recorder.0.lock().unwrap(), [broken_id]);
-    // Load it together with healthy deliveries, then try a write that has to read it.
+    // Load the corrupt delivery together with healthy ones, then try a write that has to read it.
     let loaded_deliveries =
         harness.store.load(vec![claims[0].delivery.id, broken_id, claims[1].delivery.id]).await.unwrap();
     assert_eq!(loaded_deliveries.len(), 2);
@@ -104,7 +104,8 @@ async fn an_unreadable_delivery_blocks_no_claim_settle_or_sweep() {
         .token;
     let settle_results = harness.store.settle(vec![settle_request(0), broken_settle, settle_request(1)]).await.unwrap();
     assert_eq!(settle_results, [WriteResult::Done, WriteResult::NotFound, WriteResult::Done]);
-    // Its lease expires like any other, and stays listed because no worker can decide its outcome.
+    // The corrupt delivery's lease expires like any other. Its claim stays listed because no worker can decide its
+    // outcome.
     harness.clock.step(LEASE_MS);
     assert_eq!(
         harness

@@ -1,4 +1,4 @@
-//! Moves finished records out to the history store and back.
+//! Moves finished records to the history store and restores them.
 
 mod queue;
 mod restore;
@@ -37,7 +37,7 @@ impl LiveRecordStore for SqliteStore {
         if seqs.is_empty() {
             return Ok(MovableBatch { records: Vec::new(), has_more });
         }
-        // Parse the records on a reader, because all writes wait for the writer.
+        // Parse the records on a reader, to keep that work off the single writer thread.
         let records = self.executor.read(move |reads, _| reads.export(&seqs)).await?;
         // Wait for the disk first, so that the history store never gets a revision that a power failure could undo
         // here.
@@ -88,7 +88,8 @@ impl SqliteCore {
 }
 
 impl ReadQueries<'_> {
-    /// Leaves out records that are unreadable, or have been deleted or reopened since they were leased.
+    /// Loads the leased records in full, omitting those that are unreadable, or have been deleted or reopened since
+    /// they were leased.
     fn export(&self, seqs: &[i64]) -> Result<Vec<WholeRecord>> {
         let mut records = Vec::with_capacity(seqs.len());
         for seq in seqs {

@@ -1,6 +1,6 @@
 //! Finds the records that are ready to move to the history store. After the first request for such records, every write
 //! that finishes a delivery queues its record. A scan in key order, which restarts each time the database is opened,
-//! adds the records that finished in any other way.
+//! adds the finished records that those writes did not queue.
 
 use belfry_core::ports::history::MovableRequest;
 use belfry_domain::delivery::StateName;
@@ -30,7 +30,8 @@ fn last_change(delivery: &Delivery) -> UnixMs {
 }
 
 impl SqliteCore {
-    /// Queues the notification `seq` for moving, if a mover is running and the delivery just written has finished.
+    /// Queues the notification `seq` for moving, if records are being moved to a history store and the delivery just
+    /// written has finished.
     pub(crate) fn track_change(&self, seq: i64, written: &Delivery) -> Result<()> {
         if self.has_mover && !is_in_progress(written.state.name()) {
             self.queue_for_move(seq, last_change(written))?;
@@ -48,9 +49,13 @@ impl SqliteCore {
         let MovableRequest { now, move_after, lease, limit } = request;
         self.has_mover = true;
         let (limit, has_unscanned) = (limit.max(1), self.scan_untracked()?);
-        let changed_by = if move_after.is_zero() { i64::MAX } else { now.minus(move_after).0 };
+        let changed_at_cutoff = if move_after.is_zero() { i64::MAX } else { now.minus(move_after).0 };
         let mut candidates = self.select_queued(sql::EXPIRED_MOVE_LEASES, now.0, limit.into())?;
-        candidates.extend(self.select_queued(sql::DUE_MOVES, changed_by, usize::from(limit) - candidates.len())?);
+        candidates.extend(self.select_queued(
+            sql::DUE_MOVES,
+            changed_at_cutoff,
+            usize::from(limit) - candidates.len(),
+        )?);
         let has_more = has_unscanned || candidates.len() == usize::from(limit);
         let (mut leased, mut byte_count) = (Vec::new(), 0);
         for seq in candidates {

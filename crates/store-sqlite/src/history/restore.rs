@@ -1,5 +1,5 @@
-//! Inserts a record that comes back from the history store. Unlike an accept, this keeps its key, writes no journal
-//! entries and leaves collapse groups unchanged.
+//! Inserts a record restored from the history store. Unlike an accept, this reuses the record's row key, writes no
+//! journal entries and leaves collapse groups unchanged.
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::history::{LiveState, RestoreRequest, WholeRecord};
@@ -49,9 +49,9 @@ impl SqliteCore {
             deliveries.map(|delivery| (delivery.state.name(), delivery.ended_at.map(|at| at.0))).collect();
         let Rollup { ended_at, retain_for_redrive, .. } = Rollup::from_states(&states);
         let keep_content_ms = bounded_ms(notification.keep_content_ms);
-        let is_free = (1..=MAX_POSITION).contains(position)
+        let is_position_free = (1..=MAX_POSITION).contains(position)
             && !self.conn.prepare_cached(sql::DUPLICATE_COUNT)?.exists([signed(*position)])?;
-        let seq: i64 = if is_free {
+        let seq: i64 = if is_position_free {
             signed(*position)
         } else {
             self.conn.prepare_cached(sql::NEXT_NOTIFICATION_SEQ)?.query_row([], |row| row.get(0))?

@@ -41,7 +41,7 @@ impl SqliteCore {
             return Ok(false);
         }
         if matches!(self.reads().tombstone_state(tombstone.id)?, LiveState::Moved(_)) {
-            self.put_erased(tombstone, now)?;
+            self.put_erased_tombstone(tombstone, now)?;
         }
         Ok(true)
     }
@@ -59,7 +59,7 @@ impl SqliteCore {
             (LiveState::Moved(stored), Some(revision))
                 if revision <= stored.revision && stored.tombstone.dedup_until > now => {}
             (_, Some(revision)) => self.put_tombstone(tombstone, Some(revision))?,
-            (_, None) => self.put_erased(tombstone, now)?,
+            (_, None) => self.put_erased_tombstone(tombstone, now)?,
         }
         Ok(true)
     }
@@ -70,7 +70,7 @@ impl SqliteCore {
         if is_unused && tombstone.dedup_until > now { self.put_tombstone(tombstone, None) } else { Ok(()) }
     }
 
-    fn put_erased(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
+    fn put_erased_tombstone(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
         if tombstone.dedup_until > now {
             self.put_tombstone(tombstone, None)
         } else {

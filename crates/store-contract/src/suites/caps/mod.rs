@@ -17,7 +17,7 @@ on_every_store!(
     an_unfinished_reservation_counts_from_its_latest_possible_end,
     repeating_a_reservation_after_a_lost_reply_reserves_nothing_more,
     a_call_reserves_under_all_its_caps_or_none,
-    a_reservation_that_reached_nobody_is_released,
+    a_reservation_whose_message_was_not_sent_is_released,
     an_ended_reservation_counts_from_its_end,
     ending_an_unknown_reservation_affects_no_other,
     a_cap_is_definitely_full_only_once_its_reservations_have_ended,
@@ -46,7 +46,7 @@ fn reserve_request(caps: &[CapLimit], call_number: u32) -> ReserveRequest {
     ReserveRequest { limits: caps, reservation_key: reservation_key(call_number), max_duration: MAX_CALL_DURATION }
 }
 
-/// Returns the time that many seconds after the start of the test.
+/// Returns the time `seconds` after the start of the test.
 fn at_secs(seconds: i64) -> UnixMs {
     UnixMs(START.0 + 1_000 * seconds)
 }
@@ -110,7 +110,7 @@ async fn repeating_a_reservation_after_a_lost_reply_reserves_nothing_more(h: Har
         h.clock.step(1_000);
     }
     assert_eq!(h.reserve(&caps, 1).await, ReserveResult::Reserved);
-    // The first reservation was last repeated at four seconds, so its maximum duration counts from then.
+    // The first reservation was last retried four seconds into the test, so its maximum duration counts from then.
     assert_eq!(h.reserve(&[caps[0]], 2).await, h.cap_full(at_secs(74), Some(at_secs(14))));
     // A repeated reservation succeeds even when the cap is full.
     assert_eq!(h.reserve(&caps, 1).await, ReserveResult::Reserved);
@@ -133,7 +133,7 @@ async fn a_call_reserves_under_all_its_caps_or_none(h: Harness) {
     assert_eq!(h.reserve(&[caps[1]], 8).await, h.cap_full(at_secs(70), Some(at_secs(10))));
 }
 
-async fn a_reservation_that_reached_nobody_is_released(h: Harness) {
+async fn a_reservation_whose_message_was_not_sent_is_released(h: Harness) {
     let caps = [cap_limit("cap", 1), cap_limit("other", 1)];
     for call_number in 0..3 {
         assert_eq!(h.reserve(&caps, call_number).await, ReserveResult::Reserved);

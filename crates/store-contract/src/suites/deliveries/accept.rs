@@ -17,9 +17,9 @@ on_every_record_store!(
     a_repeated_id_within_a_batch_is_a_duplicate,
     accept_results_are_in_batch_order,
     a_full_batch_is_stored_completely,
-    two_owners_with_one_key_are_two_intents,
+    the_same_key_creates_a_separate_intent_for_each_owner,
     deliveries_keep_the_order_of_the_request,
-    a_new_intent_may_be_scheduled_or_ended_already,
+    an_intent_can_be_accepted_as_scheduled_or_already_ended,
     collapse_versions_are_raised_and_never_lowered,
     a_newly_due_delivery_wakes_a_waiter,
 );
@@ -104,7 +104,7 @@ async fn a_full_batch_is_stored_completely(h: Harness) {
     }
 }
 
-async fn two_owners_with_one_key_are_two_intents(h: Harness) {
+async fn the_same_key_creates_a_separate_intent_for_each_owner(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 1)).await;
     h.create(intent_for(&h, "k", "other", 1)).await;
     let other_id = NotificationId::from_idempotency_key("other", "live", "keys", "k");
@@ -120,7 +120,7 @@ async fn deliveries_keep_the_order_of_the_request(h: Harness) {
     assert_eq!(h.load_record("k").await.unwrap().deliveries, intent.deliveries);
 }
 
-async fn a_new_intent_may_be_scheduled_or_ended_already(h: Harness) {
+async fn an_intent_can_be_accepted_as_scheduled_or_already_ended(h: Harness) {
     h.create(due_in(intent(&h, "later"), 60_000)).await;
     let mut suppressed = intent(&h, "over");
     suppressed.deliveries[0] = ended(&h, &suppressed.deliveries[0], State::Suppressed);

@@ -18,7 +18,7 @@ on_every_record_store!(
     content_is_deleted_with_its_last_reference,
     purging_a_record_releases_the_content_it_still_references,
     a_duplicate_adds_no_content_reference,
-    two_owners_share_nothing;
+    attachments_are_not_shared_between_owners;
     without history:
     // This test edits the live store's tables directly.
     externally_deleted_content_is_stored_again_and_purged_once,
@@ -87,7 +87,7 @@ async fn attachments_read_back_in_the_requested_order(h: Harness) {
         h.records().get_attachments(notification_id("k"), Vec::new()).await.unwrap(),
         Vec::<Option<Vec<u8>>>::new()
     );
-    // The inputs come back unchanged, whether read directly or with a claim.
+    // `get_inputs` and a claim both return the notification's render inputs unchanged.
     assert_eq!(h.records().get_inputs(notification_id("k")).await.unwrap(), Some(intent.inputs.clone()));
     let claims = h.claim_batch(claim_request(1, 10)).await.claims;
     assert!(claims.len() == 2 && claims.iter().all(|claim| claim.inputs.as_ref() == Some(&intent.inputs)));
@@ -99,7 +99,7 @@ async fn content_shared_by_notifications_is_stored_once(h: Harness) {
     let intents: Vec<_> = keys.iter().map(|key| with_attachments(intent_for(&h, key, "acme", 1), &[1])).collect();
     h.create(intents[0].clone()).await;
     assert_stored_count(&h, 1);
-    // The same holds within one batch.
+    // Shared content is also stored only once within one batch.
     h.accept_batch(intents[1..].to_vec()).await;
     assert_stored_count(&h, 1);
     for intent in &intents {
@@ -132,8 +132,8 @@ async fn content_is_deleted_with_its_last_reference(h: Harness) {
 
 /// The record's deduplication window closes before its content is due for deletion.
 async fn purging_a_record_releases_the_content_it_still_references(h: Harness) {
-    let keep_record = Duration::from_millis(1);
-    let h = h.with_retention(keep_record, Archive::Off);
+    let record_retention = Duration::from_millis(1);
+    let h = h.with_retention(record_retention, Archive::Off);
     let mut keys = same_shard_keys("acme");
     let mut long_retention = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
     long_retention.notification.keep_content_ms = 10 * DEDUP_WINDOW_MS as u64;
@@ -142,13 +142,13 @@ async fn purging_a_record_releases_the_content_it_still_references(h: Harness) {
     finish_all(&h, 1).await;
     h.create(second_intent.clone()).await;
     h.clock.step(DEDUP_WINDOW_MS);
-    let request = PurgeRequest { now: h.now(), record_retention: keep_record, limit: 10 };
+    let request = PurgeRequest { now: h.now(), record_retention, limit: 10 };
     assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 1);
     assert!(is_stored(&h, &second_intent, 0).await);
     finish_all(&h, 2).await;
     h.clock.step(1);
-    let request = PurgeRequest { now: h.now(), record_retention: keep_record, limit: 10 };
+    let request = PurgeRequest { now: h.now(), record_retention, limit: 10 };
     assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 0);
     assert!(!is_stored(&h, &second_intent, 0).await);
@@ -178,7 +178,7 @@ async fn a_duplicate_adds_no_content_reference(h: Harness) {
     assert!(!is_stored(&h, &original, 0).await);
 }
 
-async fn two_owners_share_nothing(h: Harness) {
+async fn attachments_are_not_shared_between_owners(h: Harness) {
     let intents = ["acme", "other"].map(|tenant| {
         let key = same_shard_keys(tenant).next().unwrap();
         with_attachments(intent_for(&h, &key, tenant, 1), &[1])

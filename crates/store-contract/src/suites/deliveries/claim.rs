@@ -14,15 +14,15 @@ on_every_record_store!(
     the_next_due_time_covers_only_the_requested_lanes,
     a_claimed_delivery_cannot_be_claimed_again,
     no_lane_returns_more_than_requested,
-    all_lanes_of_a_provider_share_the_largest_of_their_maxima,
+    a_providers_total_claim_limit_is_its_largest_lane_limit,
     a_claim_returns_a_bounded_number_of_deliveries,
     repeating_a_nonce_returns_the_claims_still_held,
-    the_same_nonce_of_another_worker_is_another_claim,
+    the_same_nonce_from_another_worker_is_not_a_retry,
     one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended,
     suspected_poison_deliveries_are_claimed_only_one_at_a_time,
     a_claim_has_no_inputs_once_the_content_is_purged;
     without history:
-    // This test is slow, and finishes no record that could move.
+    // This test is slow, and finishes no record, so none would move to the history store.
     fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
 );
 
@@ -105,7 +105,7 @@ async fn no_lane_returns_more_than_requested(h: Harness) {
     assert_eq!(count_by_provider, BTreeMap::from([("a".into(), 2), ("c".into(), 5)]));
 }
 
-async fn all_lanes_of_a_provider_share_the_largest_of_their_maxima(h: Harness) {
+async fn a_providers_total_claim_limit_is_its_largest_lane_limit(h: Harness) {
     let lanes: Vec<Lane> = Priority::ALL.iter().map(|priority| Lane::new("a", *priority)).collect();
     for (n, lane) in lanes.iter().enumerate() {
         h.create(in_lane(intent_for(&h, &format!("k{n}"), "acme", 5), lane)).await;
@@ -150,7 +150,7 @@ async fn repeating_a_nonce_returns_the_claims_still_held(h: Harness) {
     assert_eq!(h.claim_batch(claim_request(2, 3)).await.claims.len(), 1);
 }
 
-async fn the_same_nonce_of_another_worker_is_another_claim(h: Harness) {
+async fn the_same_nonce_from_another_worker_is_not_a_retry(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 2)).await;
     let first_claim = h.claim_batch(claim_request(1, 1)).await.claims.remove(0);
     let second_claim =
@@ -218,7 +218,8 @@ async fn suspected_poison_deliveries_are_claimed_only_one_at_a_time(h: Harness) 
     for active_claim in active_claims {
         assert_eq!(active_claim.ran_alone, active_claim.id != claims[2].delivery.id);
     }
-    // Once it is no longer a poison suspect, the delivery is claimed in normal batches again.
+    // Once it is no longer suspected of crashing workers (a poison message), the delivery is claimed in normal batches
+    // again.
     let no_longer_suspect = Delivery { expired_leases: 0, ..requeued(&h, &first_solo_claims[0].delivery) };
     assert_eq!(h.settle(&first_solo_claims[0], &no_longer_suspect).await, WriteResult::Done);
     assert_eq!(h.claim_batch(claim_request(6, 10)).await.claims.len(), 1);

@@ -16,9 +16,9 @@ use crate::harness::{Harness, in_one_shard, in_redis};
 use crate::suites::on_every_record_store;
 
 on_every_record_store!(
-    the_claim_is_what_claiming_from_the_queue_returns,
-    the_claim_is_counted_and_journalled_like_any_other,
-    the_claim_expires_like_any_other,
+    a_claim_at_accept_equals_a_claim_from_the_queue,
+    a_claim_at_accept_is_counted_and_journalled,
+    the_lease_of_a_claim_at_accept_expires,
     only_the_offered_deliveries_are_claimed,
     a_duplicate_is_never_claimed,
     deliveries_that_do_not_qualify_are_queued,
@@ -33,11 +33,11 @@ async fn claim_at_accept(h: &Harness, key: &str) -> Claim {
     claims.remove(0)
 }
 
-async fn which_are_claimed(h: &Harness, batch: Vec<NewNotification>, offer: ClaimOffer) -> Vec<bool> {
+async fn claimed_flags(h: &Harness, batch: Vec<NewNotification>, offer: ClaimOffer) -> Vec<bool> {
     h.records().accept_and_claim(batch, offer).await.unwrap().claims.iter().map(Option::is_some).collect()
 }
 
-async fn the_claim_is_what_claiming_from_the_queue_returns(h: Harness) {
+async fn a_claim_at_accept_equals_a_claim_from_the_queue(h: Harness) {
     let claim = claim_at_accept(&h, "k").await;
     assert_eq!((claim.token, claim.delivery.rev), (ClaimToken { fence: 1, nonce: 7 }, 1));
     assert_eq!(h.load_delivery(&claim.delivery).await, claim.delivery);
@@ -52,7 +52,7 @@ async fn the_claim_is_what_claiming_from_the_queue_returns(h: Harness) {
     assert!(h.records().list_active_claims(10).await.unwrap().is_empty());
 }
 
-async fn the_claim_is_counted_and_journalled_like_any_other(h: Harness) {
+async fn a_claim_at_accept_is_counted_and_journalled(h: Harness) {
     h.records().register_sinks(vec!["sink".into()], Duration::from_secs(60)).await.unwrap();
     let waiting_and_sending = async || {
         let lanes = h.records().queue_depths().await.unwrap().lanes;
@@ -67,7 +67,7 @@ async fn the_claim_is_counted_and_journalled_like_any_other(h: Harness) {
     assert_eq!(changes, [(StateName::Queued, 0), (StateName::Accepted, 2)]);
 }
 
-async fn the_claim_expires_like_any_other(h: Harness) {
+async fn the_lease_of_a_claim_at_accept_expires(h: Harness) {
     let claim = claim_at_accept(&h, "k").await;
     assert!(!h.records().list_active_claims(1).await.unwrap()[0].is_expired);
     h.clock.step(LEASE_MS);
@@ -83,7 +83,7 @@ async fn only_the_offered_deliveries_are_claimed(h: Harness) {
     let batch = vec![intent_for(&h, "k", "acme", 4)];
     // The last offered delivery is not claimed, because it must not overtake the third, which is queued.
     let offer = ClaimOffer { deliveries: vec![(0, 0), (0, 1), (0, 3)], ..offer_all(7, &batch) };
-    assert_eq!(which_are_claimed(&h, batch, offer).await, [true, true, false]);
+    assert_eq!(claimed_flags(&h, batch, offer).await, [true, true, false]);
     assert_eq!(h.claim_batch(claim_request(1, 10)).await.claims.len(), 2);
 }
 
@@ -127,7 +127,7 @@ async fn nothing_overtakes_a_backlog_until_it_has_been_claimed(h: Harness) {
     for index in 0..2 {
         h.create(intent_for(&h, &format!("old-{index}"), "other", 2)).await;
     }
-    // The worker can claim only one delivery, so it learns that the lane has a backlog, whichever shard holds it.
+    // Claim only one delivery, so that the node sees the lane's remaining backlog, whichever shard holds it.
     h.claim_batch(claim_request(1, 1)).await;
     h.clock.step(1_000);
     for index in 0..8 {
@@ -151,7 +151,7 @@ async fn only_the_nonce_of_the_offer_releases_the_claim(h: Harness) {
 }
 
 #[tokio::test]
-async fn a_shard_declines_an_offer_behind_work_that_the_node_has_not_polled() {
+async fn a_claim_offer_is_declined_if_the_shard_has_unpolled_due_work() {
     let h = in_one_shard();
     h.create(intent_for(&h, "old", "other", 1)).await;
     assert!(h.accept_and_claim(7, intent(&h, "new")).await.is_empty());

@@ -8,18 +8,18 @@ use crate::harness::Harness;
 use crate::suites::{on_every_store_of_one_shard, with_every_record_moved};
 
 on_every_store_of_one_shard!(
-    tenants_take_turns_within_a_claim,
-    endpoints_of_one_tenant_take_turns,
-    tenants_take_turns_from_claim_to_claim,
+    tenants_are_served_round_robin_within_a_claim,
+    endpoints_of_one_tenant_are_served_round_robin,
+    tenants_are_served_round_robin_across_claims,
     within_a_tenant_the_earliest_due_goes_first,
     a_tenant_with_nothing_due_is_skipped,
     among_a_thousand_waiting_tenants_the_due_ones_are_found,
 );
 
 with_every_record_moved!(
-    tenants_take_turns_within_a_claim,
-    endpoints_of_one_tenant_take_turns,
-    tenants_take_turns_from_claim_to_claim,
+    tenants_are_served_round_robin_within_a_claim,
+    endpoints_of_one_tenant_are_served_round_robin,
+    tenants_are_served_round_robin_across_claims,
     within_a_tenant_the_earliest_due_goes_first,
     a_tenant_with_nothing_due_is_skipped,
     among_a_thousand_waiting_tenants_the_due_ones_are_found,
@@ -35,7 +35,7 @@ fn count_by_tenant(claims: &[Claim]) -> BTreeMap<&str, usize> {
     counts
 }
 
-async fn tenants_take_turns_within_a_claim(h: Harness) {
+async fn tenants_are_served_round_robin_within_a_claim(h: Harness) {
     // One tenant has a hundred deliveries that were waiting before the others arrived.
     for n in 0..2 {
         h.create(intent_for(&h, &format!("k{n}"), "loud", 50)).await;
@@ -52,7 +52,7 @@ async fn tenants_take_turns_within_a_claim(h: Harness) {
     assert_eq!(h.claim_batch(claim_request(2, 6)).await.claims.len(), 6);
 }
 
-async fn tenants_take_turns_from_claim_to_claim(h: Harness) {
+async fn tenants_are_served_round_robin_across_claims(h: Harness) {
     for tenant in ["a", "b", "c"] {
         h.create(intent_for(&h, "k", tenant, 4)).await;
     }
@@ -116,7 +116,7 @@ async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
     assert_eq!(served_tenants, ["t0700x", "t0700x", "t0900x", "t0900x"]);
 }
 
-async fn endpoints_of_one_tenant_take_turns(h: Harness) {
+async fn endpoints_of_one_tenant_are_served_round_robin(h: Harness) {
     for (name, delivery_count) in [("endpoint:loud", 50), ("endpoint:quiet", 1)] {
         let mut intent = intent_for(&h, name, "acme", delivery_count);
         for delivery in &mut intent.deliveries {

@@ -13,8 +13,8 @@ on_every_record_store!(
     renew_twice,
     mark_attempted_twice,
     settle_twice,
-    settle_twice_with_others_in_between,
-    a_settle_that_keeps_the_claim_twice,
+    settle_twice_with_other_writes_in_between,
+    settle_twice_while_keeping_the_claim,
     apply_twice,
     reclaim_twice,
     purge_and_probe_twice,
@@ -58,7 +58,7 @@ async fn settle_twice(h: Harness) {
     assert_eq!(h.settle(&claim, &requeued(&h, &next)).await, WriteResult::Stale);
 }
 
-async fn settle_twice_with_others_in_between(h: Harness) {
+async fn settle_twice_with_other_writes_in_between(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     let requeued = requeued(&h, &claim.delivery);
@@ -72,7 +72,7 @@ async fn settle_twice_with_others_in_between(h: Harness) {
     assert!(h.renew(&second_claim).await);
 }
 
-async fn a_settle_that_keeps_the_claim_twice(h: Harness) {
+async fn settle_twice_while_keeping_the_claim(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     let updated = next_revision(&claim.delivery, claim.delivery.state);

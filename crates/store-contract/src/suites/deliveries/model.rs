@@ -34,7 +34,7 @@ struct CollapseState {
 
 #[derive(Default)]
 pub struct Model {
-    /// In the order they were accepted.
+    /// The notifications, in the order they were accepted.
     pub notifications: Vec<StoredNotification>,
     tombstones: BTreeMap<NotificationId, Tombstone>,
     claims: BTreeMap<DeliveryId, ModelClaim>,
@@ -121,7 +121,7 @@ impl Model {
         if let (true, Some(lease)) = (is_held, self.find_delivery(id).map(|delivery| delivery.lease)) {
             let claim = self.claims.get_mut(&id).unwrap();
             let until = now.plus(lease);
-            // Always differs from the previous value, so that a renewal is detectable.
+            // The new lease end always differs from the previous one, so that a renewal is detectable.
             claim.lease_until = if claim.lease_until == until { UnixMs(until.0 + 1) } else { until };
         }
         is_held

@@ -18,10 +18,10 @@ on_every_record_store!(
     content_is_retained_while_a_delivery_is_failed_or_parked,
     content_of_a_reopened_delivery_is_retained,
     a_record_is_purged_by_its_end_time_and_leaves_a_tombstone,
-    a_record_whose_window_has_closed_leaves_no_tombstone,
+    a_record_whose_dedup_window_has_closed_leaves_no_tombstone,
     a_tombstone_is_readable_while_its_window_is_open,
     an_end_time_in_the_future_does_not_block_other_purges,
-    parked_and_failed_records_stay_while_their_window_is_open,
+    parked_and_failed_records_are_retained_during_their_dedup_window,
     a_tombstone_is_purged_when_its_window_closes,
     a_collapse_group_lasts_as_long_as_the_windows_of_its_intents;
     without history:
@@ -33,7 +33,7 @@ on_every_record_store!(
 
 /// Time from a notification's end until its content is due for deletion.
 pub const CONTENT_RETENTION_MS: i64 = KEEP_CONTENT_MS as i64;
-const KEEP_RECORD_MS: i64 = RECORD_RETENTION.as_millis() as i64;
+const RECORD_RETENTION_MS: i64 = RECORD_RETENTION.as_millis() as i64;
 const ONE_CONTENT: PurgeCounts = PurgeCounts { contents: 1, records: 0, tombstones: 0 };
 const ONE_RECORD: PurgeCounts = PurgeCounts { contents: 0, records: 1, tombstones: 0 };
 const ONE_TOMBSTONE: PurgeCounts = PurgeCounts { contents: 0, records: 0, tombstones: 1 };
@@ -71,7 +71,7 @@ async fn a_tombstone_is_readable_while_its_window_is_open(h: Harness) {
     // There is no tombstone while the record exists, unless it has moved.
     assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap().is_some(), h.history_parts().is_some());
     let record = h.load_record("k").await.unwrap();
-    h.clock.step(KEEP_RECORD_MS);
+    h.clock.step(RECORD_RETENTION_MS);
     assert_eq!(purge(&h).await.records, 1);
     let expected = Tombstone {
         id: notification_id("k"),
@@ -94,7 +94,7 @@ async fn an_end_time_in_the_future_does_not_block_other_purges(h: Harness) {
         }
         assert_eq!(h.settle(&claim, &ended).await, WriteResult::Done);
     }
-    h.clock.step(KEEP_RECORD_MS);
+    h.clock.step(RECORD_RETENTION_MS);
     assert_eq!(purge(&h).await, PurgeCounts { contents: 1, records: 1, tombstones: 0 });
     assert!(h.load_record("ahead").await.is_some() && h.load_record("k").await.is_none());
     h.clock.step(10 * DEDUP_WINDOW_MS);
@@ -124,7 +124,7 @@ async fn a_notification_that_ends_on_accept_expires_like_any_other(h: Harness) {
     assert!(h.claim_batch(claim_request(1, 2)).await.claims.is_empty());
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await, ONE_CONTENT);
-    h.clock.step(KEEP_RECORD_MS - CONTENT_RETENTION_MS);
+    h.clock.step(RECORD_RETENTION_MS - CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await, ONE_RECORD);
     assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap().unwrap().state, StateName::Suppressed);
 }
@@ -135,7 +135,7 @@ async fn content_is_retained_while_a_delivery_is_failed_or_parked(h: Harness) {
         h.create(intent(&h, &key)).await;
         h.claim_and_finish(nonce, state).await;
     }
-    h.clock.step(CONTENT_RETENTION_MS + KEEP_RECORD_MS);
+    h.clock.step(CONTENT_RETENTION_MS + RECORD_RETENTION_MS);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     // An operator resolves one delivery, which then expires like any other.
     let parked = h.load_record("k2").await.unwrap().deliveries.remove(0);
@@ -150,7 +150,7 @@ async fn content_of_a_reopened_delivery_is_retained(h: Harness) {
     h.create(intent(&h, "k")).await;
     let settled_delivery = h.claim_and_finish(1, State::Accepted).await;
     assert_eq!(h.apply(&requeued(&h, &settled_delivery)).await, WriteResult::Done);
-    h.clock.step(CONTENT_RETENTION_MS + KEEP_RECORD_MS);
+    h.clock.step(CONTENT_RETENTION_MS + RECORD_RETENTION_MS);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     assert!(h.claim_one(2).await.inputs.is_some());
 }
@@ -160,7 +160,7 @@ async fn a_record_is_purged_by_its_end_time_and_leaves_a_tombstone(h: Harness) {
     h.create(original.clone()).await;
     h.clock.step(1_000);
     let settled_delivery = h.claim_and_finish(1, State::Delivered).await;
-    h.clock.step(KEEP_RECORD_MS - 1);
+    h.clock.step(RECORD_RETENTION_MS - 1);
     assert_eq!(purge(&h).await, ONE_CONTENT);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     assert!(h.load_record("k").await.is_some());
@@ -185,18 +185,18 @@ async fn a_record_is_purged_by_its_end_time_and_leaves_a_tombstone(h: Harness) {
     assert!(h.claim_batch(claim_request(2, 10)).await.claims.is_empty());
 }
 
-async fn a_record_whose_window_has_closed_leaves_no_tombstone(h: Harness) {
+async fn a_record_whose_dedup_window_has_closed_leaves_no_tombstone(h: Harness) {
     h.create(intent(&h, "k")).await;
     h.clock.step(DEDUP_WINDOW_MS);
     h.claim_and_finish(1, State::Accepted).await;
-    h.clock.step(KEEP_RECORD_MS);
+    h.clock.step(RECORD_RETENTION_MS);
     // The content was still stored, and is purged with the record or before it.
     assert_eq!(purge(&h).await, PurgeCounts { contents: 1, records: 1, tombstones: 0 });
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     h.create(intent(&h, "k")).await;
 }
 
-async fn parked_and_failed_records_stay_while_their_window_is_open(h: Harness) {
+async fn parked_and_failed_records_are_retained_during_their_dedup_window(h: Harness) {
     for (nonce, state) in [(1, State::Failed), (2, PARKED)] {
         h.create(intent(&h, &format!("k{nonce}"))).await;
         h.claim_and_finish(nonce, state).await;
@@ -223,7 +223,7 @@ async fn a_record_that_has_not_ended_is_never_purged(h: Harness) {
         ..next_revision(&claims[0].delivery, State::Accepted)
     };
     assert_eq!(h.settle(&claims[0], &awaiting_receipt).await, WriteResult::Done);
-    h.clock.step(2 * (DEDUP_WINDOW_MS + KEEP_RECORD_MS));
+    h.clock.step(2 * (DEDUP_WINDOW_MS + RECORD_RETENTION_MS));
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     for n in 0..3 {
         assert!(h.load_record(&format!("k{n}")).await.is_some());
@@ -233,9 +233,9 @@ async fn a_record_that_has_not_ended_is_never_purged(h: Harness) {
 async fn a_tombstone_is_purged_when_its_window_closes(h: Harness) {
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Accepted).await;
-    h.clock.step(KEEP_RECORD_MS);
+    h.clock.step(RECORD_RETENTION_MS);
     purge(&h).await;
-    h.clock.step(DEDUP_WINDOW_MS - KEEP_RECORD_MS - 1);
+    h.clock.step(DEDUP_WINDOW_MS - RECORD_RETENTION_MS - 1);
     assert_eq!(purge(&h).await, NOTHING_PURGED);
     assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
     h.clock.step(1);
@@ -252,7 +252,7 @@ async fn the_purge_limit_applies_to_contents_records_and_tombstones(h: Harness) 
     for contents in [2, 2, 1, 0] {
         assert_eq!(purge_up_to(&h, 2).await, PurgeCounts { contents, ..NOTHING_PURGED });
     }
-    h.clock.step(KEEP_RECORD_MS);
+    h.clock.step(RECORD_RETENTION_MS);
     for records in [2, 2, 1, 0] {
         assert_eq!(purge_up_to(&h, 2).await, PurgeCounts { records, ..NOTHING_PURGED });
     }
@@ -272,7 +272,7 @@ async fn a_collapse_group_lasts_as_long_as_the_windows_of_its_intents(h: Harness
     let claim = h.claim_one(2).await;
     assert_eq!(claim.newest_version, Some(9));
     h.settle(&claim, &ended(&h, &claim.delivery, State::Superseded)).await;
-    // The window of the late intent is still open, so the group is retained too.
+    // The late intent's deduplication window is still open, so the group is retained too.
     h.clock.step(1);
     purge(&h).await;
     h.create(in_collapse_group(intent(&h, "older"), "g", 1)).await;

@@ -19,7 +19,7 @@ on_every_record_store!(
     the_state_filter_uses_the_state_of_the_notification,
     search_never_returns_another_owners_notifications,
     a_page_never_exceeds_its_limit_and_paging_ends,
-    a_rare_match_is_found_behind_many_others,
+    a_rare_match_is_found_behind_many_non_matching_records,
     a_phone_number_finds_the_latest_sms_of_each_owner,
     search_filters_by_template_version_and_accept_time,
     search_by_ids_returns_them_in_the_given_order;
@@ -124,7 +124,7 @@ async fn a_recipient_filter_finds_that_recipients_notifications(h: Harness) {
     }
     let [k0, k1, k2, k3] = ["k0", "k1", "k2", "k3"].map(notification_id);
     assert_eq!(search_all(&h, query_by_recipient("user-42")).await, [k3, k1, k0]);
-    // This recipient has the same hash but is not confused with the other.
+    // This recipient's hash collides with another recipient's, but their results are not mixed.
     assert_eq!(search_all(&h, query_by_recipient("user-7")).await, [k2]);
     assert_eq!(search_all(&h, query_by_recipient("user-9")).await, []);
     assert_eq!(search_all(&h, query_by_recipient("nobody")).await, []);
@@ -205,7 +205,7 @@ async fn a_page_never_exceeds_its_limit_and_paging_ends(h: Harness) {
     assert_eq!((page.records.len(), page.next_cursor), (0, None));
 }
 
-async fn a_rare_match_is_found_behind_many_others(h: Harness) {
+async fn a_rare_match_is_found_behind_many_non_matching_records(h: Harness) {
     let mut rare_intent = intent(&h, "rare");
     rare_intent.notification.class = "rare".into();
     h.create(rare_intent).await;
@@ -326,7 +326,7 @@ async fn a_phone_number_finds_the_latest_sms_of_each_owner(h: Harness) {
         h.create(sms).await;
         h.clock.step(1);
     }
-    // The same hash on another channel is another address.
+    // The same hash on another channel does not count as the phone number.
     for tenant in ["acme", "fourth"] {
         let mut chat = as_sms(intent_for(&h, "chat", tenant, 1), "ann");
         chat.deliveries[0].channel = ChannelKind::Chat;

@@ -160,7 +160,7 @@ impl ModelTest {
         }
     }
 
-    /// Releases with a time that does not match the active hold, then with the one that does.
+    /// Tries to release the hold with a wrong timestamp, then releases it with the right one.
     async fn release_hold(&mut self, now: UnixMs) {
         let active_hold = self.model.active_hold();
         for at in [Some(UnixMs(now.0 - 1)), active_hold].into_iter().flatten() {

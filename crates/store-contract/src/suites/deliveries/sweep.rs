@@ -79,7 +79,7 @@ async fn reclaim_rejects_a_claim_whose_lease_has_not_expired(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     h.clock.step(LEASE_MS - 1);
-    // The store's own clock decides, whatever the sweeper believes it saw.
+    // The store checks expiry by its own clock, even if the sweeper reports the lease as expired.
     let observed = ActiveClaim { is_expired: true, ..active_claims(&h).await.remove(0) };
     let reclaim = ReclaimRequest { next: requeued(&h, &claim.delivery), observed };
     assert_eq!(h.reclaim(reclaim.clone()).await, WriteResult::Stale);

@@ -11,13 +11,13 @@ use crate::suites::on_every_record_store;
 
 on_every_record_store!(
     mark_attempted_records_that_the_call_is_about_to_be_made,
-    mark_attempted_needs_the_claim_and_the_rev,
-    settle_ends_the_claim_with_the_state,
+    mark_attempted_requires_the_claim_token_and_revision,
+    settle_ends_the_claim_and_stores_the_new_state,
     settle_keeps_the_claim_while_the_state_stays_sending,
     settle_with_another_token_is_stale,
     settle_on_an_older_rev_returns_the_newer_record,
     settle_may_change_the_lane,
-    apply_compares_the_rev,
+    apply_requires_the_previous_revision,
     apply_preserves_an_active_claim,
     apply_never_ends_or_creates_a_claim,
     writes_to_a_missing_delivery_report_not_found,
@@ -37,7 +37,7 @@ async fn mark_attempted_records_that_the_call_is_about_to_be_made(h: Harness) {
     assert_eq!(h.settle(&claim, &ended(&h, &attempted, State::Accepted)).await, WriteResult::Done);
 }
 
-async fn mark_attempted_needs_the_claim_and_the_rev(h: Harness) {
+async fn mark_attempted_requires_the_claim_token_and_revision(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     let id = claim.delivery.id;
@@ -60,7 +60,7 @@ async fn mark_attempted_needs_the_claim_and_the_rev(h: Harness) {
     assert_eq!(h.mark_attempted(&claim, 3).await, WriteResult::Stale);
 }
 
-async fn settle_ends_the_claim_with_the_state(h: Harness) {
+async fn settle_ends_the_claim_and_stores_the_new_state(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     let next = ended(&h, &claim.delivery, State::Accepted);
@@ -120,7 +120,7 @@ async fn settle_may_change_the_lane(h: Harness) {
     assert_eq!(h.claim_batch(backup_request).await.claims.len(), 1);
 }
 
-async fn apply_compares_the_rev(h: Harness) {
+async fn apply_requires_the_previous_revision(h: Harness) {
     let intent = intent(&h, "k");
     let original = intent.deliveries[0].clone();
     h.create(intent).await;

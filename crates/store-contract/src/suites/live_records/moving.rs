@@ -24,7 +24,7 @@ on_every_store!(
     a_record_that_changed_after_it_was_leased_is_not_moved,
 );
 
-/// Stores one record for each way of being finished, and one that is not. Returns how many are finished.
+/// Stores one record for each kind of finished state, and one unfinished record. Returns how many are finished.
 async fn store_finished_records(h: &Harness) -> usize {
     let states = [State::Delivered, State::Failed, State::Unknown, PARKED];
     for (nonce, state) in (1..).zip(states) {

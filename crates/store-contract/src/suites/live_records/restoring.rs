@@ -1,4 +1,4 @@
-//! A restored record behaves as if it had never left.
+//! A restored record behaves as if it had never been moved to the history store.
 
 use std::time::Duration;
 

@@ -21,8 +21,8 @@ on_every_store!(
     changing_the_kind_app_or_environment_drops_previous_tokens,
     at_the_device_limit_new_devices_are_rejected_but_updates_work,
     a_token_that_changes_owner_removes_its_former_device,
-    a_token_moves_within_a_recipient,
-    the_same_text_under_another_kind_app_or_owner_is_another_token,
+    a_token_can_move_between_devices_of_one_recipient,
+    token_ownership_is_scoped_by_kind_app_and_owner,
     a_previous_token_can_be_registered_by_another_device,
     removing_a_device_releases_its_token,
     concurrent_registrations_of_one_token_leave_one_device,
@@ -72,7 +72,7 @@ async fn registering_the_same_token_again_only_advances_the_time(h: Harness) {
     assert_eq!(later_registration, Device { registered_at: UnixMs(START.0 + 10), ..first_registration });
     h.clock.step(-5);
     assert_eq!(h.register("ann", device("phone", "a")).await, later_registration);
-    // A different token does not move the time back either.
+    // Registering a different token does not move the registration time back either.
     assert_eq!(h.register("ann", device("phone", "b")).await.registered_at, later_registration.registered_at);
 }
 
@@ -153,13 +153,13 @@ async fn a_token_that_changes_owner_removes_its_former_device(h: Harness) {
     assert_eq!(h.device("ann", "pad").await.unwrap().token, device_token("b"));
 }
 
-async fn a_token_moves_within_a_recipient(h: Harness) {
+async fn a_token_can_move_between_devices_of_one_recipient(h: Harness) {
     h.register("ann", device("old", "a")).await;
     let stored = h.register("ann", device("new", "a")).await;
     assert_eq!(h.recipient("ann").await.unwrap().devices, [stored]);
 }
 
-async fn the_same_text_under_another_kind_app_or_owner_is_another_token(h: Harness) {
+async fn token_ownership_is_scoped_by_kind_app_and_owner(h: Harness) {
     let devices = [
         device("one", "a"),
         NewDevice { kind: ChannelKind::Fcm, ..device("two", "a") },

@@ -58,7 +58,7 @@ async fn a_report_older_than_the_registration_does_not_affect_the_device(h: Harn
     assert!(!h.invalidate_token(&older_report).await);
     assert_eq!(device_status(&h).await, DeviceStatus::Live);
     assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, [older_report]);
-    // A report is dated by its `since` if it has one, and otherwise by the time it was received.
+    // A report's time is its `since` if it has one, and otherwise the time it was received.
     assert!(!h.invalidate_token(&report_at(TokenRejection::BadToken, -1)).await);
     assert_eq!(device_status(&h).await, DeviceStatus::Live);
     let simultaneous_report = DeadToken { since: Some(START), ..report_at(TokenRejection::Unregistered, 6) };

@@ -11,7 +11,7 @@ use crate::suites::recipients::other_owner;
 
 on_every_store!(
     due_schedules_are_returned_earliest_first,
-    a_taken_schedule_is_returned_again_only_after_the_retry_time,
+    a_leased_schedule_is_returned_again_only_after_the_retry_time,
     a_rewritten_schedule_is_due_at_its_new_time,
     a_paused_finished_or_deleted_schedule_is_never_due,
     a_poll_returns_a_bounded_number_of_schedules,
@@ -45,11 +45,11 @@ async fn due_schedules_are_returned_earliest_first(h: Harness) {
     assert_eq!(due_schedules.schedules, [h.load_schedule(&acme(), "later").await.unwrap()]);
 }
 
-async fn a_taken_schedule_is_returned_again_only_after_the_retry_time(h: Harness) {
+async fn a_leased_schedule_is_returned_again_only_after_the_retry_time(h: Harness) {
     h.create_schedule(&schedule("daily", 0)).await;
     assert_eq!(poll_due(&h, 0, 500).await, (names(&["daily"]), Some(500)));
     assert_eq!(poll_due(&h, 499, 999).await, (names(&[]), Some(500)));
-    // The caller that took the schedule is gone, and the schedule is unchanged.
+    // The caller that leased the schedule never updated it, so it is returned again.
     assert_eq!(poll_due(&h, 500, 1_000).await, (names(&["daily"]), Some(1_000)));
     assert_eq!(h.load_schedule(&acme(), "daily").await.unwrap().schedule, schedule("daily", 0));
 }

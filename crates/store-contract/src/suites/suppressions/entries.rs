@@ -214,7 +214,7 @@ async fn capacity_is_reserved_for_entries_without_a_category(h: Harness) {
     assert_eq!(h.store.put_suppression(&acme(), &excess_entry).await.unwrap(), PutSuppressionResult::TooMany);
 }
 
-/// Looks up more addresses than one Redis script may name, and some callers cancel their lookup.
+/// Looks up more addresses than fit in one Redis script call, while some callers cancel their lookups.
 async fn concurrent_lookups_each_get_their_own_results(h: Harness) {
     let address = |index: usize| format!("a{index}");
     for index in (0..300).step_by(7) {
