@@ -18,7 +18,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::http_client::build_http_client;
 
-/// Time limit for the whole chain, including its retries.
+/// Time limit for the whole credential provider chain, including its retries.
 const CHAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long keys without an expiry time are cached. A changed profile takes effect after this time.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(20 * 60);

@@ -19,7 +19,7 @@ pub fn error_code(headers: &HeaderMap, body: &[u8]) -> Option<String> {
         Some(rest.split_once("</Code>")?.0.to_owned())
     };
     let qualified_name = from_header().or_else(from_json).or_else(from_xml)?;
-    // The full form is `namespace#Name:URL`.
+    // A qualified name has the form `namespace#Name:URL`.
     let code = qualified_name.split(':').next()?.rsplit('#').next()?;
     let is_valid = (1..=MAX_CODE_LEN).contains(&code.len())
         && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.');

@@ -29,7 +29,7 @@ pub(crate) fn build_http_client() -> Result<SharedHttpClient, BoxError> {
         .redirect(reqwest::redirect::Policy::none())
         .build()?;
     Ok(http_client_fn(move |settings, _components| {
-        // The SDK sets short timeouts for the instance endpoint, so that the chain ends quickly outside EC2.
+        // The SDK sets short timeouts for the instance metadata endpoint, so that the chain fails fast outside EC2.
         let timeout = match (settings.connect_timeout(), settings.read_timeout()) {
             (Some(connect), Some(read)) => connect + read,
             _ => DEFAULT_TIMEOUT,

@@ -38,7 +38,7 @@ impl DomainSigners {
         keys.iter().map(to_signer).collect::<Result<_, String>>().map(Self)
     }
 
-    /// Returns the signer for the email's own From. A request can set any From, so the tenant must match too.
+    /// Returns the signer for the email's From domain, if `tenant` may use it: a request can set any From.
     pub(crate) fn find(&self, tenant: &str, email: &EmailMessage) -> Option<&DkimSigner> {
         let from = email.from.as_ref().filter(|_| !self.0.is_empty())?;
         let domain = mail::ascii_domain(from.email.0.rsplit_once('@')?.1)?;

@@ -9,12 +9,12 @@ use crate::options::{ColumnMapping, Options};
 pub const MAX_COLUMNS: usize = 256;
 /// Maximum length of a column name, in bytes.
 const MAX_COLUMN_NAME_BYTES: usize = 255;
-/// Marks a column as data even though its name is that of a field.
+/// Column name prefix that makes a column ordinary data, even if the rest of its name matches a field.
 const DATA_PREFIX: &str = "data.";
 /// The target of a mapping that drops its column.
 const IGNORE_TARGET: &str = "ignore";
 
-/// Names that exports give to a column of email addresses.
+/// Common names of the email column in contact exports.
 pub const EMAIL_SYNONYMS: &[&str] = &[
     "emailaddress",
     "emailaddr",
@@ -35,7 +35,7 @@ pub const EMAIL_SYNONYMS: &[&str] = &[
     "correoelectrónico",
     "mail",
 ];
-/// Names that exports give to a column of phone numbers. Mobile numbers come first, since they can receive an SMS.
+/// Common names of the phone column in contact exports. Mobile numbers come first, since they can receive an SMS.
 pub const PHONE_SYNONYMS: &[&str] = &[
     "mobile",
     "mobilephone",
@@ -65,7 +65,7 @@ pub const PHONE_SYNONYMS: &[&str] = &[
 #[derive(Debug)]
 pub struct Field {
     pub name: &'static str,
-    /// Other names, best first, in the form that [`column_name::comparison_key`] returns.
+    /// Alternative column names in order of preference, normalised by [`column_name::comparison_key`].
     pub synonyms: &'static [&'static str],
     /// Whether a row that contains this field's name is taken to be the header. Rows above the header are titles.
     pub marks_header: bool,
@@ -92,8 +92,8 @@ pub struct Column {
     /// The name in the file; empty if the column has none.
     pub name: String,
     pub field: Option<&'static str>,
-    /// The key under which the column's cells are kept as data. `None` if the column is not kept, as when it has the
-    /// exact name of its field.
+    /// The column's key in each row's data. `None` if the column is left out of the data, for example because its name
+    /// is exactly that of a field.
     pub data_name: Option<String>,
 }
 

@@ -75,7 +75,7 @@ impl HeaderSearch {
         self.skip_title().map(|()| None)
     }
 
-    /// Counts a row that is not the header, and fails if there have been too many.
+    /// Counts a skipped title row, and fails once [`MAX_TITLE_ROWS`] is exceeded.
     pub fn skip_title(&mut self) -> Result<(), TableError> {
         self.title_row_count += 1;
         if self.is_exhausted() { Err(self.missing_header_error()) } else { Ok(()) }

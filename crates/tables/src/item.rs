@@ -1,4 +1,4 @@
-//! What a reader yields.
+//! The items that a table reader yields: headers, rows, notes and errors.
 
 use thiserror::Error;
 
@@ -21,11 +21,11 @@ pub enum Item {
     },
     /// A row that cannot be read. Other rows are not affected.
     BadRow(LineProblem),
-    /// A remark on how the file was read.
+    /// A warning about how the file was interpreted.
     Note(LineProblem),
 }
 
-/// A problem at one line of a file, or a remark about that line.
+/// A problem at one line of a file, or a warning about that line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineProblem {
     pub line: u64,

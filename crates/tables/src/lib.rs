@@ -1,10 +1,10 @@
-//! Reads tables as people save them: delimited text in any common encoding, Excel workbooks, JSON, and bare lists of
+//! Reads imported tables: delimited text in any common encoding, Excel workbooks, JSON, and bare lists of
 //! addresses. Every import uses this reader, so all follow the same rules.
 //!
 //! [`TableReader`] takes a file in chunks and [`Items`] pulls one from a stream; both yield [`Item`]s. A [`Schema`]
 //! names the fields that an import looks for. Cells stay text, and [`values`] interprets them.
 //!
-//! No message contains a cell's content.
+//! No error or warning contains a cell's content.
 
 mod columns;
 mod header_search;

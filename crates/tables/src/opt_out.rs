@@ -28,7 +28,7 @@ const SUBSCRIBED_STATUSES: &[&str] = &["subscribed", "optedin", "angemeldet"];
 
 /// How a column says that a contact has opted out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Notation {
+enum OptOutFormat {
     /// A boolean that is true if the contact has opted out. Exports leave the cell empty otherwise.
     Flag,
     /// A boolean that is false if the contact has opted out.
@@ -39,8 +39,8 @@ enum Notation {
     Status,
 }
 
-impl Notation {
-    fn of(name: &str) -> Option<Self> {
+impl OptOutFormat {
+    fn from_column_name(name: &str) -> Option<Self> {
         let key = column_name::comparison_key(name);
         if STATUS_NAMES.contains(&key.as_str()) {
             Some(Self::Status)
@@ -71,7 +71,7 @@ fn is_scope_ending(ending: &str) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OptOutColumn {
     pub index: usize,
-    notation: Notation,
+    format: OptOutFormat,
 }
 
 impl OptOutColumn {
@@ -81,7 +81,7 @@ impl OptOutColumn {
         let columns = header.columns.iter().enumerate();
         columns
             .filter(|(_, column)| column.field.is_none() && !column.is_dropped(options))
-            .filter_map(|(index, column)| Some(Self { index, notation: Notation::of(&column.name)? }))
+            .filter_map(|(index, column)| Some(Self { index, format: OptOutFormat::from_column_name(&column.name)? }))
             .collect()
     }
 
@@ -100,12 +100,12 @@ impl OptOutColumn {
             (is_opted_out || SUBSCRIBED_STATUSES.contains(&key.as_str())).then_some(is_opted_out)
         };
         let timestamp = || time::read(cell).map(|_| true);
-        match self.notation {
-            Notation::Flag if cell.is_empty() || words::is_missing(cell) => Some(false),
-            Notation::Flag => boolean().or_else(status).or_else(timestamp),
-            Notation::Consent => boolean().map(|has_consented| !has_consented).or_else(status),
-            Notation::Time => timestamp(),
-            Notation::Status => status(),
+        match self.format {
+            OptOutFormat::Flag if cell.is_empty() || words::is_missing(cell) => Some(false),
+            OptOutFormat::Flag => boolean().or_else(status).or_else(timestamp),
+            OptOutFormat::Consent => boolean().map(|has_consented| !has_consented).or_else(status),
+            OptOutFormat::Time => timestamp(),
+            OptOutFormat::Status => status(),
         }
     }
 }
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn opt_outs_are_read_in_each_notation() {
+    fn opt_outs_are_read_in_each_format() {
         for (name, cell, expected) in [
             ("Unsubscribed from all email", "true", Some(true)),
             ("Unsubscribed from all email", "", Some(false)),
@@ -131,7 +131,7 @@ mod tests {
             ("Unsubscribe link", "false", None),
             ("Can unsubscribe", "false", None),
         ] {
-            let column = Notation::of(name).map(|notation| OptOutColumn { index: 0, notation });
+            let column = OptOutFormat::from_column_name(name).map(|format| OptOutColumn { index: 0, format });
             assert_eq!(column.and_then(|column| column.has_opted_out(&Row::new(2, [cell]))), expected, "{name} {cell}");
         }
     }

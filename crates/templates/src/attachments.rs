@@ -36,7 +36,7 @@ fn media_type_from_name(file: &str) -> Option<&'static str> {
     MEDIA_TYPES.iter().find(|(known, _)| *known == extension).map(|(_, media_type)| *media_type)
 }
 
-/// Returns the base64 of the template's own file with this name, or else of the shared one.
+/// Returns an attachment's base64 content, from the template's own folder or else from the shared folder.
 fn find_content<'f>(files: &'f TemplateFiles, name: &str) -> Option<&'f String> {
     let own_content = files.files.get(&format!("{ATTACHMENTS}/{name}"));
     own_content.or_else(|| files.files.get(&format!("{SHARED}/{ATTACHMENTS}/{name}")))
@@ -121,18 +121,18 @@ fn find_cid_references(text: &str) -> Vec<(usize, Option<&str>)> {
 
 /// Maps each of the template's own HTML files to the files it is built from, itself included.
 fn page_dependencies(files: &TemplateFiles) -> BTreeMap<&String, BTreeSet<&String>> {
-    let texts: BTreeMap<&String, &String> = files.template_sources().collect();
+    let sources: BTreeMap<&String, &String> = files.template_sources().collect();
     let is_page = |path: &str| matches!(path.rsplit('/').next(), Some(HTML | MJML)) && !path.starts_with(SHARED);
     let mut by_page = BTreeMap::new();
-    for path in texts.keys().filter(|path| is_page(path)) {
+    for path in sources.keys().filter(|path| is_page(path)) {
         let mut dependencies = BTreeSet::new();
         let mut pending_paths = vec![*path];
-        while let Some(current_path) = pending_paths.pop().filter(|_| dependencies.len() < texts.len()) {
+        while let Some(current_path) = pending_paths.pop().filter(|_| dependencies.len() < sources.len()) {
             if dependencies.insert(current_path) {
                 let referenced_names =
-                    texts.get(current_path).map(|text| elements::referenced_files(text)).unwrap_or_default();
+                    sources.get(current_path).map(|text| elements::referenced_files(text)).unwrap_or_default();
                 pending_paths.extend(
-                    referenced_names.iter().filter_map(|name| texts.get_key_value(name)).map(|(path, _)| *path),
+                    referenced_names.iter().filter_map(|name| sources.get_key_value(name)).map(|(path, _)| *path),
                 );
             }
         }
@@ -144,9 +144,9 @@ fn page_dependencies(files: &TemplateFiles) -> BTreeMap<&String, BTreeSet<&Strin
 /// Returns the inline images of each HTML file, by path.
 #[must_use]
 pub fn inline_images_by_page(files: &TemplateFiles) -> BTreeMap<String, Vec<String>> {
-    let texts: BTreeMap<&String, &String> = files.template_sources().collect();
+    let sources: BTreeMap<&String, &String> = files.template_sources().collect();
     let images_in = |dependencies: &BTreeSet<&String>| {
-        let names = dependencies.iter().filter_map(|path| texts.get(path)).flat_map(|text| find_cid_references(text));
+        let names = dependencies.iter().filter_map(|path| sources.get(path)).flat_map(|text| find_cid_references(text));
         let names: BTreeSet<String> = names.filter_map(|(_, name)| name.map(str::to_owned)).collect();
         names.into_iter().collect()
     };
@@ -156,11 +156,11 @@ pub fn inline_images_by_page(files: &TemplateFiles) -> BTreeMap<String, Vec<Stri
 /// Reports inline images that are referenced but missing, or are not images.
 #[must_use]
 pub fn check_inline_images(files: &TemplateFiles) -> Vec<PageError> {
-    let texts: BTreeMap<&String, &String> = files.template_sources().collect();
+    let sources: BTreeMap<&String, &String> = files.template_sources().collect();
     let used_paths: BTreeSet<&String> = page_dependencies(files).into_values().flatten().collect();
     let mut errors = Vec::new();
     for path in used_paths {
-        let Some(text) = texts.get(path) else { continue };
+        let Some(text) = sources.get(path) else { continue };
         for (offset, name) in find_cid_references(text) {
             let message = match name {
                 None => "the name of an inline image must be a literal: files are checked before any data is available"
@@ -177,7 +177,7 @@ pub fn check_inline_images(files: &TemplateFiles) -> Vec<PageError> {
             let line = text[..offset].matches('\n').count() + 1;
             let direct_location = SourceLocation { file: path.clone(), line };
             let location = files.made.get(path).filter(|compiled| !compiled.lines.is_empty());
-            // Compiled MJML maps only the lines with template tags, so other positions are looked up in the source.
+            // Compiled MJML maps only the lines with template tags, so search the MJML source for the image.
             let location = location.map_or(direct_location, |_| locate_in_mjml_source(files, path, name));
             errors.push((location, message));
         }

@@ -12,7 +12,8 @@ use crate::value::{NumberMode, from_json};
 
 static NO_BRAND: LazyLock<Value> = LazyLock::new(|| to_value(&Brand::default()));
 
-/// Returns `belfry.brand`. It has the same members with and without a brand; those that are not set are `none`.
+/// Returns the template variable `belfry.brand`. It has the same members with and without a brand; those that are not
+/// set are `none`.
 pub fn template_value(brand: Option<&Brand>) -> Value {
     brand.map_or_else(|| NO_BRAND.clone(), to_value)
 }

@@ -1,7 +1,8 @@
 //! The templates embedded in the binary, by path relative to the templates folder. A test checks this list against the
 //! folder.
 //!
-//! They use only filters that every release has: during a rolling upgrade, an older node renders them from the store.
+//! Built-in templates use only filters that every release has, because during a rolling upgrade an older node may
+//! render a newer version from the store.
 
 pub const BUILT_IN_FILES: &[(&str, &str)] = &[
     ("_shared/amounts.txt", include_str!("../../../templates/_shared/amounts.txt")),

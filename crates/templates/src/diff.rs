@@ -164,7 +164,8 @@ impl<'c> TemplateSample<'c> {
         Self { catalog, template_ref: pinned, inputs }
     }
 
-    /// Renders the parts for a channel, using the data of `preferred_inputs` if given and it renders.
+    /// Renders the parts for a channel, with the data of `preferred_inputs`, or with this template's own sample if that
+    /// data is absent or fails to render.
     fn render_parts(&self, channel: ChannelKind, preferred_inputs: Option<&RenderInputs>) -> NamedParts {
         let has_channel = |pinned: &&TemplateRef| {
             self.catalog.meta(&pinned.name).is_some_and(|meta| meta.channels.contains(&channel))

@@ -51,11 +51,11 @@ pub enum RenderErrorKind {
     UnknownVersion,
     /// The content has nothing for this channel.
     NoContentForChannel,
-    /// The inputs have no address at this position.
+    /// The render inputs have no address in the requested slot.
     NoSuchAddress,
     /// A variable that the template uses is not in the data.
     MissingVariable,
-    /// The template cannot work with this data.
+    /// The template failed on this data, for example with a type error.
     Failed,
     /// The result is larger than its limit, or took too much work.
     TooLarge,

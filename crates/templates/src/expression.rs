@@ -13,8 +13,8 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     let mut env = Environment::new();
     env.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     env.set_fuel(Some(10_000));
-    // Treat null and empty values as missing: "order-none" or "order-" would be the same key for every event without
-    // the value.
+    // Treat null and empty values as missing: otherwise every event that lacks the value would get the same key,
+    // "order-none" or "order-".
     env.set_formatter(|out, _, value| match value.kind() {
         ValueKind::String | ValueKind::Number | ValueKind::Bool | ValueKind::Plain if value.as_str() != Some("") => {
             Ok(write!(out, "{value}")?)

@@ -42,7 +42,7 @@ pub struct TemplateFiles {
     /// a Belfry release that compiles MJML differently still sends the pinned content.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub made: BTreeMap<String, PreprocessedHtml>,
-    /// In a stored version, the ids of attachments whose content is stored separately, by path.
+    /// In an exported version, the ids of attachments whose content is stored separately, by path.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     apart: BTreeMap<String, AttachmentId>,
     /// Hints for the template's author, each with its location.
@@ -116,7 +116,7 @@ impl TemplateFiles {
     }
 
     /// # Errors
-    /// If the data is not an export, or one of its attachments is missing.
+    /// If the snapshot was not produced by [`Self::export`], or one of its attachments is missing.
     pub fn import(snapshot: &TemplateSnapshot) -> Result<Self, TemplateError> {
         let mut files: Self = serde_json::from_str(&snapshot.files)
             .map_err(|error| template_error("", "", format!("not a valid stored template: {error}")))?;

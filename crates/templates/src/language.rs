@@ -51,17 +51,17 @@ pub(super) fn syntax() -> SyntaxConfig {
 pub fn environment() -> Environment<'static> {
     let mut env = Environment::new();
     env.set_syntax(syntax());
-    // Needed only so that errors can name the missing variable; the state dump is never printed.
+    // Debug mode is needed only so that errors can name the missing variable; the state dump is never printed.
     env.set_debug(true);
     env.set_undefined_behavior(UndefinedBehavior::Strict);
     env.set_fuel(Some(MAX_FUEL));
     env.set_recursion_limit(RECURSION_LIMIT);
     env.set_auto_escape_callback(auto_escape_for);
     env.set_formatter(write_value);
-    // These print the whole context, including every value.
+    // Remove `debug` and `pprint`, which can print the whole context, including every value.
     env.remove_global("debug");
     env.remove_filter("pprint");
-    // State carried between loop iterations, and nested lists, can grow without bound.
+    // Remove whatever carries state between loop iterations or builds nested lists: both can grow without bound.
     for name in ["namespace", "dict"] {
         env.remove_global(name);
     }
@@ -186,7 +186,7 @@ fn tojson_filter(state: &State, value: &Value) -> Result<Value, Error> {
     Ok(if *state.auto_escape() == JSON_ESCAPE { Value::from_safe_string(text) } else { Value::from(text) })
 }
 
-/// The `link` filter: allows a URL that a person may follow, and rejects anything an email client would execute.
+/// The `link` filter: allows only http, https, mailto and tel URLs, so that an email client cannot execute one.
 fn link_filter(state: &State, value: &Value) -> Result<Value, Error> {
     ensure_defined(state, value)?;
     let text = value.as_str().ok_or_else(|| data_free_error("`link` requires a string"))?;

@@ -1,4 +1,4 @@
-//! Template values for large JSON data. Built in full, such values take up to a hundred times the size of their text.
+//! Template values for large JSON data. Fully converted, such values take up to a hundred times the size of their text.
 //! Here large arrays and objects only index their text, and a small child is converted when a template reads it.
 
 use std::collections::BTreeMap;

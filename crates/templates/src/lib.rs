@@ -115,8 +115,8 @@ impl TemplateCatalog {
         }
     }
 
-    /// Whether `dir` is the default templates folder and does not exist. A missing folder that was configured
-    /// explicitly is a typo: falling back would send text the operator never wrote.
+    /// Whether `dir` is the default templates folder and does not exist. Any other missing folder is probably a typo,
+    /// and falling back to the built-in templates would send text the operator never wrote.
     #[must_use]
     pub fn is_missing_default_dir(dir: &Path) -> bool {
         let is_absent = || fs::symlink_metadata(dir).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
@@ -320,7 +320,7 @@ impl TemplateCatalog {
 pub enum TemplateImportError {
     /// Compilation did not finish this time; a retry may succeed.
     TimedOut(String),
-    /// The data is not an export, or does not (or no longer) compile.
+    /// The data is not a valid snapshot, or does not (or no longer) compile.
     Invalid(Vec<TemplateError>),
 }
 

@@ -73,7 +73,7 @@ impl TemplateMeta {
         }
         let mut earlier_headers: Vec<(String, String)> = Vec::new();
         for name in headers.keys() {
-            // The header's value is not known until the message is rendered.
+            // Validate with a placeholder value, because the real one is not known until the message is rendered.
             if let Some(reason) = mail::header_error(name, "value", &earlier_headers) {
                 parser.report(name, format!("header `{name}` {reason}"));
             }

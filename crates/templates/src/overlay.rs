@@ -104,7 +104,7 @@ fn compile_built_in(
     Ok(Arc::new(Template { layout_problem, warnings, ..compile(shared)? }))
 }
 
-/// Returns why a built-in template that was compiled with the folder's `shared` files cannot be sent.
+/// Returns why a built-in template is unusable when compiled with the folder's `shared` files, or `None` if it works.
 fn unusable_reason(template: &Arc<Template>, shared: &FilesByPath) -> Option<String> {
     let has_content_block = shared.iter().any(|(path, text)| !is_attachment(path) && defines_content_block(text));
     if shared.contains_key(LAYOUT) && !has_content_block {

@@ -145,7 +145,7 @@ pub fn render_samples(
 /// One channel's message, or why it cannot be rendered.
 pub type ChannelPreview = (ChannelKind, Result<RenderedContent, RenderError>);
 
-/// Renders a template for a sample recipient, on one channel or else on each of its own.
+/// Renders a template for a sample recipient, on `channel`, or on all of its channels if that is `None`.
 ///
 /// # Errors
 /// If there is nothing to render. A render failure is part of the result.
@@ -170,7 +170,7 @@ pub fn render_channels(
 const OUTPUT_FILES: [&str; 5] = [SUBJECT, TEXT, HTML, SMS, PUSH];
 
 impl Preview {
-    /// Deletes files from an earlier preview that this one has no part for, since they would be mistaken for current
+    /// Deletes an earlier preview's files that this preview did not overwrite, since they would be mistaken for current
     /// output.
     fn remove_stale_files(&self, output_dir: &Path) -> Result<(), PreviewError> {
         let stale_paths =

@@ -36,7 +36,8 @@ const BUILTIN_VARIABLE: &str = "belfry";
 /// Path of the file being rendered, shared with the caller that waits for the result.
 pub type CurrentFile = Arc<Mutex<String>>;
 
-/// Whether to verify that the output would be the same if exact numbers were floats. The check takes two more renders.
+/// Whether to verify that the template's logic gives the same result if text-preserving `ExactNumber`s are replaced by
+/// floats. The check takes two more renders.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum NumberCheck {
     Run,
@@ -331,7 +332,7 @@ struct TemplateRenderer<'a> {
     template: &'a Template,
     locale: &'a str,
     values: Value,
-    /// Two variants of `values` for detecting float-dependent logic: exact numbers printed as floats, and real floats.
+    /// Variants of `values` for [`NumberCheck`]: (exact numbers printed as floats, real floats).
     /// `None` if the data has no numbers that need exact representation, or the check is skipped.
     float_contexts: Option<(Value, Value)>,
     /// Present if the data comes from a row of a table.
@@ -513,7 +514,7 @@ impl<'a> TemplateRenderer<'a> {
         })?;
         if let Some((with_exact_numbers, with_floats)) = &self.float_contexts {
             // The template engine silently compares an exact number with a native number by type, not by value. Fail if
-            // the output would differ with floats, so that a wrong branch is never sent.
+            // the output would differ with floats, so that a message from the wrong `if` branch is never sent.
             let outputs_match = match (render_with(with_exact_numbers), render_with(with_floats)) {
                 (Ok(with_exact_numbers), Ok(with_floats)) => with_exact_numbers == with_floats,
                 _ => false,

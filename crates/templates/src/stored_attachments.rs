@@ -45,7 +45,7 @@ impl InputAttachment {
         }
     }
 
-    /// Takes the content out and leaves only its id. Returns `None` if the content is short.
+    /// Replaces the content with its id and returns the content, or `None` if it is small enough to stay inline.
     fn detach(&mut self, owner: &Owner) -> Option<AttachmentBlob> {
         let Self::Whole(Attachment { filename, content_type, base64, cid }) = self else { return None };
         if base64.len() < MIN_DETACHED_BYTES {
@@ -71,7 +71,7 @@ impl RenderInputs {
         self.source.inline_content_mut().map_or(&mut [], |inline| &mut inline.attachments)
     }
 
-    /// Takes out the attachment contents, deduplicated, and leaves their ids.
+    /// Replaces large attachment contents with their ids, and returns the deduplicated contents.
     #[must_use]
     pub fn detach_contents(&mut self, owner: &Owner) -> Vec<AttachmentBlob> {
         let mut blobs: Vec<AttachmentBlob> = Vec::new();

@@ -56,8 +56,8 @@ pub fn register(env: &mut Environment<'static>) {
     env.add_filter("indent", indent);
 }
 
-/// Charges fuel explicitly: the engine's built-in filter is metered, but the function called here gets no state to
-/// charge.
+/// The `dictsort` filter. Charges fuel explicitly, because calling the engine's function directly bypasses its
+/// metering.
 fn dictsort(state: &State, value: Value, options: Kwargs) -> Result<Value, Error> {
     ensure_defined(state, &value)?;
     let len = value.len().unwrap_or_default();
@@ -65,7 +65,7 @@ fn dictsort(state: &State, value: Value, options: Kwargs) -> Result<Value, Error
     filters::dictsort(&value, options)
 }
 
-/// Charges fuel explicitly, for the size of the indented text.
+/// The `indent` filter. Charges fuel explicitly, for the size of the indented text.
 fn indent(state: &State, value: Value, args: Rest<ValueOrKwargs>) -> Result<Value, Error> {
     ensure_defined(state, &value)?;
     let args: Vec<Value> = args.0.into_iter().map(ValueOrKwargs::into_value).collect();

@@ -1,5 +1,5 @@
-//! Removes the blanks after a tag that is alone on its line. The engine drops such a line only if the line break
-//! follows the tag directly, and the blanks are invisible in an editor.
+//! Removes trailing spaces and tabs (blanks) after a tag that is alone on its line. The engine drops such a line only
+//! if the line break follows the tag directly, and the blanks are invisible in an editor.
 //!
 //! This changes source files when they are loaded, not the engine's syntax, so stored versions render as before.
 
@@ -21,15 +21,15 @@ pub fn trim_files(files: &mut TemplateFiles) {
 fn trim_tag_lines(text: &str) -> String {
     let mut trimmed = String::with_capacity(text.len());
     let mut copied_until = 0;
-    // The end of the previous tag, if its line holds only tags that print nothing up to that point.
-    let mut silent_until = None;
+    // The end offset of the previous tag, if its line has printed nothing up to that offset.
+    let mut no_output_until = None;
     for tag in find_template_tags(text) {
         let text_before = text[..tag.range.start].trim_end_matches(BLANKS);
         let starts_line =
-            text_before.is_empty() || text_before.ends_with('\n') || silent_until == Some(tag.range.start);
-        silent_until = (starts_line && prints_nothing(text, &tag)).then_some(tag.range.end);
+            text_before.is_empty() || text_before.ends_with('\n') || no_output_until == Some(tag.range.start);
+        no_output_until = (starts_line && prints_nothing(text, &tag)).then_some(tag.range.end);
         let text_after = text[tag.range.end..].trim_start_matches(BLANKS);
-        if silent_until.is_some() && text_after.starts_with('\n') && copied_until <= tag.range.end {
+        if no_output_until.is_some() && text_after.starts_with('\n') && copied_until <= tag.range.end {
             trimmed.push_str(&text[copied_until..tag.range.end]);
             copied_until = text.len() - text_after.len();
         }

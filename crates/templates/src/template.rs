@@ -64,7 +64,7 @@ impl Compiled {
 }
 
 impl Template {
-    /// Prepares an unmodified built-in template, but leaves compiling it until it is used. Tests show that it compiles,
+    /// Prepares an unmodified built-in template, which is compiled lazily on first use. Tests show that it compiles,
     /// and it is nested shallowly enough for any thread's stack.
     ///
     /// # Errors
@@ -81,13 +81,13 @@ impl Template {
         self.compiled.get_or_init(|| {
             let mut environment = language::environment();
             let sources = collect_sources(&self.files, Some(&self.meta));
-            // A file that did not compile is reported as missing when it is rendered.
+            // Ignore errors here: a file that did not compile is reported as missing when it is rendered.
             drop(compile_sources(&mut environment, &sources, TemplateProvenance::New));
             Compiled::new(environment, &self.files)
         })
     }
 
-    /// Builds a template from source files: produces the generated files, then compiles everything.
+    /// Builds a template from source files: compiles MJML and inlines CSS, then compiles everything.
     ///
     /// # Errors
     /// All problems found in the files, each with file and line.

@@ -102,7 +102,7 @@ impl JobQueue {
     fn pop(&self, worker: &Thread) -> Job {
         loop {
             let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            // The worker is still listed after a spurious wake-up.
+            // Remove this worker from the idle list, where it remains after a spurious wake-up.
             state.idle_workers.retain(|idle_worker| idle_worker.id() != worker.id());
             if let Some(job) = state.jobs.pop_front() {
                 return job;
@@ -126,7 +126,7 @@ struct Pool {
 #[derive(Default)]
 struct AbandonedThreads {
     total_count: usize,
-    /// How many of these threads were not replaced. The same number of threads rejoin the pool when their jobs end.
+    /// How many of these threads were not replaced. That many of them rejoin the pool when their jobs end.
     unreplaced_count: usize,
 }
 
@@ -162,7 +162,7 @@ fn spawn_worker() {
 }
 
 impl Pool {
-    /// Abandons the job if it is still running, and returns whether it did.
+    /// Marks the job as abandoned and tries to replace its thread. Returns `false` if the job is no longer running.
     fn abandon(&self, state: &JobState) -> bool {
         let mut abandoned_threads = self.abandoned_threads.lock().unwrap_or_else(PoisonError::into_inner);
         if !state.transition(RUNNING, ABANDONED) {

@@ -1,5 +1,5 @@
-//! Finds likely mistakes in a template that compiles. They do not prevent startup: no message may ever reach the faulty
-//! tag, and the other templates are unaffected.
+//! Finds likely mistakes in a template that compiles. They do not prevent startup: the faulty tag might never be
+//! rendered, and the other templates are unaffected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub fn find_warnings(template: &Template) -> Vec<TemplateError> {
         warnings.push(TemplateError { template: files.name.clone(), file, line, message, column: 0 });
     };
     while let Some(path) = pending_paths.pop_first() {
-        // Preprocessing may drop comments, so this looks at the source.
+        // Search the original source, because preprocessing may drop comments.
         if let Some(comment) = files.files.get(path).and_then(|source| find_css_parsed_as_comment(source)) {
             warn((path.to_owned(), comment.line), comment.message);
         }

@@ -43,14 +43,14 @@ fn default_url() -> String {
     "https://graph.microsoft.com".to_owned()
 }
 
-/// Graph's limit for one application and mailbox.
+/// Graph's limit on concurrent requests for one application and mailbox.
 const fn default_connections() -> u16 {
     4
 }
 
 impl GraphConfig {
-    /// Returns the URI of the sending user, followed by `suffix`. It never depends on a message: an application's
-    /// permission may cover every mailbox, and only Exchange knows which addresses this one may send as.
+    /// Returns the URI of the sending user, followed by `suffix`. A message's From never selects the user: the
+    /// application may have access to every mailbox, and only Exchange knows which addresses this mailbox may send as.
     fn user_uri(&self, suffix: &str) -> Result<Uri, ConfigError> {
         let mailbox = match &self.mailbox {
             Some(mailbox) => mailbox.clone(),

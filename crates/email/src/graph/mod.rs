@@ -1,5 +1,5 @@
 //! Microsoft 365, through `sendMail` of Microsoft Graph with raw MIME. Graph has no idempotency key, returns no message
-//! id and sends no events. Bounces arrive as email, which quotes the header that has the tracking mark (Belfry's signed
+//! id and sends no events. Bounces arrive as emails that quote the header with the tracking mark (Belfry's signed
 //! id of the delivery).
 
 mod classify;

@@ -79,7 +79,7 @@ impl<'a> ApiEmail<'a> {
         Ok(Self { outgoing, mail, mark, from, recipient, reply_to, sender })
     }
 
-    /// Builds raw MIME for an API that takes the recipient separately. It has the mark in a header, and
+    /// Builds raw MIME for an API that takes the recipient separately. The tracking mark is a header, and
     /// `provider_headers` replace the email's own headers of the same names.
     ///
     /// # Errors
@@ -138,13 +138,14 @@ impl<'a> ApiEmail<'a> {
         attachment.cid.as_deref().filter(|_| self.html().is_some())
     }
 
-    /// Returns the custom headers, then `provider_headers` and the mark, which replace custom ones of the same names.
+    /// Returns the custom headers, then `provider_headers` and the tracking mark, which override same-named ones.
     /// Each value is one line of ASCII, because not every API encodes it.
     #[must_use]
     pub fn headers(&self, provider_headers: &[(&'static str, String)]) -> Vec<(&'a str, String)> {
-        let own_headers: Vec<(&'a str, String)> = provider_headers.iter().cloned().chain(self.mark_header()).collect();
+        let added_headers: Vec<(&'a str, String)> =
+            provider_headers.iter().cloned().chain(self.mark_header()).collect();
         let encode = |(name, value): &'a (String, String), is_raw: bool| {
-            // Only a raw header may contain encoded words; in any other they are text.
+            // Only a raw header may contain encoded words; in any other header, `=?` is literal text.
             let is_verbatim = value.is_ascii() && (is_raw || !value.contains("=?"));
             let value = if is_verbatim { value.clone() } else { encode_unstructured(name, value).replace("\r\n", "") };
             (name.as_str(), replace_control_chars(value.trim()))
@@ -152,8 +153,8 @@ impl<'a> ApiEmail<'a> {
         let mut headers: Vec<(&'a str, String)> =
             self.mail.headers.iter().map(|header| encode(header, false)).collect();
         headers.extend(self.mail.raw_headers.iter().map(|header| encode(header, true)));
-        headers.retain(|(name, _)| !own_headers.iter().any(|(own_name, _)| own_name.eq_ignore_ascii_case(name)));
-        headers.extend(own_headers);
+        headers.retain(|(name, _)| !added_headers.iter().any(|(added_name, _)| added_name.eq_ignore_ascii_case(name)));
+        headers.extend(added_headers);
         headers
     }
 }

@@ -23,7 +23,7 @@ use crate::receipts::config::{ReceiptsConfig, ReceiptsKind};
 /// Maximum size of a response. The largest are the lists that probes and lookups read.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024;
 
-/// The settings that every email API has, each under the key of the same name.
+/// The settings that every email API has, each named after its configuration key.
 pub struct CommonSettings<'a> {
     /// The base URL in effect, which `doctor` shows.
     pub url: String,

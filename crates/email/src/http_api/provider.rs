@@ -92,7 +92,7 @@ impl<A: EmailApi> Provider for EmailApiProvider<A> {
         outcome
     }
 
-    /// The filter is not needed, because the tracking mark already identifies the message.
+    /// Ignores the lookup filter, because the tracking mark already identifies the message.
     async fn look_up(&self, outgoing: &OutgoingMessage, _filter: &LookupFilter) -> ProviderLookup {
         match self.mark(outgoing) {
             Some(mark) => self.api.look_up(&self.client, &mark).await,

@@ -27,7 +27,7 @@ pub enum Verdict {
     RateLimited,
     /// The email may have been accepted.
     Unknown(ReasonCode),
-    /// The provider's error table has no entry, so the HTTP status decides. A 2xx is then an unknown outcome.
+    /// No provider-specific rule matched, so the HTTP status decides. A 2xx is then an unknown outcome.
     ByStatus,
 }
 

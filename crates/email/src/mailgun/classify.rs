@@ -24,7 +24,7 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
     Classification::new(verdict, message)
 }
 
-/// Returns the `local` of Mailgun's id, which is the Message-ID, `<local@domain>`. The domain is dropped because a
+/// Returns the local part of Mailgun's id, a Message-ID such as `<local@domain>`. The domain is dropped because a
 /// stored id must not look like an email address.
 fn local_part(message_id: &str) -> String {
     message_id.trim_start_matches('<').split(['@', '>']).next().unwrap_or_default().to_owned()

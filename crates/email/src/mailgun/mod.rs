@@ -68,7 +68,7 @@ impl EmailApi for MailgunApi {
     async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
         let response = request::query(self, client, request::get(self.domain_uri.clone())).await?;
         if matches!(response.status.as_u16(), 401 | 403) {
-            // A sending key may call only the send endpoint, which checks the key before it rejects an empty form.
+            // A send-only key may call only the send endpoint, so post an empty form there: 400 means a valid key.
             let empty_form = request::post(self.send_uri.clone(), FORM_CONTENT_TYPE, Vec::new());
             let response = request::query(self, client, empty_form).await?;
             return if response.status == 400 { Ok(()) } else { request::require_success(self, &response) };

@@ -52,8 +52,8 @@ pub fn encode_unstructured(name: &str, value: &str) -> String {
     }
 }
 
-/// Folds a value that is already in wire form, leaving its encoded words as they are. A value that cannot be sent like
-/// that is encoded as text.
+/// Folds a value that is already in wire form, leaving its encoded words as they are. A value with non-ASCII, control
+/// characters or overlong words is encoded as free text.
 #[must_use]
 pub fn encode_raw(name: &str, value: &str) -> String {
     let words: Vec<&str> = value.split_ascii_whitespace().collect();
@@ -154,12 +154,12 @@ fn prefix_len_within(text: &str, max_bytes: usize) -> usize {
 fn encode_display_name(column: usize, name: &str) -> String {
     let name = replace_control_chars(name);
     let name = name.trim();
-    let is_atoms = |text: &str| {
+    let has_only_atoms = |text: &str| {
         text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b' ' || b"!#$%&'*+-/=?^_`{|}~".contains(&b))
             && !text.contains("  ")
     };
     let is_plain = name.bytes().all(|byte| (b' '..=b'~').contains(&byte)) && !name.contains("=?") && name.len() <= 60;
-    if is_plain && is_atoms(name) {
+    if is_plain && has_only_atoms(name) {
         name.to_owned()
     } else if is_plain {
         format!("\"{}\"", name.replace('\\', "\\\\").replace('"', "\\\""))

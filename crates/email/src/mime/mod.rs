@@ -1,7 +1,7 @@
 //! Builds an email's bytes from lettre's parts, with every header value encoded by Belfry. It uses no randomness and no
 //! clock, so a retry is identical octet for octet.
 //!
-//! `multipart/mixed` (attachments) wraps `multipart/alternative` (text, other forms, HTML, calendar), which
+//! `multipart/mixed` (attachments) wraps `multipart/alternative` (text, AMP etc., HTML, calendar), which
 //! wraps `multipart/related` (HTML and its inline images). Each layer is only present if needed.
 
 mod body;
@@ -276,7 +276,7 @@ fn build_content_part(
     if mail.html.is_none() && mail.alternatives.is_empty() {
         return Ok(MimePart::Single(text));
     }
-    // Clients show the last alternative that they support. Some always show the last one, so AMP must precede the HTML.
+    // Clients show the last alternative that they support. Some show the last one regardless, so AMP precedes the HTML.
     // Calendar parts go after the HTML, where Outlook recognises them as invitations.
     let (calendars, non_calendars): (Vec<_>, Vec<_>) = mail
         .alternatives

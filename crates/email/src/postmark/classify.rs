@@ -23,7 +23,7 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
         // The sender signature is missing or not confirmed.
         Some(400 | 401) => Verdict::Sender,
         Some(405) => Verdict::Account(ReasonCode::QuotaExceeded),
-        // An inactive recipient. That also covers complaints and manual entries, so it does not prove a hard bounce.
+        // A suppressed ("inactive") recipient. The cause may be a complaint or a manual block, not a hard bounce.
         Some(406) => Verdict::Recipient,
         // The account is pending approval or may not send.
         Some(412 | 413) => Verdict::Account(ReasonCode::AccountRefused),

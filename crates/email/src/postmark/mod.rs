@@ -76,8 +76,8 @@ impl EmailApi for PostmarkApi {
     }
 }
 
-/// Interprets a page of search results. Each result's mark is compared, because mistaking another email for this one
-/// would lose it.
+/// Interprets a page of search results. Each result's mark is compared, because a false match would record an unsent
+/// email as sent.
 fn find_message(page: &Value, mark: &str) -> ProviderLookup {
     let Some(messages) = page["Messages"].as_array() else { return ProviderLookup::Inconclusive };
     match messages.iter().find(|message| message["Metadata"][MARK_METADATA_KEY] == mark) {

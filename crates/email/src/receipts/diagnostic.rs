@@ -1,4 +1,4 @@
-//! Finds the cause of a failure in the words of an SMTP reply or a bounce. No I/O.
+//! Infers the cause of a failure from the text of an SMTP reply or a bounce. No I/O.
 //!
 //! The phrases for a missing mailbox are strict, because a match suppresses the address. The phrases for other causes
 //! are loose and take precedence, because a false match only costs one more bounce.

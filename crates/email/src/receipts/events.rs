@@ -38,7 +38,7 @@ pub(crate) fn is_valid_provider_ref(id: &str) -> bool {
         && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+=".contains(&byte))
 }
 
-/// Returns the mark in a list of headers that have a `name` and a `value`.
+/// Returns the tracking mark in a list of headers that have a `name` and a `value`.
 fn find_mark_header(headers: &Value) -> Option<&Value> {
     let header = array_items(headers).find(|header| str_or_empty(&header["name"]).eq_ignore_ascii_case(MARK_HEADER));
     header.map(|header| &header["value"])
@@ -236,13 +236,13 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
         _ => None,
     };
     let mark = data["tags"].get(MARK_METADATA_KEY).or_else(|| find_mark_header(&data["headers"]));
-    // `to` only copies the email's header, so it cannot identify the recipient. The tracking mark does that.
+    // The event's `to` only copies the To header, so the recipient is identified by the tracking mark instead.
     let status = status.map(|status| RecipientStatus { recipient: None, status });
     Ok(vec![build_receipt(mark.unwrap_or(&Value::Null), &data["email_id"], status)])
 }
 
-/// Parses Belfry's own format: one event or an array of events. The sender can fix mistakes, so they are reported
-/// instead of ignored.
+/// Parses Belfry's own format: one event or an array of events. Invalid events are rejected instead of ignored, because
+/// their sender can fix them.
 ///
 /// # Errors
 /// As for [`parse_sendgrid`].

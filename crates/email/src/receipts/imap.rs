@@ -1,4 +1,4 @@
-//! Reads returned mail from an IMAP mailbox. A message is flagged only after its report has been recorded, so a crash
+//! Reads bounces and complaints from IMAP. A message is flagged only after its report has been recorded, so a crash
 //! in between causes it to be read again and never loses it.
 
 use std::fmt::Debug;

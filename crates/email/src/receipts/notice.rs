@@ -234,7 +234,7 @@ impl Origin<'_> {
         tokens(self.headers.get("x-failed-recipients")).next()
     }
 
-    /// Whether `token` is an address other than those of the notice's own sender and recipient.
+    /// Whether `token` is an email address that is in neither the From nor the To header of the notice itself.
     fn could_be_recipient(&self, token: &str) -> bool {
         let is_in_header =
             |name| tokens(self.headers.get(name)).any(|header_token| header_token.eq_ignore_ascii_case(token));
@@ -248,7 +248,7 @@ impl Origin<'_> {
 pub(super) fn verdict_from_text(text: &str) -> BounceVerdict {
     let words = Words::from_prose(text);
     if MAIL_COMMAND.occur_in(&words) {
-        // The server refused MAIL FROM, when it had seen only the sender, so any "unknown user" refers to the sender.
+        // The server refused MAIL FROM before it saw the recipient, so any "unknown user" refers to the sender.
         BounceVerdict::Blocked
     } else if diagnose(text) == Some(FailureCause::MailboxFull) {
         // A full mailbox must exist, so this overrides even a diagnostic that reports a missing mailbox.

@@ -30,8 +30,8 @@ const STATUS_SUBTYPES: [&str; 2] = ["delivery-status", "global-delivery-status"]
 const ORIGINAL_SUBTYPES: [&str; 4] = ["rfc822", "rfc822-headers", "global", "global-headers"];
 /// The header that Microsoft adds to the original in a junk report, which has no feedback part.
 const JUNK_REPORT_HEADER: &str = "x-hmxmroriginalrecipient";
-/// Maximum number of recipients read from a report. Belfry sends each email to one, so any others are forwarding
-/// targets.
+/// Maximum number of recipients read from a report. Belfry sends each email to one recipient, so any others are
+/// forwarding targets.
 const MAX_RECIPIENTS: usize = 100;
 
 /// Parses a raw returned email into receipts. Accepts LF or CRLF line endings and truncated input.
@@ -124,7 +124,7 @@ fn body_text<'a>(parts: &'a [MessagePart<'_>]) -> Cow<'a, str> {
             _ => {}
         }
     }
-    // As with the parser, a panic on malformed input must not block later emails.
+    // Catch panics in the HTML converter: one malformed email must not block later emails.
     Cow::Owned(std::panic::catch_unwind(|| html.map(html_to_text)).ok().flatten().unwrap_or_default())
 }
 
@@ -142,7 +142,7 @@ fn parse_recipient_statuses(blocks: &[HeaderBlock], notice: &Notice<'_>) -> Vec<
         let status = match fields.first_token("action").as_str() {
             "failed" | "failure" | "expired" => {
                 let explanation = if recipients.len() == 1 { notice.text() } else { notice.text_about(address) };
-                // A notice often lists every possible cause, so the server's own words are preferred.
+                // A notice often lists every possible cause, so the server's diagnostic is preferred.
                 let (status, diagnostic) = (fields.get("status"), fields.get("diagnostic-code"));
                 let verdict = verdict_from_text(&[status, diagnostic, explanation].join("\n"));
                 classify_bounce(verdict, &[status, if diagnostic.is_empty() { explanation } else { diagnostic }])

@@ -133,7 +133,7 @@ impl MailgunVerifier {
         let timestamp = signature_field("timestamp");
         let (signed_at, token) =
             (parse_fresh_timestamp(&timestamp, now, MAX_MAILGUN_SIGNATURE_AGE)?, timestamp + &signature_field("token"));
-        // For a subaccount's event, the second signature is made with the parent account's key.
+        // For a subaccount's event, `parent-signature` is computed with the parent account's key.
         let provided_signatures = [signature_field("signature"), signature_field("parent-signature")];
         let mut expected = self.0.iter().map(|key| hex(ring::hmac::sign(key, token.as_bytes()).as_ref()));
         ensure_verified(

@@ -1,6 +1,6 @@
-//! Verifies Amazon SNS messages, which carry SES events. Anyone can have SNS sign a message, and each message names its
-//! own certificate. So the topic must be a configured one, and the certificate is fetched only from the SNS host of
-//! that topic's region.
+//! Verifies Amazon SNS messages, which carry SES events. Any AWS customer can get a message signed by SNS, and each
+//! message gives its own certificate URL. So the topic must be a configured one, and the certificate is fetched only
+//! from the SNS host of that topic's region.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};

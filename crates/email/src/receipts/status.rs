@@ -106,12 +106,12 @@ fn has_code(codes: &[EnhancedStatusCode], subject: u16, detail: u16) -> bool {
     codes.iter().any(|code| (code.subject, code.detail) == (subject, detail))
 }
 
-/// Whether a code says more than "failed". A relay that has not parsed the reply reports 5.0.0 or 5.1.0.
+/// Whether a code names a specific cause. A relay that has not parsed the reply reports 5.0.0 or 5.1.0.
 fn is_specific(code: &EnhancedStatusCode) -> bool {
     code.subject != 0 && (code.subject, code.detail) != (1, 0)
 }
 
-/// Returns the words that are enhanced status codes for a failure.
+/// Returns the enhanced status codes in `text` that indicate a failure.
 pub(super) fn failure_codes(text: &str) -> Vec<EnhancedStatusCode> {
     let words = text.split(|character: char| !character.is_ascii_alphanumeric() && character != '.');
     let codes = words.filter_map(|word| EnhancedStatusCode::parse(word.trim_end_matches('.')));

@@ -32,7 +32,7 @@ pub(super) struct Message<'a> {
     text: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     html: Option<&'a str>,
-    /// Sorted, because Resend refuses a repeated idempotency key unless the body is the same.
+    /// A sorted map, because Resend refuses a repeated idempotency key unless the body is the same.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     headers: BTreeMap<&'a str, String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -87,7 +87,7 @@ impl EmailApi for SesApi {
         // Load the credentials first to get the detailed error, which a send outcome does not include.
         self.signer.credentials().await.map_err(|error| error.to_string())?;
         let response = request::query(self, client, request::get(self.account_uri.clone())).await?;
-        // A role that may only send cannot read the account, but SES has verified its signature.
+        // A send-only role cannot read the account, but "access denied" proves that SES accepted the signature.
         if classify::is_access_denied(&response) {
             return Ok(());
         }

@@ -59,7 +59,7 @@ pub enum SmtpStepResult {
 const THROTTLE_DELAY: Duration = Duration::from_secs(5);
 /// Delay for all messages after a rate limit was exceeded. Such limits count per second or per connection.
 const RATE_LIMIT_DELAY: Duration = Duration::from_secs(2);
-/// Delay for other messages after the credentials were rejected, unless the circuit breaker sets its own.
+/// Delay for other messages after a credential, quota or account error, unless the circuit breaker sets its own.
 const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(60);
 
 /// Maps a step's result to an outcome. The server's text is included with `redactions` applied.
@@ -109,7 +109,7 @@ pub fn is_stale_connection(phase: SmtpPhase, result: &SmtpStepResult) -> bool {
         && matches!(result, SmtpStepResult::Disconnected | SmtpStepResult::Reply(Reply { code: 421, .. }))
 }
 
-/// Whether a refusal's stored reply names no cause that Belfry knows.
+/// Whether the SMTP reply stored in `reason` matches no known refusal cause.
 #[must_use]
 pub fn is_unrecognised_refusal(reason: &Reason) -> bool {
     match reason.code {
@@ -206,7 +206,7 @@ fn classify_permanent(phase: SmtpPhase, reply: &Reply, build_reason: impl Fn(Rea
     let code = match (reply.code, reply.subject_and_detail()) {
         _ if phase == SmtpPhase::Rcpt && is_recipient_refused(reply) => ReasonCode::RecipientRefused,
         (_, Some((2, 3) | (3, 4))) => ReasonCode::TooLarge,
-        // 552 can also mean a mailbox over its quota, indicated by the enhanced code or by arriving at RCPT.
+        // 552 means a full mailbox, not an oversized message, if its enhanced code is X.2.2 or it answers RCPT.
         (552, Some((2, 2))) => ReasonCode::PolicyRefused,
         (552, None) if phase == SmtpPhase::Rcpt => ReasonCode::PolicyRefused,
         (552, _) => ReasonCode::TooLarge,

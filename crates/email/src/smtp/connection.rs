@@ -114,7 +114,7 @@ impl SmtpConnection {
                     first_refusal = Some(refusal);
                     continue;
                 }
-                // The server wants the message although it refused the envelope, or it has disconnected.
+                // After a refusal, the server replied 354 (send the message) or 421, or the read failed.
                 (_, Some(refusal)) => return Err(refusal),
                 (Err(error), None) => return Err(error),
             };

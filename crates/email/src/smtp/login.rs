@@ -94,7 +94,7 @@ impl SmtpLogin {
 /// Supplies the credentials, and replaces them when the server refuses them.
 pub(super) struct LoginSource {
     secret: SecretSource,
-    /// The credentials that were supplied last.
+    /// The most recently loaded credentials.
     latest: Mutex<Option<Arc<SmtpLogin>>>,
 }
 
@@ -128,7 +128,7 @@ impl LoginSource {
         Ok(Self { secret, latest: Mutex::new(login) })
     }
 
-    /// Returns the credentials that were supplied last, without fetching a token.
+    /// Returns the most recently loaded credentials, without fetching a token.
     pub fn latest(&self) -> Option<Arc<SmtpLogin>> {
         self.lock().clone()
     }

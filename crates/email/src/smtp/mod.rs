@@ -60,7 +60,7 @@ impl SmtpProvider {
         Self::with_state(config, Arc::new(SystemClock), &RetainedState::default())
     }
 
-    /// Like [`Self::new`], with the clock that times OAuth tokens and the state that keeps a rotated refresh token.
+    /// Like [`Self::new`], with a clock for OAuth token expiry and state that preserves a rotated refresh token.
     ///
     /// # Errors
     /// A [`ConfigError`] that names the invalid key.

@@ -48,7 +48,7 @@ pub(crate) fn redact_response(status: u16, text: &str, redactions: &Redactions<'
     if text.is_empty() {
         return status.to_string();
     }
-    // Masking searches the email once for each word, so its input is bounded.
+    // Truncate before masking, which searches the whole email once for each word.
     let text: String = text.chars().take(MAX_RESPONSE_CHARS).collect();
     format!("{status} {}", redact_text(&text, redactions)).chars().take(MAX_REPLY_CHARS).collect()
 }
@@ -205,8 +205,8 @@ const COMMON_WORDS: &[&str] = &[
     "wait", "was", "we", "web", "webmaster", "will", "with", "within", "you", "your",
 ];
 
-/// Masks `word` where it appears as a whole word, ignoring case. A common word is masked only where it is marked as a
-/// name.
+/// Masks `word` where it appears as a whole word, ignoring case. A word in [`COMMON_WORDS`] is masked only where the
+/// reply quotes it as a name.
 fn mask_word(text: &str, word: &str) -> String {
     let word = word.to_lowercase();
     if word.is_empty() {

@@ -31,7 +31,7 @@ pub(super) fn validate(config: &SmtpConfig) -> Vec<ConfigError> {
         }
     }
     for error in SmtpProvider::config_errors(config) {
-        // A missing password shows up under both keys; report it once.
+        // A missing password is an error for both `url` and `password_file`; report it once.
         if error.key != "password_file" || !errors.iter().any(|reported_error| reported_error.key == "url") {
             errors.push(error);
         }
@@ -46,7 +46,7 @@ fn server_errors(config: &SmtpConfig) -> Vec<ConfigError> {
         Err(message) => return vec![config_error("url", message)],
     };
     let mut errors = Vec::new();
-    // An unreadable password file has already been reported.
+    // If `password_file` is set but no password was loaded, the read error has already been reported.
     if url_info.has_user && config.password.is_none() && config.password_file.is_none() && config.oauth2.is_none() {
         errors.push(config_error("url", "includes a user name but no password is set; set password_file"));
     }

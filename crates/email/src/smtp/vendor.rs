@@ -14,7 +14,7 @@ pub enum SmtpVendor {
     Generic,
     /// Amazon SES, which always replaces Message-ID and Date.
     Ses,
-    /// Postmark, which replaces Message-ID unless it is asked not to.
+    /// Postmark, which replaces Message-ID unless `X-PM-KeepID` is set.
     Postmark,
 }
 

@@ -16,7 +16,7 @@ struct Score {
     email_count: u32,
     /// Emails whose verdict matches the collection's label, where a delay warning is expected to produce no verdict.
     correct_count: u32,
-    /// Emails whose verdict matches the collection's label as it is. The collection labels delay warnings as bounces.
+    /// Emails whose verdict matches the collection's unadjusted label. The collection labels delay warnings as bounces.
     exact_match_count: u32,
     wrongly_suppressed_count: u32,
 }

@@ -40,7 +40,7 @@ fn summarise_report(notice: &str, status: &str, diagnostic: &str) -> String {
 }
 
 #[test]
-fn a_diagnostic_names_its_cause() {
+fn the_failure_cause_is_inferred_from_diagnostic_text() {
     for (text, expected) in [
         ("Mailbox is FULL", Some(FailureCause::MailboxFull)),
         ("552-5.2.2 the user is out of\n552 5.2.2 storage", Some(FailureCause::MailboxFull)),

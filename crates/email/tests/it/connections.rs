@@ -82,7 +82,7 @@ async fn an_idle_connection_is_closed_without_another_message() {
 /// The call is dropped while the server's reply, such as the one to the final dot, is outstanding. If the connection
 /// were reused, as lettre's pool does, the next message would mistake the late reply for its own.
 #[tokio::test]
-async fn a_connection_whose_call_was_dropped_is_never_used_again() {
+async fn a_connection_is_not_reused_after_its_send_future_is_dropped() {
     for phase in [SmtpStage::Dot, SmtpStage::Data, SmtpStage::Rcpt] {
         let stub = SmtpStub::start(SmtpScript::default().once(phase, SmtpAction::ReplyOnRelease)).await;
         let provider = Arc::new(smtp_provider(&stub));
@@ -170,7 +170,7 @@ async fn a_rejection_in_the_middle_of_the_message_is_detected() {
     assert!(!remaining_bytes.windows(5).any(|window| window == b"\r\n.\r\n"), "the dot was not written");
 }
 
-/// Sending the final dot would submit an empty message, and there is no knowing whom the server would deliver it to.
+/// Sending the final dot would submit an empty message, and it is unknown who would receive it.
 #[tokio::test]
 async fn nothing_is_sent_when_a_354_follows_a_rejected_recipient() {
     let script = SmtpScript::default()

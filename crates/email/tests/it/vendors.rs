@@ -1,4 +1,4 @@
-//! What Belfry does differently for Amazon SES and Postmark. The messages for real host names are only built.
+//! What Belfry does differently for Amazon SES and Postmark. Messages for real host names are built but never sent.
 
 use belfry_domain::Outcome;
 use belfry_email::smtp::SmtpProvider;

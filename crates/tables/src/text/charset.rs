@@ -1,5 +1,5 @@
-//! Decodes one record at a time. A file that does not declare its encoding is UTF-8 or Windows-1252, and the two differ
-//! only from its first accented letter, which may come after a million rows.
+//! Decodes one record at a time. A file that does not declare its encoding is UTF-8 or Windows-1252, which cannot be
+//! told apart until the first non-ASCII byte, perhaps after a million rows.
 
 use std::borrow::Cow;
 

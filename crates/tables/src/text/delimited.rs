@@ -108,8 +108,8 @@ impl DelimitedParser {
             },
             (ParserState::AfterHeader(table), Ok(text)) => items.extend(table.read_record(scanner, &text)?),
             (ParserState::BareList, Ok(text)) => items.extend(bare_list_item(line, &text)),
-            // A record that is too long and spans several lines may have swallowed other rows, so fail rather than lose
-            // them silently.
+            // An overlong multi-line record may contain other rows, because of an unclosed quote, so fail rather than
+            // lose them silently.
             (_, Err(problem)) if scanner.quoted_line_break_count > 0 && !problem.is_corruption => {
                 return Err(unclosed_quote_error(line));
             }

@@ -11,7 +11,7 @@ pub(super) enum JsonLayout {
     /// One record on each line.
     Lines,
     Array,
-    /// An array that is the first member of an object. Further pages may follow.
+    /// An array that is the first member of an object. More such objects (API pages) may follow.
     Envelope,
     /// Indented objects, one after another, as `jq` prints them.
     Sequence,

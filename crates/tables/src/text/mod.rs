@@ -33,8 +33,8 @@ enum Parser {
 }
 
 impl TextReader {
-    /// Creates the reader for a file that starts with `head`. Also returns the length of the byte order mark, which
-    /// must not be pushed.
+    /// Creates the reader for a file that starts with `head`. Also returns the length of the byte order mark, which the
+    /// caller must skip before calling [`Self::push`].
     pub fn new(head: &[u8], schema: &'static Schema, options: &Options) -> (Self, usize) {
         let (encoding, bom_length) = match (Encoding::for_bom(head), head) {
             (Some((encoding, length)), _) => (Some(encoding), length),

@@ -31,7 +31,7 @@ impl CellSplitter {
         self.reader.reset();
         let (_, _, text_length, cell_count) =
             self.reader.read_record(record.as_bytes(), &mut text, &mut self.cell_ends);
-        // Empty input ends the last cell.
+        // Empty input signals end of file, which makes the reader emit the last cell.
         let (_, _, _, final_cell_count) =
             self.reader.read_record(&[], &mut text[text_length..], &mut self.cell_ends[cell_count..]);
         text.truncate(text_length);

@@ -8,11 +8,11 @@ use super::unwrap_cell;
 
 const MAILTO: &str = "mailto:";
 
-/// Removes a spreadsheet's apostrophe, a `mailto:` and a trailing separator. Keeps a display name, and does not
+/// Removes a spreadsheet's leading `'`, a `mailto:` and a trailing separator. Keeps a display name, and does not
 /// validate the address.
 #[must_use]
 pub fn clean(text: &str) -> Cow<'_, str> {
-    // An apostrophe before a display name may be part of the name.
+    // Keep a leading apostrophe if there is a display name, because it may be part of the name.
     let text = if text.contains('<') { text.trim() } else { unwrap_cell(text) };
     let text = text.trim_end_matches([',', ';', ' ']);
     match text.get(..MAILTO.len()) {

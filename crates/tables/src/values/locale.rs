@@ -1,4 +1,4 @@
-//! Languages written as POSIX locales or by name.
+//! Converts POSIX locales and language names to language tags.
 
 use std::borrow::Cow;
 

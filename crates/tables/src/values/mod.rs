@@ -14,8 +14,8 @@ use std::borrow::Cow;
 
 pub use interpretation::{ConventionEvidence, Interpretation};
 
-/// Removes what makes a spreadsheet treat a cell as text (`'0123`, `="0123"`), and the invisible characters that come
-/// with text copied from a mail client or a web page.
+/// Removes the markers that make a spreadsheet treat a cell as text (`'0123`, `="0123"`), and the invisible characters
+/// that come with text copied from a mail client or a web page.
 #[must_use]
 pub fn unwrap_cell(text: &str) -> &str {
     let is_invisible = |c: char| {
@@ -30,7 +30,7 @@ pub fn unwrap_cell(text: &str) -> &str {
 
 /// Replaces the full-width digits and punctuation of East Asian keyboards with their ASCII forms.
 fn to_half_width(text: &str) -> Cow<'_, str> {
-    const OFFSET: u32 = '０' as u32 - '0' as u32;
-    let convert = |c: char| ('！'..='～').contains(&c).then(|| char::from_u32(u32::from(c) - OFFSET))?;
+    const FULL_WIDTH_OFFSET: u32 = '０' as u32 - '0' as u32;
+    let convert = |c: char| ('！'..='～').contains(&c).then(|| char::from_u32(u32::from(c) - FULL_WIDTH_OFFSET))?;
     if text.is_ascii() { Cow::Borrowed(text) } else { text.chars().map(|c| convert(c).unwrap_or(c)).collect() }
 }

@@ -62,8 +62,8 @@ pub fn is_national(text: &str) -> bool {
     extract_digits(text).is_some_and(|(has_plus, _)| !has_plus) && !is_date()
 }
 
-/// Returns the number as a plus sign and digits. One without a plus sign is accepted only if it is valid in `country`,
-/// or as an international number after `00`.
+/// Returns the number as a plus sign and digits. A number without a plus sign is accepted only if it is valid in
+/// `country`, or as an international number after `00`.
 ///
 /// # Errors
 /// A description of the problem that does not quote the number.

@@ -44,6 +44,6 @@ fn from_offset(text: &str) -> Option<String> {
     let offset = text.strip_prefix("UTC").or_else(|| text.strip_prefix("GMT")).unwrap_or(text).trim_start();
     let hours = offset.strip_suffix(":00").or_else(|| offset.strip_suffix("00").filter(|hours| hours.len() == 3));
     let hours: i8 = hours.unwrap_or(offset).parse().ok().filter(|_| offset.starts_with(['+', '-']))?;
-    // These names have the opposite sign, as in POSIX.
+    // `Etc/GMT` names invert the sign, as in POSIX: UTC+1 is `Etc/GMT-1`.
     Some(format!("Etc/GMT{:+}", -i16::from(hours)))
 }

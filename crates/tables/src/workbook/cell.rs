@@ -30,7 +30,7 @@ pub(super) fn to_text<'v>(value: &'v DataRef<'_>, number_format: &str, decimal_m
 }
 
 fn format_number(number: f64, format: &str) -> String {
-    // Removes binary noise, as Excel does: 0.1 + 0.2 is stored as 0.30000000000000004.
+    // Round to 15 significant digits, as Excel does: 0.1 + 0.2 is stored as 0.30000000000000004.
     let number: f64 = format!("{number:.14e}").parse().unwrap_or(number);
     if number.abs() >= MIN_ROUNDED_NUMBER {
         format!("{number:E}").replace('E', "E+")

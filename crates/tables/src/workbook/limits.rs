@@ -1,4 +1,4 @@
-//! Bounds what a workbook may expand to, before the library loads any of it. The sizes that an archive declares are
+//! Limits a workbook's decompressed size before the workbook parser loads it. The sizes that an archive declares are
 //! not trusted.
 
 use std::io::{self, BufReader, Cursor, Read};
@@ -12,15 +12,16 @@ use crate::item::TableError;
 const MIB: u64 = 1024 * 1024;
 /// Maximum size of a workbook file.
 pub const MAX_WORKBOOK_BYTES: usize = 16 * 1024 * 1024;
-/// Maximum expanded size of all parts together.
+/// Maximum decompressed size of all parts (the files in the ZIP archive) together.
 const MAX_EXPANDED_BYTES: u64 = 128 * MIB;
-/// Maximum expanded size of the parts other than sheets, which may be held in memory: above all the shared strings.
+/// Maximum decompressed size of the non-sheet parts (mainly shared strings), which may be loaded into memory whole.
 const MAX_LOADED_BYTES: u64 = 24 * MIB;
 /// Maximum size of one cell's XML, and of any other tag or text in a sheet. The library holds each in memory whole.
 const MAX_CELL_BYTES: u64 = MIB;
 const MAX_SHEET_DEPTH: usize = 32;
 const MAX_PARTS: usize = 2_000;
-/// Every cell style gets its own copy of its font and number format, so both their number and their size are limited.
+/// Limits on the count and size of XML elements in `styles.xml`: the parser copies a font and number format into every
+/// cell style.
 const MAX_STYLE_ELEMENTS: usize = 60_000;
 const MAX_STYLE_ELEMENT_BYTES: u64 = 2_048;
 

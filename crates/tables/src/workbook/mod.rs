@@ -28,8 +28,8 @@ pub struct Workbook {
     options: Options,
 }
 
-/// Returns the error for an unreadable workbook. The library's own messages may quote a cell, so they are not passed
-/// on.
+/// Returns the error for an unreadable workbook. The workbook parser's own messages may quote a cell, so they are not
+/// passed on.
 fn damaged_workbook_error() -> TableError {
     TableError::File("is a damaged or incomplete workbook; save it again, or save it as CSV".into())
 }
@@ -39,7 +39,7 @@ impl Workbook {
         Self { file, schema, options }
     }
 
-    /// Passes each item to `emit`, until that returns false. Takes seconds of CPU time for a large workbook.
+    /// Passes each item to `emit`, until `emit` returns false. Takes seconds of CPU time for a large workbook.
     ///
     /// # Errors
     /// The file is not a readable workbook, expands beyond the limits, or has no sheet with a header.
@@ -92,7 +92,8 @@ impl Workbook {
         }
     }
 
-    /// Reads up to the header, or the first row of a bare list. The inner error concerns only this sheet.
+    /// Reads up to the header, or the first row of a bare list. The inner error means that this sheet has no header;
+    /// the outer error rejects the whole file.
     fn find_header(&self, rows: &mut SheetRows<'_, '_>) -> Result<Result<FoundHeader, TableError>, TableError> {
         let mut header_search = HeaderSearch::new(self.schema, &self.options);
         while let Some(item) = rows.next_item()? {

@@ -11,7 +11,7 @@ use crate::values::number::DecimalMark;
 struct SheetCell {
     line: u64,
     column: usize,
-    /// `None` if the text is longer than a row may be.
+    /// `None` if the text alone exceeds the row size limit.
     text: Option<String>,
 }
 

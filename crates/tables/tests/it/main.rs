@@ -1,4 +1,4 @@
-//! Reading tables as people and their tools really save them.
+//! Tests of the table reader on files like those that spreadsheets and exports produce.
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
@@ -44,7 +44,7 @@ fn read_in_chunks(file: &[u8], options: &Options, chunk_size: usize) -> Result<V
     Ok(items)
 }
 
-/// Reads a file, checking that the result is the same however it is split.
+/// Reads a file, checking that the result is the same however the file is split into chunks.
 fn read_with_options(file: &[u8], options: &Options) -> Result<Vec<Item>, TableError> {
     let unchunked_result = read_in_chunks(file, options, usize::MAX);
     for chunk_size in [1, 7] {

@@ -47,7 +47,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_read_the_same_however_they_are_split(
+    fn chunk_boundaries_do_not_affect_the_result(
         start in select(vec!["", "id,a\n", "[{\"a\":", "{\"a\":", "mia@example.org\n"]),
         rest in vec(select(b"a,;\" \r\n[]{}\\\xc3\xa5\0".to_vec()), 0..700),
         chunk_size in 1_usize..600,
@@ -57,7 +57,10 @@ proptest! {
     }
 
     #[test]
-    fn a_grouped_number_is_read_under_its_convention(groups in vec("[1-9][0-9]{2}", 1..5), fraction in "[0-9]{1,4}") {
+    fn a_number_with_thousands_separators_is_parsed_with_its_decimal_mark(
+        groups in vec("[1-9][0-9]{2}", 1..5),
+        fraction in "[0-9]{1,4}",
+    ) {
         for (mark, group, decimal) in [(DecimalMark::Point, ",", "."), (DecimalMark::Comma, ".", ","), (DecimalMark::Comma, " ", ",")] {
             let read = number::read(&format!("{}{decimal}{fraction}", groups.join(group)));
             prop_assert_eq!(read.and_then(|reading| reading.resolve(Some(mark))), Some(format!("{}.{fraction}", groups.concat())));

@@ -1,4 +1,4 @@
-//! The meaning of single cells.
+//! Parsing of individual cell values.
 
 use belfry_tables::values::number::{self, DecimalMark};
 use belfry_tables::values::phone::{self, Country};

@@ -47,7 +47,7 @@ fn test_or_default(test: Option<String>) -> Cow<'static, str> {
 struct KeyedItems(Vec<(Value, Vec<Value>)>);
 
 impl KeyedItems {
-    /// Returns `None` if no key is a cell. `paths` is a filter's `attribute` argument.
+    /// Extracts each item's keys, or returns `None` if no key is a cell. `paths` is a filter's `attribute` argument.
     fn new(state: &State, list: &Value, paths: Option<&str>) -> Result<Option<Self>, Error> {
         ensure_defined(state, list)?;
         if !matches!(list.kind(), ValueKind::Seq | ValueKind::Iterable) {
@@ -93,7 +93,7 @@ impl KeyedItems {
     }
 }
 
-/// Reads a path such as `data.points`.
+/// Returns the item's value at a dotted path such as `data.points`.
 fn follow_path(item: &Value, path: &str) -> Value {
     let step = |parent: Value, name: &str| match name.parse::<usize>() {
         Ok(index) => parent.get_item_by_index(index),
@@ -116,7 +116,7 @@ fn sort(state: &State, list: Value, options: Kwargs) -> Result<Value, Error> {
     items.collect::<Result<Vec<Value>, Error>>().map(Value::from)
 }
 
-/// Applies `min` or `max`. Fails for text among numbers, which would always be the maximum.
+/// Applies `min` or `max`. Fails if the list mixes text and numbers, because text would always be the maximum.
 fn min_or_max(
     state: &State,
     list: Value,

@@ -99,7 +99,7 @@ pub(crate) struct CellTemplate {
 }
 
 impl CellTemplate {
-    /// Returns `None` if a rewritten file exceeds the parser's nesting limit.
+    /// Rewrites the template. Returns `None` if a rewritten file exceeds the parser's nesting limit.
     pub fn new(template: &Template) -> Option<Self> {
         let mut environment = template.compiled().environment.clone();
         operators::register(&mut environment);
@@ -138,7 +138,7 @@ impl Cell {
     }
 }
 
-/// Why a value cannot be used as the template uses it. The engine's own error would refer to the rewritten template.
+/// A type error, such as text used as a number. Replaces the engine's error, which would quote the rewritten template.
 #[derive(Debug)]
 struct CellFailure {
     message: String,

@@ -74,8 +74,8 @@ pub(super) fn register(env: &mut Environment<'static>) {
     add_type_test(env, "false", tests::is_false);
 }
 
-/// Returns the conversion for the input of a filter, if it needs one. `has_base` says whether the filter may have been
-/// given a `base` argument.
+/// Returns the name of the conversion filter to apply to `filter`'s input, if any. `has_base` says whether the filter
+/// may have been given a `base` argument.
 pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bool) -> Option<&'static str> {
     match filter {
         "number" | "round" | "abs" | "decimal" | "percent" => Some(NUMBER_FILTER),

@@ -124,7 +124,7 @@ impl Rewriter<'_> {
                 self.visit_and_convert(&node.expr, CONDITION_FILTER);
             }
             Expr::UnaryOp(node) if matches!(node.expr, Expr::Const(_)) => {}
-            // A minus sign binds tighter than a filter.
+            // Parenthesise the operand, because a minus sign binds tighter than a filter.
             Expr::UnaryOp(node) => {
                 self.insert(node.span().start_offset + 1, "(".into());
                 self.visit_and_convert(&node.expr, NUMBER_FILTER);
@@ -218,7 +218,7 @@ impl Rewriter<'_> {
         self.insert(span.end_offset, format!(")|{COMPARE_FILTER} "));
     }
 
-    /// Returns the edit that turns the operator after an operand into an item of the list.
+    /// Returns the edit that turns the operator after `operand` into a string item of the compare filter's input.
     fn operator_after(&self, operand: &Expr<'_>) -> Option<Edit> {
         let next_token_index = self.tokens.partition_point(|(start, _)| *start < operand.span().end_offset as usize);
         let mut tokens =

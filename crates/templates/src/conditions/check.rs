@@ -29,17 +29,18 @@ enum ExpressionKind {
     Text,
 }
 
-/// Returns the first mistake in each of the workflow's expressions.
+/// Returns the first error in each of the workflow's expressions.
 #[must_use]
 pub fn check_expressions(workflow: &Workflow) -> Vec<DefinitionError> {
     let mut errors = Vec::new();
     for (index, step) in workflow.steps.iter().enumerate() {
-        let own_condition = match &step.kind {
+        let step_kind_condition = match &step.kind {
             StepKind::StopIf(condition) => Some(("stop_if", condition.as_str())),
             StepKind::Batch(batch) => batch.drop_if.as_deref().map(|condition| ("batch/drop_if", condition)),
             _ => None,
         };
-        let conditions = step.condition.as_deref().map(|condition| ("if", condition)).into_iter().chain(own_condition);
+        let conditions =
+            step.condition.as_deref().map(|condition| ("if", condition)).into_iter().chain(step_kind_condition);
         let expressions = conditions
             .map(|expression| (ExpressionKind::Condition, expression))
             .chain(step.text_template().map(|expression| (ExpressionKind::Text, expression)));

@@ -29,7 +29,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     env
 });
 
-/// What the expressions of one run can read. Not `Debug`, because it holds personal data.
+/// The variables available to one workflow run's expressions. Not `Debug`, because it holds personal data.
 #[derive(Clone, Copy)]
 pub struct RunVariables<'a> {
     /// The trigger's data, as a JSON object.
@@ -137,7 +137,7 @@ fn missing_value(path: Option<String>, state: &str) -> EvaluationError {
     EvaluationError { code: RunError::MissingValue, problem: format!("{subject} is {state}") }
 }
 
-/// Only the kind of the engine's error is reported, because its detail can quote a value.
+/// Builds an error from the kind of the template engine's error only, because its detail can quote a value.
 fn invalid_value(kind: impl std::fmt::Display) -> EvaluationError {
     EvaluationError { code: RunError::InvalidValue, problem: format!("cannot be evaluated with these values: {kind}") }
 }
@@ -148,7 +148,7 @@ fn step_member(step: &StepFacts<'_>) -> (String, Value) {
     (step.name.to_owned(), Value::from(facts.collect::<BTreeMap<String, Value>>()))
 }
 
-/// Converts JSON. Fractions become floats, so that they compare with the numbers in a condition.
+/// Parses JSON into a template value. Fractions become floats, so that they compare with the numbers in a condition.
 fn parse(json: &str) -> Value {
     let Ok(json) = validate(json, MAX_DEPTH) else { return Value::UNDEFINED };
     let convert = |json: Json| from_json(&json, NumberMode::Float).0;

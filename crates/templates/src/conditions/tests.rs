@@ -11,8 +11,8 @@ const VARIABLES: RunVariables<'static> = RunVariables {
     items: None,
 };
 
-/// Returns the mistakes in a workflow that sends `in_app` and then has `steps`.
-fn mistakes(steps: &[serde_json::Value]) -> Vec<String> {
+/// Returns the expression errors in a workflow that has a send step named `in_app`, followed by `steps`.
+fn expression_errors(steps: &[serde_json::Value]) -> Vec<String> {
     let steps = [&[json!({"name": "in_app", "send": {"template": "t"}})], steps].concat();
     let definition = serde_json::from_value(json!({"class": "c", "steps": steps})).unwrap();
     check_expressions(&Workflow::new("w", definition).unwrap()).iter().map(ToString::to_string).collect()
@@ -57,7 +57,7 @@ fn errors_name_the_missing_variable_and_never_a_value() {
 }
 
 #[test]
-fn mistakes_in_conditions_name_the_step_and_the_cause() {
+fn condition_errors_name_the_step_and_the_cause() {
     let deeply_nested = format!("{}1{}", "(".repeat(9), ")".repeat(9));
     for (condition, expected) in [
         ("steps.inapp.seen", "`inapp` is not an earlier `send` step; did you mean `in_app`?"),
@@ -74,7 +74,7 @@ fn mistakes_in_conditions_name_the_step_and_the_cause() {
         ("data.text * 2", "cannot use `*`"),
         (deeply_nested.as_str(), "too complex"),
     ] {
-        let messages = mistakes(&[json!({"name": "check", "stop_if": condition})]).join("\n");
+        let messages = expression_errors(&[json!({"name": "check", "stop_if": condition})]).join("\n");
         assert!(
             messages.starts_with("step `check`: `stop_if`: ") && messages.contains(expected),
             "{condition}: {messages}"
@@ -86,8 +86,8 @@ fn mistakes_in_conditions_name_the_step_and_the_cause() {
 fn a_batch_step_changes_which_variables_later_steps_may_use() {
     let batch = json!({"name": "b", "batch": {"window": "1m", "key": "{{ data.id }}", "drop_if": "steps.in_app.seen"}});
     let stop_if = |condition: &str| json!({"name": "s", "stop_if": condition});
-    assert!(mistakes(&[batch.clone(), stop_if("count < 2")]).is_empty());
-    assert!(mistakes(&[batch, stop_if("steps.in_app.seen")])[0].contains("use it in the batch's `drop_if`"));
+    assert!(expression_errors(&[batch.clone(), stop_if("count < 2")]).is_empty());
+    assert!(expression_errors(&[batch, stop_if("steps.in_app.seen")])[0].contains("use it in the batch's `drop_if`"));
     let changing_key = json!({"name": "t", "throttle": {"window": "1m", "key": "{{ recipient.locale }}"}});
-    assert!(mistakes(&[changing_key])[0].contains("cannot use `recipient`"));
+    assert!(expression_errors(&[changing_key])[0].contains("cannot use `recipient`"));
 }

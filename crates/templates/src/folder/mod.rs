@@ -31,7 +31,7 @@ const MAX_ATTACHMENT_FOLDER_BYTES: usize = 1024 * 1024 / 3 * 4;
 const MAX_TEMPLATES: usize = 1_000;
 const MAX_FILES: usize = 500;
 
-/// What [`is_valid_template_name`] requires.
+/// The error message for a name that fails [`is_valid_template_name`].
 pub const NAME_RULE: &str = "a template name must consist of lowercase letters, digits, `_` and `-`, start with a \
      letter and have at most 64 characters";
 
@@ -93,7 +93,8 @@ impl FolderContents {
             self.files_mut(&name);
             FolderLoader { template: &name, contents: self, skipped: &mut skipped_files }.read(&dir.join(&name), "");
         }
-        // Attachments and shared files may have any name, so `README.txt` is loaded if a template refers to it.
+        // Load a skipped file, such as `README.txt`, if a template refers to it: attachments and shared files may have
+        // any name.
         for SkippedFile { template, name, path, disk_path } in skipped_files {
             // A reference to a shared text file puts its name in quotes. Requiring the closing quote ignores mentions
             // in comments.
@@ -193,8 +194,8 @@ impl FolderLoader<'_> {
     }
 
     fn read_file(&mut self, disk_path: &Path, path: String) {
-        // Check the path before reading, so that a wrong folder does not load a disk full of files that would be
-        // rejected anyway.
+        // Check the path before reading, so that a misconfigured templates path does not load many files only to reject
+        // them.
         let is_attachment = is_attachment(&path);
         let path_check = if self.template == SHARED && !is_attachment { Ok(()) } else { check_path(&path) };
         let content = path_check

@@ -34,7 +34,7 @@ pub fn read_folder(dir: &Path) -> Result<BTreeMap<String, FilesByPath>, Vec<Temp
     Ok(contents.templates.keys().filter_map(with_shared).collect())
 }
 
-/// Returns the template files under `dir` that can be read, by their path there.
+/// Returns the template files under `dir` that can be read, keyed by their path relative to `dir`.
 #[must_use]
 pub fn read_folder_files(dir: &Path) -> FilesByPath {
     let FolderContents { templates, shared, .. } = FolderContents::read(dir);
@@ -77,7 +77,7 @@ pub(crate) fn referenced_shared_files(files: &FilesByPath, shared: &FilesByPath)
     referenced
 }
 
-/// Applies the rules of a folder to a map of files, and normalises them as reading a folder does.
+/// Validates and normalises files submitted through the API, by the same rules as files read from disk.
 ///
 /// # Errors
 /// Returns an error for every file that is not allowed in a template folder. An accepted path cannot escape the folder.

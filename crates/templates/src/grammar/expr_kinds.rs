@@ -8,7 +8,7 @@ use minijinja::value::{Value, ValueKind};
 use super::literals::{self, FilterCall};
 use super::{BoundNames, GrammarError, TemplateProvenance, child_statements, is_filter, is_test};
 
-/// What an expression's value can be, ordered from harmless to dangerous.
+/// What an expression's value can be, ordered by how much storing it could let a value grow or nest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ExprKind {
     Text,
@@ -222,7 +222,8 @@ impl GrammarChecker<'_> {
         }
     }
 
-    /// Checks a comparison operand once. Otherwise a nested comparison chain would be visited twice per nesting level.
+    /// Checks a comparison operand and returns its kind for reuse. Otherwise a nested comparison chain would be visited
+    /// twice per nesting level.
     fn check_operand(&mut self, expression: &Expr<'_>) -> (ExprKind, Span) {
         (self.infer_kind(expression), expression.span())
     }

@@ -164,7 +164,7 @@ impl GrammarError {
 #[derive(Debug, Default)]
 pub struct BoundNames(BTreeSet<String>);
 
-/// Checks that the text is safe to pass to the parser.
+/// Checks the token limits that make the text safe to pass to the parser.
 ///
 /// # Errors
 /// If parsing the text could recurse too deeply.

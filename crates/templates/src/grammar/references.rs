@@ -10,7 +10,8 @@ use super::child_statements;
 use crate::files::SHARED;
 use crate::language::syntax;
 
-/// A reference by literal name. A name that is computed from the data cannot be checked when the files are loaded.
+/// A reference to a file by a literal name. A name that is computed from the data cannot be checked when the files are
+/// loaded.
 #[derive(Debug)]
 pub struct FileReference {
     /// The first of these paths that exists is used.

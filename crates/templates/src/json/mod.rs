@@ -11,7 +11,7 @@ pub use node::{Items, Members, Node, Value};
 pub use raw::{JsonKind, RawJson};
 pub use validation::{ParseJsonError, child_pointer, validate};
 
-/// Maximum nesting depth, which protects the stack. Deeper than the API accepts.
+/// Maximum nesting depth, which protects the stack. Higher than the API's own limit.
 pub const MAX_DEPTH: usize = 64;
 
 /// A fully parsed JSON tree, which takes many times as much memory as its text. Objects keep the order in which they
@@ -148,7 +148,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn strings_survive_and_nothing_beyond_ascii_is_escaped(text: String) {
+        fn strings_round_trip_and_non_ascii_is_not_escaped(text: String) {
             let serialized = Json::Text(text.clone()).to_string();
             prop_assert_eq!(Json::parse(&serialized).unwrap(), Json::Text(text.clone()));
             let is_non_ascii = |c: &char| !c.is_ascii();

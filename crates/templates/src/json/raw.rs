@@ -1,4 +1,4 @@
-//! Walks JSON text in place. Nothing is built, so memory does not grow with the number of values.
+//! Walks JSON text in place. No tree is built, so memory does not grow with the number of values.
 
 use std::borrow::Cow;
 
@@ -22,7 +22,7 @@ pub enum JsonKind {
 }
 
 impl<'a> RawJson<'a> {
-    /// Checks only the syntax: duplicate keys and any depth are allowed, as in other programs' formats.
+    /// Checks only the syntax: duplicate keys and any depth are allowed, because third-party JSON may have them.
     ///
     /// # Errors
     /// [`ParseJsonError::Syntax`].

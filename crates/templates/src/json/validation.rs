@@ -11,9 +11,9 @@ use super::raw::{RawJson, string_len};
 
 /// Maximum duplicate keys listed in one error.
 const MAX_REPORTED_DUPLICATES: usize = 100;
-/// Total size of pointers after which no further duplicates are listed. Each pointer repeats the keys above it.
+/// Total size of JSON pointers after which no further duplicates are listed. Each pointer repeats the keys above it.
 const MAX_REPORTED_BYTES: usize = 16 * 1024;
-/// The first keys of an object are checked by pairwise comparison, which is cheaper than hashing.
+/// Number of keys per object that are checked for duplicates by linear scan, which is cheaper than hashing.
 const MAX_LINEAR_SCAN_MEMBERS: usize = 16;
 
 /// Why a text was rejected. Gives the location, never the value.

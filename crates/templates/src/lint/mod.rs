@@ -24,7 +24,7 @@ use crate::{RenderError, TemplateCatalog, TemplateOrigin, attachments};
 /// Severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LintLevel {
-    /// Worth knowing.
+    /// A hint; the template works.
     Info,
     /// Probably wrong.
     Warning,
@@ -63,8 +63,8 @@ const GMAIL_CLIP_BYTES: usize = 102 * 1024;
 /// The configured classes, each with whether recipients can unsubscribe from it.
 pub type UnsubscribeByClass = BTreeMap<String, bool>;
 
-/// Lints every template under `dir`, and its shared files as the built-in templates use them. If they do not compile,
-/// the compile errors are the findings.
+/// Lints every template under `dir`, and the folder's shared files that built-in templates use. If compilation fails,
+/// returns the compile errors as findings.
 #[must_use]
 pub fn lint(dir: &Path, classes: &UnsubscribeByClass) -> Vec<LintFinding> {
     match TemplateCatalog::with_built_in_fallback(&FolderContents::read(dir)) {
@@ -211,7 +211,7 @@ impl TemplateLinter<'_> {
         }
     }
 
-    /// Reports variables that look like deltas, and variables missing from the sample.
+    /// Reports variables named like a delta (such as `new_count`), and variables missing from the sample.
     fn check_variables(&mut self) {
         let sample = self.template.files.files.get(SAMPLE).and_then(|text| Json::parse(text).ok());
         let mut warnings = Vec::new();
@@ -222,7 +222,7 @@ impl TemplateLinter<'_> {
                 }
                 let location = (path.clone(), wording::line_of(text, variable.rsplit('.').next().unwrap_or_default()));
                 let is_missing = sample.as_ref().is_some_and(|sample| !has_path(sample, variable));
-                // Skip shared files: they also serve other templates, so this one may not need the variable.
+                // Skip shared files: they also serve other templates, so this template may not need the variable.
                 if is_missing && !path.starts_with(SHARED) {
                     warnings.push((location.clone(), "sample_lacks", format!("`{variable}` is not in {SAMPLE}")));
                 }
@@ -347,7 +347,7 @@ impl TemplateLinter<'_> {
     }
 
     fn check_email(&mut self, email: &EmailMessage, locale: &str) {
-        if email.html.as_ref().is_some_and(|html_path| html_path.len() > GMAIL_CLIP_BYTES) {
+        if email.html.as_ref().is_some_and(|html| html.len() > GMAIL_CLIP_BYTES) {
             let (_, html_path) = self.template.find_body(locale);
             self.add_finding(
                 LintLevel::Info,

@@ -52,7 +52,7 @@ impl TemplateLinter<'_> {
         self.template.files.files.contains_key(part)
     }
 
-    /// Checks the translation of a part that falls back to another locale on its own, independently of the other parts.
+    /// Checks the translation of a part whose locale fallback is independent of the other parts.
     fn check_part_translated(&mut self, locale: &str, part: &str) {
         // `de-AT` may rely on `de` for parts that are the same. `de/html.html` counts as a translation of `html.mjml`.
         let candidates: &[&str] = if [HTML, MJML].contains(&part) { &[HTML, MJML] } else { &[part] };

@@ -73,7 +73,7 @@ const DELTA_KEYS: &[&str] = &[
     "more_count",
 ];
 
-/// Returns each 1-based line that contains a repeat-unsafe phrase, with that phrase.
+/// Returns each 1-based line that contains one of [`REPEAT_UNSAFE_PHRASES`], with that phrase.
 pub(super) fn find_repeat_unsafe_phrases(text: &str, is_html: bool) -> Vec<(usize, &'static str)> {
     let mut findings = Vec::new();
     for (index, line) in visible_text(text, is_html).lines().enumerate() {

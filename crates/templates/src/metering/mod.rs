@@ -51,7 +51,7 @@ pub fn enable(environment: &mut Environment<'static>) -> Result<(), String> {
         state.consume_fuel(fuel_for(value.as_str().map_or(0, str::len))).map(|()| value)
     });
     environment.add_filter(ARGUMENT_LIMIT_FILTER, limit_per_item_argument);
-    // `select` and `map` call these by name, so rewriting the template cannot meter their arguments.
+    // The following charge fuel themselves: `select` and `map` can call them by name, which bypasses the rewriting.
     environment.add_filter("trim", trim);
     environment.add_test("in", |state: &State, value: Value, container: Value| {
         charge(state, &value)?;

@@ -155,8 +155,8 @@ impl Rewriter<'_> {
         }
     }
 
-    /// Returns the offset of an expression's first token other than an opening bracket. The parser's own spans start
-    /// elsewhere for most expressions. `None` for the filters of a filter block, which have no input.
+    /// Returns the offset of an expression's first token other than an opening bracket. For most expressions, the
+    /// parser's span does not start there. `None` for the filters of a filter block, which have no input.
     fn start_of(&self, expression: &Expr<'_>) -> Option<usize> {
         let span_start = expression.span().start_offset as usize;
         match expression {

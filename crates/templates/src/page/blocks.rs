@@ -48,7 +48,7 @@ pub fn check_block_nesting(masked: &MaskedText, source: &str) -> Result<(), (usi
         previous_token_end = range.end;
         match token {
             HtmlToken::Start(start_tag) => {
-                // Only values are checked: a tag used as an attribute name is rejected with its own error.
+                // Check only attribute values: a template tag used as an attribute name is rejected elsewhere.
                 for (attribute, value) in
                     start_tag.attributes.iter().filter_map(|attribute| Some((attribute, attribute.value.clone()?)))
                 {
@@ -90,12 +90,12 @@ fn track_statements(
     container: &Container,
     open_blocks: &mut Vec<OpenBlock>,
 ) -> Result<(), (usize, String)> {
-    for keyword in masked.placeholders(&masked.text[range.clone()]) {
-        let Some(tag) = masked.tags().get(keyword.tag_index) else { continue };
+    for placeholder in masked.placeholders(&masked.text[range.clone()]) {
+        let Some(tag) = masked.tags().get(placeholder.tag_index) else { continue };
         let TemplateTagKind::Statement(name) = &tag.kind else { continue };
-        let offset = range.start + keyword.range.start;
-        let end_container_name = name.strip_prefix("end").is_some_and(|opener| BLOCK_STATEMENTS.contains(&opener));
-        if (end_container_name || BRANCH_STATEMENTS.contains(&name.as_str()))
+        let offset = range.start + placeholder.range.start;
+        let is_end_tag = name.strip_prefix("end").is_some_and(|opener| BLOCK_STATEMENTS.contains(&opener));
+        if (is_end_tag || BRANCH_STATEMENTS.contains(&name.as_str()))
             && let Some(innermost_block) = open_blocks.last()
             && innermost_block.container.offset != container.offset
         {
@@ -108,7 +108,7 @@ fn track_statements(
             );
             return Err((innermost_block.offset, message));
         }
-        if end_container_name {
+        if is_end_tag {
             open_blocks.pop();
         } else if BLOCK_STATEMENTS.contains(&name.as_str())
             && (name != "set" || !source[tag.range.clone()].contains('='))

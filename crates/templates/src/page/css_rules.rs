@@ -1,4 +1,4 @@
-//! Splits a style sheet into rules, each with its source range. Parses only enough to decide which rules can be inlined
+//! Splits a style sheet into rules, each with its source range. Parses just enough to decide which rules can be inlined
 //! statically into an element's `style`.
 
 use std::collections::BTreeSet;

@@ -8,7 +8,7 @@ use super::styles::{Edit, apply_edits, match_selectors};
 /// An `<mj-selector>`.
 pub struct AttributeRule {
     selector: String,
-    /// Names, and values that are safe within double quotes.
+    /// (name, value) pairs, with values escaped for use within double quotes.
     attributes: Vec<(String, String)>,
 }
 
@@ -33,7 +33,7 @@ pub fn read_rules(text: &str, elements: &[Element], parent: &Element) -> Result<
     Ok(rules)
 }
 
-/// Checks that `element` is the expected one, and returns the value of its required attribute.
+/// Checks that `element` is named `element_name`, and returns the value of its required attribute `name`.
 fn required_attribute<'t>(
     text: &'t str,
     element: &Element,

@@ -1,9 +1,9 @@
 //! Compiles MJML to HTML once, keeping template tags in place.
 //!
-//! The MJML parser knows no template language, so each tag is replaced by a placeholder word, which reappears wherever
-//! MJML puts the enclosing text or attribute. MJML may also drop, repeat or move it, which for a `{% … %}` changes the
-//! template's meaning. So every placeholder in the output is checked against the source, and a file whose tags would be
-//! lost or moved is rejected.
+//! The MJML parser does not understand Jinja, so each tag is replaced by a placeholder word, which reappears wherever
+//! MJML puts the enclosing text or attribute. MJML may also drop, repeat or move a placeholder, which for a `{% … %}`
+//! changes the template's meaning. So every placeholder in the output is checked against the source, and a file whose
+//! tags would be lost or moved is rejected.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -201,7 +201,7 @@ fn find_displaced_tags(masked: &MaskedText, html: &str, source: &MappedSource) -
             with_attribute_context(masked, masked.placeholder_offset(index), message),
         ));
     }
-    // A lost or repeated tag misaligns all later ones, so only the first is worth reporting.
+    // Report only the first error: a lost or repeated tag makes all later tags appear displaced.
     errors.truncate(1);
     errors
 }

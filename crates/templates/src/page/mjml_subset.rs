@@ -19,7 +19,7 @@ const ROOT_ATTRIBUTES: [&str; 3] = ["dir", "lang", "owa"];
 /// Elements in which mrml outputs comments, but does not allow `<mj-raw>`.
 const LIST_ELEMENTS: [&str; 4] = ["mj-accordion", "mj-carousel", "mj-navbar", "mj-social"];
 
-/// An MJML file in mrml's subset, with everything that was taken out of it.
+/// An MJML file in mrml's subset, plus the removed parts that post-processing restores.
 #[derive(Default)]
 pub struct MjmlSubset {
     pub text: String,
@@ -27,7 +27,7 @@ pub struct MjmlSubset {
     replaced_ranges: Vec<(Range<usize>, usize)>,
     /// The prefix of every placeholder; it occurs nowhere in the input.
     prefix: String,
-    /// What each placeholder stands for.
+    /// The original text of each placeholder, by index.
     fragments: Vec<String>,
     /// The content of `<mj-raw position="file-start">`.
     file_start: String,
@@ -101,7 +101,7 @@ impl MjmlSubset {
     }
 }
 
-/// The attributes that `<mj-class>` gives to the descendants of its elements, by class and descendant's name.
+/// Default attributes that an `<mj-class>` sets on descendants, keyed by (class name, descendant element name).
 type NestedDefaults<'a> = BTreeMap<(&'a str, &'a str), &'a [Attribute]>;
 
 fn collect_nested_defaults<'a>(input: &'a str, elements: &'a [Element]) -> NestedDefaults<'a> {
@@ -209,7 +209,7 @@ impl<'a> Rewriter<'a> {
         let content = &input[range.clone()];
         let replacement = match parent {
             _ if content.trim_ascii().is_empty() => return,
-            // The title is also output as an attribute value, which mrml must see to quote it.
+            // No placeholder for the title: mrml also outputs it as an attribute value, and must quote the real text.
             "mj-title" => content.replace('<', "&lt;"),
             "mj-style" => self.add_fragment(format!("{AUTHOR_STYLE_MARKER}{content}")),
             _ => self.add_fragment(content.to_owned()),

@@ -1,5 +1,5 @@
-//! Validates the structure of an MJML file and translates MJML parser errors for the author. The parser's own errors
-//! are less detailed, and it misses some problems entirely.
+//! Validates the structure of an MJML file and translates MJML parser errors for the author. The MJML parser's own
+//! errors are less detailed, and it misses some problems entirely.
 
 use std::ops::Range;
 
@@ -43,7 +43,7 @@ pub struct Element {
     pub content: Range<usize>,
     /// The offset after its end tag.
     pub end: usize,
-    /// Indexes of its child elements, without those that are only part of its HTML or text content.
+    /// Indexes of its MJML child elements. Tags in its verbatim HTML or text content are not included.
     pub children: Vec<usize>,
 }
 

@@ -17,7 +17,7 @@ use super::markup::{HtmlToken, StartTag, tokenize_html};
 use super::mjml::AUTHOR_STYLE_MARKER;
 use super::tags::{TemplateTag, blank_template_tags, find_template_tags};
 
-/// The attribute that numbers the elements in the copy.
+/// The attribute that numbers the elements in the copy of the page that is passed to the CSS inliner.
 const NUMBER_ATTRIBUTE: &str = "data-belfry-number";
 /// Maximum element nesting depth; HTML parsing time is quadratic in it.
 const MAX_DEPTH: usize = 200;
@@ -150,7 +150,7 @@ pub fn match_selectors(html: &str, selectors: &[&str]) -> Option<Vec<(StartTag, 
     )
 }
 
-/// Returns the rules that a file passes on to the files that extend it.
+/// Returns the CSS rules that are inherited by the files that extend this one.
 #[must_use]
 pub fn inheritable_rules(text: &str) -> Vec<CssRule> {
     if !text.contains('<') {

@@ -171,8 +171,8 @@ impl MaskedText {
 
     /// Replaces the placeholders in `output` with the tags from `source`, and maps the resulting lines to source
     /// locations. No output line holds tags from two source lines, so an error that has only a line number can be
-    /// traced to the original file. Such tags are separated by a line break inside the later tag, where it does not
-    /// affect the rendered text.
+    /// traced to the original file. To separate two such tags, a line break is inserted inside the second, where it
+    /// does not affect the rendered text.
     #[must_use]
     pub fn restore(&self, output: &str, source: &MappedSource) -> (String, BTreeMap<usize, SourceLocation>) {
         let mut text = String::with_capacity(output.len() + source.text.len());
@@ -205,7 +205,7 @@ impl MaskedText {
     }
 }
 
-/// Finds the words that consist of `prefix`, a number and `z`.
+/// Finds the placeholders in `text`, which have the form `{prefix}{index}z`.
 pub fn find_placeholders<'t>(text: &'t str, prefix: &'t str) -> impl Iterator<Item = Placeholder> {
     text.match_indices(prefix).filter_map(move |(offset, _)| {
         let after_prefix = &text[offset + prefix.len()..];

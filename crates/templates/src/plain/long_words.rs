@@ -1,4 +1,4 @@
-//! Protects words too long for a line, links above all, which wrapping would break. Each is replaced by a short
+//! Keeps line wrapping from splitting overlong words, mainly URLs. Each is replaced by a short
 //! placeholder during layout.
 
 use html2text::config;
@@ -16,7 +16,7 @@ pub(super) struct LongWords {
     words: Vec<String>,
 }
 
-/// Replaces any marker characters in the HTML, so that nothing in it can pass for a placeholder.
+/// Replaces any marker characters in the HTML, so that no input is mistaken for a placeholder.
 pub(super) fn sanitize_markers(html: &str) -> String {
     html.replace(MARKER, "\u{fffd}")
 }

@@ -15,8 +15,8 @@ use long_words::{LongWords, sanitize_markers};
 
 /// Line width, as is usual for plain-text email.
 const LINE_WIDTH: usize = 76;
-/// Maximum HTML size in bytes. Mail clients clip at 102 KiB; a sender of more than this limit must also supply a text
-/// part.
+/// Maximum HTML size in bytes. Mail clients clip at 102 KiB; an email with more HTML than this limit must supply its
+/// own text part.
 pub const MAX_HTML_BYTES: usize = 256 * 1024;
 /// Maximum nesting depth. Deeper tags are dropped, but their text is preserved.
 const MAX_DEPTH: usize = 32;
@@ -78,8 +78,8 @@ struct HtmlSimplifier {
     output: String,
     long_words: LongWords,
     open_elements: Vec<&'static str>,
-    /// For each open table, whether it is only for layout. Such a table's cells are not columns to the reader, and
-    /// columns would break links across lines.
+    /// For each open table, whether it is only for layout. Its cells are rendered as blocks, because text columns would
+    /// split links across lines.
     table_is_layout: Vec<bool>,
     /// The name of the hidden element being skipped, and how many elements of that name are open.
     hidden_element: Option<(String, usize)>,

@@ -9,7 +9,7 @@ use crate::json::Json;
 /// The field of `apns` that is sent as a header, not in the body.
 const HEADER_FIELD: &str = "push_type";
 
-/// Builds the body, and returns it with the push type that fits it.
+/// Builds the body, and returns it with the value of its `apns-push-type` header.
 pub fn build_request(push: &ValidPush<'_>) -> (Json, PushType) {
     let body = build_body(push, false);
     let is_background = match push.format {
@@ -65,7 +65,7 @@ pub fn build_aps(push: &ValidPush<'_>, is_background: bool) -> Json {
         ("sound", get("sound")),
         ("category", get("category")),
         ("thread-id", get("thread")),
-        // The app's extension fetches and shows the image, and it runs only if this flag is set.
+        // The app's notification service extension fetches and shows the image, and it runs only if this flag is set.
         ("mutable-content", flag(push.get("image").is_some())),
         ("content-available", flag(is_background)),
     ])

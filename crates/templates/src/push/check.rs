@@ -138,7 +138,7 @@ impl PushValidator {
 
     fn check_text(&mut self, pointer: &str, value: &Json, max_chars: usize, multiline: bool) {
         let Json::Text(text) = value else { return self.add_error(pointer, "must be a string") };
-        // Template output, which may include a person's name, is limited only by the platforms' payload sizes.
+        // Skip the checks below for template output: it may include a person's name, so only payload size limits it.
         if !self.is_inline {
             return;
         }

@@ -21,7 +21,7 @@ pub fn build_message(push: &ValidPush<'_>) -> Json {
 
 /// Applies the `apns` section and then the more specific `fcm` section.
 fn build_with_overrides(push: &ValidPush<'_>, is_background: bool) -> Json {
-    // FCM shows its top-level notification on every platform, so one platform's settings must not create it.
+    // FCM shows its top-level notification on every platform, so a platform-specific override must not add one.
     let has_notification = !push.is_silent()
         && (has_any_member(push.json, &VISIBLE_FIELDS) || push.is_override_set(&["fcm", "notification"]));
     let mut message = build_common_message(push, has_notification, is_background);

@@ -99,7 +99,7 @@ pub fn build_payload(push: &Json, channel: ChannelKind, format: PushFormat) -> R
             let message = expo::build_message(&push);
             (message.to_string(), Some(expo::counted_bytes(&message)), MAX_EXPO_BYTES)
         }
-        // The inbox and the other channels have no push format of their own.
+        // Non-push channels have no payload format of their own, so they fall back to the APNs format.
         ChannelKind::Apns
         | ChannelKind::Email
         | ChannelKind::Sms
@@ -129,7 +129,7 @@ impl<'a> ValidPush<'a> {
         self.json.get(name)
     }
 
-    /// Whether an override sets the value at `path`, and does not remove it.
+    /// Whether a platform section sets the value at `path`. A `null` removes it instead, but counts as set in V1.
     fn is_override_set(&self, path: &[&str]) -> bool {
         self.json.get_path(path).is_some_and(|value| *value != Json::Null || self.format == PushFormat::V1)
     }

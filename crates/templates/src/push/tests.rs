@@ -192,7 +192,7 @@ fn high_urgency_applies_to_a_data_only_push() {
 }
 
 #[test]
-fn another_platforms_settings_leave_an_apple_push_in_the_background() {
+fn overrides_for_other_platforms_do_not_make_an_apple_background_push_visible() {
     let android_section = r#""fcm":{"android":{"notification":{"title":"T"}}}"#;
     for section in [android_section, r#""fcm":{"notification":{"title":"T"}}"#, r#""web_push":{"title":"T"}"#] {
         let platform_push = build(&json(&format!(r#"{{"data":{{"a":"1"}},{section}}}"#)), Apns).unwrap();
@@ -209,7 +209,7 @@ fn another_platforms_settings_leave_an_apple_push_in_the_background() {
 }
 
 #[test]
-fn an_alert_override_through_fcm_keeps_the_common_text_and_yields_to_the_fcm_section() {
+fn apns_alert_override_via_fcm_keeps_common_text_and_the_fcm_section_takes_precedence() {
     let push = r#"{"title":"T","body":"B","apns":{"aps":{"alert":{"body":"iOS"},"badge":1}},
         "fcm":{"apns":{"payload":{"aps":{"badge":2}}}}}"#;
     assert_eq!(
@@ -265,7 +265,7 @@ fn the_fcm_size_limit_covers_each_platforms_overrides() {
         };
         assert_eq!([fits(3900), fits(4000)], [true, false], "{section}");
     }
-    // Text that two platforms each receive counts once.
+    // Text that is sent to two platforms counts only once toward the size limit.
     let push = r#"{"subtitle":"S","body":"TEXT","fcm":{"android":{"notification":{"body":"TEXT"}}}}"#;
     assert!(build(&json(&push.replace("TEXT", &"x".repeat(3900))), Fcm).is_ok());
 }

@@ -35,7 +35,7 @@ pub struct RegionalSettings {
     pub language: String,
     /// The recipient's time zone.
     pub time_zone: Option<String>,
-    /// Whether the part is an SMS, where characters outside the basic alphabet cost extra.
+    /// Whether the part is an SMS, where characters outside the GSM-7 alphabet cost extra segments.
     pub is_sms: bool,
 }
 
@@ -166,13 +166,14 @@ pub fn is_known_time_zone(name: &str) -> bool {
 }
 
 impl RegionalSettings {
-    /// For SMS, replaces special spaces and minus signs with ASCII: a single narrow space can turn one SMS into three.
+    /// For SMS, replaces special spaces and minus signs with ASCII: a single non-GSM character can turn one SMS segment
+    /// into three.
     fn adapt_to_channel(&self, text: String) -> String {
         if self.is_sms { text.replace(['\u{a0}', '\u{202f}'], " ").replace('\u{2212}', "-") } else { text }
     }
 }
 
-/// Parses a locale. An invalid one was already rejected when the files were loaded.
+/// Parses a locale. Invalid tags were rejected when the files were loaded, so the fallback is not expected.
 fn parse_locale(tag: &str) -> Locale {
     tag.parse().unwrap_or(Locale::UNKNOWN)
 }

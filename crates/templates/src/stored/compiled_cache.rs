@@ -43,7 +43,7 @@ impl CompiledCache {
         lock(&self.entries).get(version)
     }
 
-    /// Compiles and caches the files that `load_files` yields. `None` if there are none or they do not compile.
+    /// Compiles and caches the files that `load_files` yields. Returns `None` if there are none or they do not compile.
     pub async fn load(
         &self,
         version: &str,
@@ -83,7 +83,7 @@ impl Entries {
 
     fn insert(&mut self, version: &str, catalog: Arc<TemplateCatalog>, bytes: usize) {
         if self.total_bytes + bytes > MAX_BYTES {
-            // Free an eighth at a time, so that the entries are not sorted on every miss.
+            // Evict an eighth of the cache at a time, so that the entries are not sorted on every miss.
             self.shrink_to((MAX_BYTES - MAX_BYTES / 8).saturating_sub(bytes));
         }
         self.use_count += 1;
@@ -95,15 +95,15 @@ impl Entries {
     fn shrink_to(&mut self, target_bytes: usize) {
         let mut uses: Vec<(u64, usize)> = self.by_version.values().map(|entry| (entry.last_use, entry.bytes)).collect();
         uses.sort_unstable();
-        let mut last_evicted_use = 0;
+        let mut eviction_cutoff = 0;
         for (last_use, bytes) in uses {
             if self.total_bytes <= target_bytes {
                 break;
             }
             self.total_bytes -= bytes;
-            last_evicted_use = last_use;
+            eviction_cutoff = last_use;
         }
-        self.by_version.retain(|_, entry| entry.last_use > last_evicted_use);
+        self.by_version.retain(|_, entry| entry.last_use > eviction_cutoff);
     }
 }
 

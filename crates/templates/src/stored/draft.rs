@@ -57,7 +57,7 @@ pub struct TemplateVersion {
     pub lint: Vec<Finding>,
     /// The files that messages are rendered from, except for those in `unchanged_paths`.
     compiled: TemplateFiles,
-    /// The files that are the same as in `sources`.
+    /// Paths of the compiled files that are identical to their `sources` entry, and so are stored only once.
     unchanged_paths: Vec<String>,
 }
 

@@ -46,7 +46,7 @@ pub enum WriteError {
 
 type WriteResult<T> = Result<std::result::Result<T, WriteError>>;
 
-/// An upper bound on the number of an owner's templates, which saves counting them on each creation.
+/// An upper bound on the number of an owner's templates, which avoids recounting them on each creation.
 #[derive(Default, Serialize, Deserialize)]
 struct TemplateCount(usize);
 
@@ -150,7 +150,7 @@ impl StoredTemplates {
         self.pointers.update_as(owner, name, set_live).await
     }
 
-    /// Unpublishes a template, so that the folder's or the built-in one applies again. The history stays.
+    /// Unpublishes a template, so that the folder or built-in template of that name applies again. Keeps the history.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -178,7 +178,7 @@ impl StoredTemplates {
         futures::future::try_join_all(deletions.collect::<Vec<_>>()).await.map(drop)
     }
 
-    /// Counts one more template, and returns whether it is within the limit.
+    /// Increments the owner's template count, and returns whether the count is within [`MAX_TEMPLATES`].
     async fn reserve_template(&self, owner: &Owner) -> Result<bool> {
         let (key, limit) = (owner.document_key("template count", &[]), usize::from(MAX_TEMPLATES));
         let increment = |count: &mut Option<TemplateCount>| {

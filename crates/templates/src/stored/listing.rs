@@ -1,4 +1,4 @@
-//! Lists every template that an owner can send or edit: first the folder's and the built-in ones by name, then those
+//! Lists every template that an owner can send or edit: first the folder and built-in templates by name, then those
 //! that exist only in the store.
 
 use std::fmt;
@@ -17,7 +17,7 @@ pub struct ListEntry {
     pub record: Option<TemplateRecord>,
 }
 
-/// The last entry of a page.
+/// A pagination cursor that identifies the last entry of the previous page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListCursor {
     Folder(String),

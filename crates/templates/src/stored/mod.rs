@@ -29,7 +29,7 @@ use tokio::sync::watch;
 use crate::TemplateCatalog;
 use crate::files::TemplateFiles;
 use crate::folder::is_valid_template_name;
-use authoring::AuthoringGate;
+use authoring::AuthoringLimiter;
 use compiled_cache::CompiledCache;
 use record::LivePointer;
 
@@ -58,11 +58,11 @@ pub struct StoredTemplates {
     compiled: CompiledCache,
     /// When this node last stored the snapshot of each version.
     snapshot_times: Mutex<HashMap<String, MonotonicTime>>,
-    authoring: AuthoringGate,
+    authoring: AuthoringLimiter,
 }
 
 impl StoredTemplates {
-    /// `folder` yields the current catalog of folder and built-in templates.
+    /// Creates the service. `folder` yields the current catalog of folder and built-in templates.
     #[must_use]
     pub fn new(
         folder: watch::Receiver<Arc<TemplateCatalog>>,
@@ -78,7 +78,7 @@ impl StoredTemplates {
             folder,
             compiled: CompiledCache::default(),
             snapshot_times: Mutex::default(),
-            authoring: AuthoringGate::default(),
+            authoring: AuthoringLimiter::default(),
         })
     }
 
@@ -110,7 +110,7 @@ impl StoredTemplates {
             let version: Option<TemplateVersion> = self.vault.get(version_key(owner, live)).await?;
             Ok(version.map(TemplateVersion::into_compiled_files))
         };
-        // Boxed, so that the common case of a cached version stays a small future.
+        // Box the load, so that this method's future stays small for the common case of a cached version.
         let catalog = match self.compiled.get(&live.version) {
             Some(catalog) => Some(catalog),
             None => Box::pin(self.compiled.load(&live.version, load_files)).await?,
@@ -140,14 +140,14 @@ impl StoredTemplates {
         Box::pin(self.compiled.load(version, load_files)).await
     }
 
-    /// Stores a version where workers find it. This must happen before a notification is accepted with it, so that the
-    /// notification renders the same whatever is published or deleted afterwards.
+    /// Stores a snapshot of a version, from which workers render. This must happen before a notification is accepted
+    /// with it, so that the notification renders the same whatever is published or deleted afterwards.
     ///
     /// # Errors
-    /// [`StoreError`], unless an earlier call stored it.
+    /// [`StoreError`], unless this call was only renewing an existing snapshot.
     pub async fn store_snapshot(&self, catalog: &TemplateCatalog, version: &str) -> Result<()> {
         let now = self.clock.monotonic();
-        let is_stored = match lock(&self.snapshot_times).get_mut(version) {
+        let is_renewal = match lock(&self.snapshot_times).get_mut(version) {
             Some(stored_at) if now.saturating_sub(*stored_at) < SNAPSHOT_RENEWAL_INTERVAL => return Ok(()),
             Some(stored_at) if now.saturating_sub(*stored_at) < 2 * SNAPSHOT_RENEWAL_INTERVAL => {
                 // Only this caller renews the snapshot; concurrent callers do not have to wait for it.
@@ -161,7 +161,7 @@ impl StoredTemplates {
         let mut snapshot_times = lock(&self.snapshot_times);
         if result.is_err() {
             snapshot_times.remove(version);
-            return if is_stored { Ok(()) } else { result };
+            return if is_renewal { Ok(()) } else { result };
         }
         if snapshot_times.len() >= MAX_CACHED_POINTERS {
             snapshot_times.clear();

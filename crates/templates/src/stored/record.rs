@@ -108,7 +108,7 @@ impl TemplateRecord {
             .map(|(index, _)| index)
     }
 
-    /// Changes the live version, unless it is live already.
+    /// Sets the live version and records the publication. Does nothing if the live version would not change.
     pub(super) fn set_live(&mut self, live: Option<VersionEntry>, author: &str, at: UnixMs) {
         if self.live == live {
             return;

@@ -1,4 +1,4 @@
-//! Finds changes between two versions that would make requests fail that succeed today.
+//! Finds changes between two versions that would break requests that currently succeed.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +65,7 @@ fn is_within(path: &str, variable: &str) -> bool {
     path.strip_prefix(variable).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// Returns data for both versions: the new sample, with the variables that only the live sample has.
+/// Returns sample data that suits both versions: the live version's sample, overlaid with the new version's.
 fn merged_sample(live: &Draft, next: &Draft) -> Value {
     let parse = |draft: &Draft| -> serde_json::Map<String, Value> {
         draft.version.sample("").and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()

@@ -169,7 +169,7 @@ impl<T> RenderResultExt for Result<T, belfry_templates::RenderError> {
 }
 
 #[test]
-fn infinite_recursion_is_reported_as_such() {
+fn infinite_recursion_is_reported_as_a_recursion_error() {
     for text in ["{% include 'sms.txt' %}", "{% macro f() %}{{ f() }}{% endmacro %}{{ f() }}"] {
         let (kind, message) = render_sms(text, "{}").unwrap_err();
         assert_eq!(kind, RenderErrorKind::TooLarge);

@@ -58,7 +58,7 @@ fn a_receipt_renders_thousands_of_items() {
 }
 
 #[test]
-fn a_code_is_worded_for_its_purpose() {
+fn login_code_wording_depends_on_its_purpose() {
     let catalog = TemplateCatalog::built_in().unwrap();
     for (locale, sign_in_words, [sign_in_label, reset_label, generic_label]) in [
         ("en", ["sign in", "sign-in"], ["sign-in code", "password reset code", "verification code"]),

@@ -46,7 +46,7 @@ fn render_with_data(template: &str, data: &str, row_cells: Option<Cells>) -> Res
     render(&catalog, &inputs, ChannelKind::Sms).map(|message| body_text(&message).to_owned())
 }
 
-/// Checks that each expression prints the text beside it.
+/// Checks each (expression, expected output) pair.
 fn assert_prints(cases: &[(&str, &str)]) {
     let template: Vec<String> = cases.iter().map(|(expression, _)| format!("{{{{ {expression} }}}}")).collect();
     let rendered = render_sample_data(&template.join("\n"), Some(sample_cells())).unwrap();
@@ -118,7 +118,7 @@ fn a_variable_finds_its_column_in_any_spelling() {
 }
 
 #[test]
-fn a_cell_that_does_not_fit_its_use_fails_and_names_its_column() {
+fn a_cell_type_error_names_the_column() {
     for (expression, column, reason) in [
         ("CITY > 100", "CITY", "is not a number"),
         ("100 < empty", "empty", "is empty"),
@@ -145,7 +145,7 @@ fn strings_that_are_not_cells_stay_plain_strings() {
     assert_eq!(render_sample_data(template, None).unwrap(), "true false VIP false");
 }
 
-/// Renders a digest of two rows and a JSON item. `note` is a further cell of the first row.
+/// Renders a digest of two rows and a JSON item. `note` is an extra cell of the first row.
 fn render_digest(template: &str, note: &str) -> Result<String, RenderError> {
     let data = serde_json::json!({"count": 3, "items": [
         {"at": "a", "data": {"First Name": "Mia", "points": "1.200", "vip": "FALSE", "note": note}},

@@ -178,7 +178,7 @@ fn a_locale_with_only_text_or_only_html_is_reported() {
     let untranslated_findings = ["de/html.html", "de/text.txt"]
         .map(|file| (format!("missing_translation {file}"), untranslated_message.to_owned()));
     assert_eq!(lint_with(&[]), untranslated_findings);
-    // A gap that a locale inherits from its fallback locale is reported for the fallback only.
+    // A missing part that a locale inherits from its fallback locale is reported for the fallback only.
     let austrian_findings = lint_with(&[("t/de/text.txt", "Hallo"), ("t/de-AT/subject.txt", "s")]);
     assert_eq!(austrian_findings.len(), 1, "{austrian_findings:?}");
     let austrian_findings = lint_with(&[german_html, ("t/de/text.txt", "Hallo"), ("t/de-AT/text.txt", "Servus")]);

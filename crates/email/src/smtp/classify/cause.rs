@@ -1,5 +1,5 @@
 //! Identifies the cause of an SMTP refusal. Relays use the same reply codes for a bad message and for an exhausted
-//! account, and many send no enhanced code, so their wording counts too.
+//! account, and many send no enhanced code, so the reply's text is matched too.
 
 use crate::smtp::redact::Redactions;
 use crate::smtp::reply::Reply;
@@ -23,14 +23,14 @@ struct CauseRule {
     cause: RefusalCause,
     /// Enhanced status codes, as class, subject and detail.
     codes: &'static [(u8, u16, u16)],
-    /// In lower case.
+    /// Lower-case substrings of the reply's text.
     phrases: &'static [&'static str],
 }
 
 /// The first match wins, so a specific rule precedes a general one that shares its words or codes.
 #[rustfmt::skip]
 const RULES: &[CauseRule] = &[
-    // Exchange Online reports the sending mailbox's own limits under X.2.X, which elsewhere means the recipient's.
+    // Exchange Online reports the sending mailbox's own limits under X.2.X, which usually means the recipient's.
     CauseRule {
         cause: RefusalCause::Quota,
         codes: &[(5, 4, 5), (5, 7, 232), (5, 7, 233)],
@@ -113,8 +113,8 @@ impl RefusalCause {
             enhanced_code.is_some_and(|code| rule.codes.contains(&code))
                 || rule.phrases.iter().any(|phrase| text.contains(*phrase))
         };
-        // Amazon SES: the IAM user's policy does not allow this sender, although it may allow others. Elsewhere in a
-        // reply, the same words refer to the client or the recipient.
+        // Amazon SES: the IAM user's policy does not allow this sender, although it may allow others. Later in a reply,
+        // "access denied" refers to the client or the recipient.
         let is_access_denied = reply.code == 554 && reply.text.to_lowercase().starts_with("access denied");
         // Strip this prefix: Postfix puts it before the response of any policy check, including limits on the sender.
         let explanation = text.trim_start_matches("recipient address rejected:");
@@ -125,7 +125,7 @@ impl RefusalCause {
 }
 
 /// Returns the reply's text in lower case, without the addresses, subject, file names and header values that it
-/// quotes. A caller chooses those, and could otherwise make a refusal look like an account error.
+/// quotes. An API caller chooses those values, and could otherwise make a refusal look like an account error.
 fn text_without_quoted_values(reply: &Reply, redactions: &Redactions<'_>) -> String {
     let subject = redactions.mail.map(|mail| &mail.subject);
     let filenames = redactions.mail.into_iter().flat_map(|mail| &mail.attachments).map(|file| &file.filename);

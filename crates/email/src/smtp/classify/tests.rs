@@ -75,8 +75,8 @@ fn replies_are_classified_by_first_digit_then_enhanced_code() {
     }
 }
 
-/// A hard bounce blocks an address permanently, even for login codes. These replies may concern the relay or a block
-/// list instead.
+/// A hard bounce blocks an address permanently, even for login codes. These replies may concern the relay or a
+/// blocklist rather than the mailbox.
 #[test]
 fn refusal_without_an_enhanced_code_is_not_a_hard_bounce() {
     for raw_reply in [
@@ -206,7 +206,7 @@ fn throttle_scope_and_reason(
 }
 
 #[test]
-fn account_sender_and_rate_errors_are_not_the_messages_fault_in_any_phase() {
+fn account_sender_and_rate_limit_errors_throttle_in_every_phase() {
     let quota_throttle = (ThrottleScope::Credential, ReasonCode::QuotaExceeded);
     let account_throttle = (ThrottleScope::Credential, ReasonCode::AccountRefused);
     let sender_throttle = (ThrottleScope::Sender, ReasonCode::SenderRefused);
@@ -304,7 +304,7 @@ fn a_quoted_subject_or_header_neither_throttles_nor_hides_an_account_error() {
 }
 
 #[test]
-fn only_a_refusal_without_a_known_cause_counts_towards_a_streak() {
+fn only_a_refusal_without_a_known_cause_is_unrecognised() {
     for (raw_reply, expected) in [
         ("554 5.7.0 plan closed", true),
         ("550 relay not permitted", true),

@@ -147,8 +147,8 @@ impl SmtpConnection {
     }
 }
 
-/// Tries each address in order, giving each an equal share of the remaining time, so that one that drops packets cannot
-/// use up the whole timeout.
+/// Tries each address in order, giving each an equal share of the remaining time, so that an unresponsive address
+/// cannot use up the whole timeout.
 async fn connect(settings: &SmtpSettings) -> Result<(LineStream, SocketAddr), SmtpError> {
     let connect_timeout = settings.timeouts.connect.0;
     let deadline = Instant::now() + connect_timeout;

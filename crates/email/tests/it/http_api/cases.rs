@@ -19,7 +19,7 @@ use super::{API_KEY, Section, parse_section};
 
 pub(super) struct ApiCase {
     pub kind: &'static str,
-    /// Parses the provider's configuration section: `parse_section` for its configuration type.
+    /// Parses the provider's configuration section. Set to `parse_section` for the provider's configuration type.
     pub parse: fn(Value) -> Box<dyn Section>,
     /// Returns the required settings besides `url` and `from`. May start a server, such as a token endpoint.
     pub settings: fn() -> Value,

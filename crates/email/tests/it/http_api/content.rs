@@ -1,4 +1,4 @@
-//! How text reaches the JSON APIs, and what each API cannot send.
+//! Encoding of names, headers and bodies for the HTTP APIs, and the content that each API rejects.
 
 use belfry_core::message::{AlternativeBody, Attachment, EmailMessage};
 use belfry_domain::{Outcome, Reason, ReasonCode};

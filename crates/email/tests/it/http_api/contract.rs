@@ -1,4 +1,4 @@
-//! What every email API must do.
+//! Contract tests that run against every email API.
 
 use std::time::Duration;
 
@@ -101,7 +101,7 @@ async fn a_stall_after_the_request_is_unknown() {
     for case in cases() {
         let stub = ApiStub::start([ApiReply::Stall]);
         let provider = case.section(&stub.url, &short_timeout).provider();
-        // On a busy machine the timeout can also pass before the request is written.
+        // Retry, because on a busy machine the timeout can expire before the request is written.
         let outcome = loop {
             let outcome = provider.send(&outgoing_email(plain_email()), &leased_call()).await;
             if outcome.reason().code != ReasonCode::TimedOutBefore {

@@ -1,4 +1,4 @@
-//! How Resend and Postmark prevent a second copy after an unknown outcome.
+//! How Resend and Postmark prevent duplicates after an unknown outcome.
 
 use std::time::Duration;
 

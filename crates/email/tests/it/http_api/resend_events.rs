@@ -9,7 +9,7 @@ use serde_json::json;
 use super::mark_of;
 
 #[test]
-fn only_a_permanent_bounce_says_that_the_mailbox_is_missing() {
+fn only_a_permanent_bounce_is_a_hard_bounce() {
     let bounced = |code| Some(MailStatus::Bounced(Reason::new(code)));
     for (event_type, bounce, expected) in [
         ("email.sent", json!(null), Some(MailStatus::Accepted)),
