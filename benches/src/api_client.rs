@@ -17,7 +17,7 @@ use crate::webhook_sink::{INSTANT_PATH, WebhookSink};
 const BATCH_SIZE: usize = 100;
 /// Number of requests that [`accept_in_batches`] has in flight.
 const CONCURRENT_BATCHES: usize = 8;
-/// Number of notifications whose requests are in memory at once during a large fill.
+/// Number of notifications whose requests are in memory at once when [`fill`] sends many.
 const CHUNK_SIZE: usize = 50_000;
 
 pub(crate) struct ApiClient {
@@ -79,13 +79,14 @@ pub(crate) async fn accept_in_batches(
         item["key"] = format!("{key_prefix}/{number}").into();
         item
     };
-    let mut shares = vec![Vec::new(); CONCURRENT_BATCHES];
+    let mut batches_per_connection = vec![Vec::new(); CONCURRENT_BATCHES];
     for (index, start) in (0..count).step_by(BATCH_SIZE).enumerate() {
         let items: Vec<Value> = (start..count.min(start + BATCH_SIZE)).map(build_item).collect();
-        shares[index % CONCURRENT_BATCHES].push((items.len(), json!({"items": items}).to_string()));
+        batches_per_connection[index % CONCURRENT_BATCHES].push((items.len(), json!({"items": items}).to_string()));
     }
     let (address, started) = (address.to_owned(), Instant::now());
-    run_concurrently(shares, CONCURRENT_BATCHES, move |batches| send_batches(address.clone(), batches)).await?;
+    run_concurrently(batches_per_connection, CONCURRENT_BATCHES, move |batches| send_batches(address.clone(), batches))
+        .await?;
     Ok(per_second(count, started))
 }
 

@@ -1,6 +1,6 @@
 //! Measures the latency of a login code from request to provider, both on an idle node and while a backlog of marketing
-//! messages is being sent to a receiver that takes 20 ms to respond. Codes go one at a time, as webhooks through the
-//! same provider. The clock stops when the call arrives.
+//! messages is being sent to a receiver that takes 20 ms to respond. Codes are sent one at a time, as webhooks through
+//! the same provider. The clock stops when the call arrives.
 
 use std::ops::RangeFrom;
 use std::time::{Duration, Instant};

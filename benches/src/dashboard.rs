@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use crate::child::API_KEY;
 use crate::report::{Report, ReportRow};
 
-/// Longer than the overview is cached, so that every round reads it from the store.
+/// Longer than the overview's cache lifetime, so that every round reads it from the store.
 const ROUND_INTERVAL: Duration = Duration::from_millis(1_100);
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const FIRST_PAINT_TARGET_MS: f64 = 100.0;
@@ -133,8 +133,9 @@ fn overview_requests(script: &str) -> Result<Vec<Request>> {
     Ok(requests)
 }
 
-/// Returns the downloads of a screen, and of the menus and dialogs that every screen loads. Vite starts the script with
-/// a table of files, and follows each dynamic import with the indexes of the files that the import needs.
+/// Returns the requests for the files of a screen, and of the menus and dialogs that every screen loads. Vite starts
+/// the script with a table of files, and follows each dynamic import with the indexes of the files that the import
+/// needs.
 fn chunk_requests(script: &str, screen: &str) -> Result<Vec<Request>> {
     let table = text_between(script, "=[", "]").context("the script has no table of files")?;
     let files: Vec<String> = serde_json::from_str(&format!("[{table}]"))?;

@@ -48,7 +48,7 @@ struct SinkState {
     api: EmailApi,
     response_delay: Duration,
     /// Requests wait while this is locked for writing.
-    gate: RwLock<()>,
+    response_gate: RwLock<()>,
     answered_count: AtomicUsize,
     in_flight_count: AtomicUsize,
     peak_in_flight_count: AtomicUsize,
@@ -68,7 +68,7 @@ impl EmailApiSink {
         let state = Arc::new(SinkState {
             api,
             response_delay,
-            gate: RwLock::new(()),
+            response_gate: RwLock::new(()),
             answered_count: AtomicUsize::new(0),
             in_flight_count: AtomicUsize::new(0),
             peak_in_flight_count: AtomicUsize::new(0),
@@ -109,7 +109,7 @@ impl EmailApiSink {
 
     /// Leaves all requests unanswered until the guard is dropped.
     pub(crate) async fn hold_responses(&self) -> RwLockWriteGuard<'_, ()> {
-        self.state.gate.write().await
+        self.state.response_gate.write().await
     }
 
     pub(crate) fn answered_count(&self) -> usize {
@@ -150,7 +150,7 @@ async fn receive_email(State(state): State<Arc<SinkState>>, body: Bytes) -> Json
     state.first_body.get_or_init(|| body);
     let in_flight_count = state.in_flight_count.fetch_add(1, Ordering::Relaxed) + 1;
     state.peak_in_flight_count.fetch_max(in_flight_count, Ordering::Relaxed);
-    drop(state.gate.read().await);
+    drop(state.response_gate.read().await);
     if !state.response_delay.is_zero() {
         tokio::time::sleep(state.response_delay).await;
     }

@@ -70,7 +70,7 @@ async fn compare_with_empty(
 
 impl GrowingStore {
     async fn start(plan: &BenchPlan) -> Result<Self> {
-        // Without rewrites, the append-only file of millions of messages would fill the disk.
+        // Disable persistence: the append-only file is never rewritten, so millions of messages would fill the disk.
         let backend = StoreBackend::new(plan.store, Persistence::Disabled).await?;
         let config = format!("{}{SHORT_RETENTION_CONFIG}", provider_config());
         Ok(Self {

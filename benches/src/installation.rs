@@ -17,7 +17,7 @@ use crate::webhook_sink::{SIGNING_KEY, SIGNING_KEY_FILE};
 pub(crate) const SECRET_FILE: &str = "secret";
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Long enough for Redis to finish resizing its tables and writing its log.
-const REDIS_SETTLE_TIME: Duration = Duration::from_secs(3);
+const REDIS_STABILIZE_DELAY: Duration = Duration::from_secs(3);
 
 pub(crate) struct Installation {
     program: Program,
@@ -69,7 +69,7 @@ impl Installation {
     /// Starts another node and waits until it is ready.
     pub(crate) async fn add_node(&mut self) -> Result<()> {
         let mut command = Command::new(&self.program.path);
-        // The caller's environment must not change any setting.
+        // Clear the environment, so that the caller's variables cannot override a setting.
         command.env_clear().env("BELFRY_BOOTSTRAP_KEY", API_KEY).env("AWS_EC2_METADATA_DISABLED", "true");
         command.current_dir(self.store.folder.path()).args(["serve", "--port", "0", "--config", "belfry.toml"]);
         let node = ChildServer::start(&format!("belfry-{}", self.nodes.len() + 1), &mut command).await?;
@@ -114,10 +114,10 @@ impl Installation {
         Ok(self.node_cpu_time()? + self.redis_cpu_time()?)
     }
 
-    /// Waits for Redis to settle, and returns the size of its data.
+    /// Waits for Redis's memory use to stabilise, and returns the size of its data.
     pub(crate) async fn redis_bytes(&self) -> Result<f64> {
         let redis = self.store.redis.as_ref().context("the store is not Redis")?;
-        tokio::time::sleep(REDIS_SETTLE_TIME).await;
+        tokio::time::sleep(REDIS_STABILIZE_DELAY).await;
         redis.data_bytes().await
     }
 

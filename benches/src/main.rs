@@ -1,5 +1,5 @@
 //! Benchmarks the `belfry` binary from outside, through its configuration file, HTTP API and metrics. Results are
-//! medians over several rounds, and the two sides of a comparison take turns within one run.
+//! medians over several rounds, and the two sides of a comparison alternate within one run.
 //!
 //! Everything listens on loopback, every loop is bounded and every child process is stopped.
 

@@ -38,7 +38,8 @@ pub(crate) struct BenchPlan {
     pub is_quick: bool,
     /// The store for benchmarks that support either one.
     pub store: StoreKind,
-    /// Number of queued messages, broadcast rows, sleeping workflow runs, and notifications moved to measure memory.
+    /// Number of queued messages, broadcast rows, sleeping workflow runs, and notifications moved to history in the
+    /// memory benchmark.
     pub backlog: usize,
     /// Tombstone counts at which growth is measured, in ascending order.
     pub growth_sizes: Vec<usize>,
@@ -52,7 +53,7 @@ impl BenchPlan {
     pub(crate) fn from_args(mut arguments: impl Iterator<Item = String>) -> Result<Self> {
         let (mut rounds, mut backlog, mut history_records, mut growth_sizes) = (None, None, None, None::<Vec<usize>>);
         let (mut program, mut is_quick, mut store) = (None, false, StoreKind::Redis);
-        let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Remembered, Vec::new());
+        let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Saved, Vec::new());
         while let Some(argument) = arguments.next() {
             let mut next_value = || arguments.next().with_context(|| format!("{argument} needs a value"));
             let parse_count = |text: &str| {

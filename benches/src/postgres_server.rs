@@ -74,7 +74,7 @@ impl PostgresServer {
     }
 }
 
-/// Finds a program in Debian's folder for the newest installed version, or else leaves it to `PATH`.
+/// Finds a program in Debian's folder for the newest installed version, or else falls back to `PATH`.
 fn find_program(name: &str) -> PathBuf {
     let entries = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let newest_version = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()).max();

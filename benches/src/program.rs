@@ -48,7 +48,7 @@ impl Program {
         if let Ok(installation) = Installation::start(self, StoreKind::Sqlite, config, &[]).await {
             return installation.stop().await.map(|()| true);
         }
-        // A program that does not start at all is an error, not a missing feature.
+        // Retry without `config`: if the program still does not start, that is an error, not a missing feature.
         Installation::start(self, StoreKind::Sqlite, "", &[]).await?.stop().await.map(|()| false)
     }
 }

@@ -60,7 +60,7 @@ impl RedisServer {
 
     pub(crate) async fn connect(&self) -> Result<MultiplexedConnection> {
         let client = redis::Client::open(self.url())?;
-        // A long pipeline takes longer than the default timeout.
+        // Raise the response timeout, because a long pipeline exceeds the default.
         let config = redis::AsyncConnectionConfig::new().set_response_timeout(Some(Duration::from_secs(60)));
         Ok(client.get_multiplexed_async_connection_with_config(&config).await?)
     }

@@ -145,9 +145,7 @@ impl MachineInfo {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         let find_field = |text: &str, name: &str| {
             let line = text.lines().find(|line| line.starts_with(name));
-            line.and_then(|line| line.split_once(':'))
-                .map(|(_, find_field)| find_field.trim().to_owned())
-                .unwrap_or_default()
+            line.and_then(|line| line.split_once(':')).map(|(_, value)| value.trim().to_owned()).unwrap_or_default()
         };
         let total_memory = find_field(&read("/proc/meminfo"), "MemTotal");
         let kib: u64 = total_memory.split(' ').next().and_then(|kib| kib.parse().ok()).unwrap_or_default();

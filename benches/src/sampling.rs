@@ -13,7 +13,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Polls `read_count` until it reaches `target`, and returns the last count. Fails if the count stops changing.
 pub(crate) async fn wait_for_count(
-    what: &str,
+    item_label: &str,
     target: usize,
     mut read_count: impl AsyncFnMut() -> Result<usize>,
 ) -> Result<usize> {
@@ -26,9 +26,9 @@ pub(crate) async fn wait_for_count(
         if count != last_count {
             (last_count, changed_at) = (count, Instant::now());
         }
-        ensure!(changed_at.elapsed() < PROGRESS_TIMEOUT, "no progress at {count} of {target} {what}");
+        ensure!(changed_at.elapsed() < PROGRESS_TIMEOUT, "no progress at {count} of {target} {item_label}");
         if logged_at.elapsed() > LOG_INTERVAL {
-            eprintln!("  {count} of {target} {what}");
+            eprintln!("  {count} of {target} {item_label}");
             logged_at = Instant::now();
         }
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -1,5 +1,5 @@
-//! Benchmarks stored templates on the real server: their CPU cost against a folder template, and latency with many of
-//! them against few.
+//! Benchmarks stored templates on the real server: their CPU cost against a folder template, and latency with many
+//! stored templates compared with few.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -123,15 +123,17 @@ async fn measure_latency(plan: &BenchPlan, report: &mut Report) -> Result<()> {
         let mut first_use_row =
             ReportRow::informational(&format!("{label}, another each time: p50"), "ms").with_baseline(&baseline);
         for _ in 0..plan.rounds {
-            let (mut few, mut repeated, mut first_use) = (Vec::new(), Vec::new(), Vec::new());
+            let (mut few_latencies, mut repeated_latencies, mut first_use_latencies) =
+                (Vec::new(), Vec::new(), Vec::new());
             for number in request_numbers.by_ref().take(plan.scaled(REQUESTS_PER_SAMPLE)) {
-                few.push(operation.time(&mut few_client, number % FEW_TEMPLATES, 2 * number).await?);
-                repeated.push(operation.time(&mut many_client, number % FEW_TEMPLATES, 2 * number).await?);
-                first_use.push(operation.time(&mut many_client, number % template_count, 2 * number + 1).await?);
+                few_latencies.push(operation.time(&mut few_client, number % FEW_TEMPLATES, 2 * number).await?);
+                repeated_latencies.push(operation.time(&mut many_client, number % FEW_TEMPLATES, 2 * number).await?);
+                first_use_latencies
+                    .push(operation.time(&mut many_client, number % template_count, 2 * number + 1).await?);
             }
-            let few_p50 = percentile_ms(&mut few, 50);
-            repeated_row.rounds.push((percentile_ms(&mut repeated, 50), few_p50));
-            first_use_row.rounds.push((percentile_ms(&mut first_use, 50), few_p50));
+            let few_p50 = percentile_ms(&mut few_latencies, 50);
+            repeated_row.rounds.push((percentile_ms(&mut repeated_latencies, 50), few_p50));
+            first_use_row.rounds.push((percentile_ms(&mut first_use_latencies, 50), few_p50));
         }
         report.add([repeated_row, first_use_row]);
     }

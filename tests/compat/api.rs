@@ -20,7 +20,7 @@ pub struct Api {
 impl Api {
     pub fn new(address: &str) -> Self {
         rustls::crypto::ring::default_provider().install_default().ok();
-        // No roots are needed for plain HTTP, and loading them is slow in a debug build.
+        // No root certificates are needed for plain HTTP, and loading them is slow in a debug build.
         let client = Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(60)).build().unwrap();
         Self { url: format!("http://{address}"), client, headers: Vec::new() }.with_key(BOOTSTRAP_KEY)
     }
@@ -50,7 +50,7 @@ impl Api {
         self.headers.iter().fold(request, |request, (name, value)| request.header(*name, value))
     }
 
-    /// Returns `{status, replayed, body}`, whatever the status. A null `body` sends none.
+    /// Returns `{status, replayed, body}`, whatever the status. If `body` is null, the request has no body.
     pub fn exchange(&self, route: &str, body: &Value) -> Value {
         let request = self.request(route);
         response_to_json(if body.is_null() { request } else { request.json(body) }.send().unwrap())

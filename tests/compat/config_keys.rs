@@ -1,7 +1,7 @@
 //! Configuration keys, probed through `check-config`.
 //!
-//! A probe sets one key to a value of the wrong type. The key exists unless it is reported in the same words as a key
-//! that certainly does not. In a path, `example` stands for any name, `[]` marks a list of tables, and a provider is
+//! A probe sets one key to a value of the wrong type. The key exists unless its error message matches that of a
+//! deliberately unknown key. In a path, `example` stands for any name, `[]` marks a list of tables, and a provider is
 //! named after its kind.
 
 use serde_json::Value;
@@ -56,8 +56,8 @@ impl Prober {
         self.probe_problems(path).into_iter().find(is_rejection).map(|(_, message)| message)
     }
 
-    /// Adds the keys below `prefix`, taken from the list of known keys in the message about an unknown one. Returns
-    /// whether there was such a message.
+    /// Adds the keys below `prefix`, parsed from the valid keys that an "unknown key" error lists. Returns whether
+    /// there was such an error.
     fn add_children(&self, prefix: &str, names: &mut Names) -> bool {
         let Some(message) = self.rejection_message(&format!("{prefix}{UNKNOWN_KEY}")) else { return false };
         for child in parse_trailing_list(&message) {
@@ -85,7 +85,7 @@ pub fn discover_keys() -> Names {
     prober.add_children("", &mut names);
     for kind in parse_trailing_list(&prober.rejection_message(&format!("providers.{UNKNOWN_KEY}.url")).unwrap()) {
         prober.add_children(&format!("providers.{kind}."), &mut names);
-        // `pace` is common to all kinds, and the message about a kind's keys does not list it.
+        // Add `pace` explicitly: every provider kind has it, but the "unknown key" error does not list it.
         prober.add_key(&format!("providers.{kind}.pace"), &mut names);
     }
     names

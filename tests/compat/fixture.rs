@@ -74,7 +74,7 @@ impl Fixture {
     }
 }
 
-/// The entries of the snapshot `file` of all releases together.
+/// Returns the union of the entries in every release's snapshot `file`.
 pub fn recorded_names(file: &str) -> Names {
     let texts =
         Fixture::fixtures().into_iter().map(|fixture| fs::read_to_string(fixture.directory.join(file)).unwrap());

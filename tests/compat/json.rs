@@ -9,7 +9,7 @@ fn is_prose(object: &Value, key: &str) -> bool {
         "reason" | "detail" => true,
         // The title of a problem document.
         "title" => object.get("instance").is_some(),
-        // An attempt's text: a sentence about `why`, or the provider's stored response with its status code.
+        // An attempt's `text` is prose about its `why` code, unless it has digits: then it is the provider's response.
         "text" => object.get("why").is_some() && !text.contains(|ch: char| ch.is_ascii_digit()),
         _ => false,
     }

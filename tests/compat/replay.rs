@@ -144,7 +144,7 @@ fn resume_work(api: &Api, manifest: &Value) -> Value {
     results
 }
 
-/// Codes, passwords, keys and tokens that were issued before the upgrade.
+/// Uses the codes, passwords, keys and tokens that were issued before the upgrade.
 fn check_credentials(api: &Api, manifest: &Value) -> Value {
     let mut results = json!({});
     for (purpose, code) in manifest["codes"].as_object().unwrap() {

@@ -1,6 +1,6 @@
 //! All log event names, metric names and label names, found as string literals in the sources.
 //!
-//! This is weaker than `telemetry`, but also covers what only a failure or a broker would emit.
+//! This check is weaker than the `telemetry` module's, but also covers names that only a failure or a broker emits.
 
 use std::fs;
 

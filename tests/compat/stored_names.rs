@@ -1,6 +1,7 @@
 //! The JSON member names and enum tags that the program writes to SQLite.
 //!
-//! Reading an old store misses a renamed optional field that no response shows. Writing a new one does not.
+//! Replaying an old store cannot detect a renamed optional field that no response shows. Comparing the names in a newly
+//! written store can.
 
 use std::path::Path;
 

@@ -34,6 +34,6 @@ mod stored_templates;
 mod tidy;
 mod webhooks;
 
-// Many of these tests run the server in their own process, so they use its allocator.
+// Many of these tests run the server in-process, so use the same allocator as the server binary.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,5 +1,5 @@
-//! Checks the rule for unrecognised refusals, which is the same on every channel: nine deliveries end as usual, and the
-//! tenth waits until the provider recovers.
+//! Checks the rule for unrecognised refusals, which is the same on every channel: the first nine refused deliveries end
+//! as usual, and the tenth opens the circuit and waits until the provider recovers.
 
 use std::time::Duration;
 

@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 /// The API key with operator permissions.
 pub const KEY: &str = "an-operators-key-of-0123456789-abcdef";
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// A store call that fails sooner than this has not timed out.
+/// The shortest store timeout. A 503 that arrives sooner was not caused by a timeout.
 const MIN_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct LiveServer {

@@ -27,7 +27,7 @@ pub(crate) struct Tuning {
     concurrency: usize,
 }
 
-/// The configurations to try. A quick run uses the first, unless an earlier run has saved its fastest.
+/// The configurations to try. A quick run uses the first, unless an earlier run saved a fastest configuration.
 const TUNINGS: [Tuning; 5] = [
     Tuning { workers: 1, concurrency: 200 },
     Tuning { workers: 1, concurrency: 100 },
@@ -58,19 +58,19 @@ impl FromStr for Tuning {
 /// How BullMQ's configuration is chosen.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum TuningChoice {
-    /// The fastest that an earlier run found. If there is none, the same as [`Self::Tune`].
-    Remembered,
-    /// Tries each configuration, and remembers the fastest.
+    /// The fastest configuration that an earlier run saved. If there is none, the same as [`Self::Tune`].
+    Saved,
+    /// Tries each configuration, and saves the fastest.
     Tune,
     /// The configuration named on the command line.
-    Given(Tuning),
+    Explicit(Tuning),
 }
 
 impl FromStr for TuningChoice {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        if text == "tune" { Ok(Self::Tune) } else { text.parse().map(Self::Given) }
+        if text == "tune" { Ok(Self::Tune) } else { text.parse().map(Self::Explicit) }
     }
 }
 
@@ -82,9 +82,9 @@ pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -
     });
     let saved_tuning = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse::<Tuning>().ok());
     match (plan.bullmq, saved_tuning) {
-        (TuningChoice::Given(tuning), _) | (TuningChoice::Remembered, Some(tuning)) => Ok(tuning),
-        (TuningChoice::Remembered, None) if plan.is_quick => Ok(TUNINGS[0]),
-        (TuningChoice::Remembered | TuningChoice::Tune, _) => {
+        (TuningChoice::Explicit(tuning), _) | (TuningChoice::Saved, Some(tuning)) => Ok(tuning),
+        (TuningChoice::Saved, None) if plan.is_quick => Ok(TUNINGS[0]),
+        (TuningChoice::Saved | TuningChoice::Tune, _) => {
             let fastest = find_fastest("BullMQ", &TUNINGS, async |tuning| run(sink, tuning, count).await).await?;
             // A quick run's result is not saved, because its trials are too short to be reliable.
             if !plan.is_quick {

@@ -4,8 +4,8 @@
 //! behind fastify, and Celery fed directly by a producer, which is its cheapest option. Every system gets the same
 //! requests, a new Redis server with the same settings, and the same receiver, and signs its webhooks in the same way.
 //!
-//! What the others omit works in their favour: requests are not authenticated or validated, a key is forgotten after a
-//! thousand more jobs (BullMQ) or never recorded (Celery), and nothing is searchable.
+//! The comparison favours BullMQ and Celery, which do less: requests are not authenticated or validated, an idempotency
+//! key is dropped after a thousand more jobs (BullMQ) or never recorded (Celery), and nothing is searchable.
 
 mod belfry;
 mod bullmq;
@@ -27,7 +27,7 @@ const MESSAGE_COUNT: usize = 24_000;
 /// Messages per round for Celery: fewer, because it is slower per message.
 const CELERY_MESSAGE_COUNT: usize = 8_000;
 /// Messages per round with a history store: more, because the measured time includes the one second that the last
-/// record waits before it moves.
+/// record waits before it moves to Postgres.
 const HISTORY_MESSAGE_COUNT: usize = 100_000;
 
 /// The results of one system's rounds, each with its baseline's result if there is a baseline.
@@ -50,19 +50,19 @@ impl Rounds {
         self.results.push((result, baseline_result));
     }
 
-    /// Builds a row that compares `figure` with the baseline's.
-    fn row(&self, name: &str, unit: &'static str, figure: fn(RunResult) -> f64) -> ReportRow {
+    /// Builds a row that compares `metric` with the baseline's.
+    fn row(&self, name: &str, unit: &'static str, metric: fn(RunResult) -> f64) -> ReportRow {
         let mut row = ReportRow::informational(&format!("{}: {name}", self.label), unit);
         row.baseline = self.baseline.map(str::to_owned);
         row.rounds =
-            self.results.iter().map(|(result, baseline)| (figure(*result), baseline.map_or(1.0, figure))).collect();
+            self.results.iter().map(|(result, baseline)| (metric(*result), baseline.map_or(1.0, metric))).collect();
         row
     }
 
-    /// Builds a row of `figure` without the baseline.
-    fn absolute_row(&self, name: &str, unit: &'static str, figure: fn(RunResult) -> f64) -> ReportRow {
+    /// Builds a row of `metric` without the baseline.
+    fn absolute_row(&self, name: &str, unit: &'static str, metric: fn(RunResult) -> f64) -> ReportRow {
         ReportRow::informational(&format!("{}: {name}", self.label), unit)
-            .with_values(self.results.iter().map(|(result, _)| figure(*result)))
+            .with_values(self.results.iter().map(|(result, _)| metric(*result)))
     }
 
     fn rate_row(&self) -> ReportRow {
@@ -82,7 +82,7 @@ impl Rounds {
     }
 }
 
-fn ensure_peers_are_installed() -> Result<()> {
+fn ensure_baselines_are_installed() -> Result<()> {
     let is_installed =
         ["bench/node/api.js", "bench/celery/tasks.py"].iter().all(|file| target_dir().join(file).exists());
     ensure!(is_installed, "BullMQ and Celery are not installed; run scripts/prepare-bench");
@@ -91,7 +91,7 @@ fn ensure_peers_are_installed() -> Result<()> {
 
 /// Returns the rounds of Belfry against BullMQ, and a description of BullMQ's configuration.
 async fn run_against_bullmq(plan: &BenchPlan, sink: &Sink, label: &str) -> Result<(Rounds, String)> {
-    ensure_peers_are_installed()?;
+    ensure_baselines_are_installed()?;
     let count = plan.scaled(MESSAGE_COUNT);
     let tuning = bullmq::choose_tuning(plan, sink, count / 2).await?;
     let mut rounds = Rounds::new(label, Some("BullMQ"));
@@ -121,7 +121,7 @@ pub(crate) async fn compare_email_with_bullmq(plan: &BenchPlan, report: &mut Rep
 }
 
 pub(crate) async fn compare_with_celery(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    ensure_peers_are_installed()?;
+    ensure_baselines_are_installed()?;
     let (sink, celery_count) = (Sink::for_webhooks()?, plan.scaled(CELERY_MESSAGE_COUNT));
     let tuning = celery::choose_tuning(plan, &sink, celery_count / 2).await?;
     let mut rounds = Rounds::new("webhooks", Some("Celery"));
@@ -133,7 +133,7 @@ pub(crate) async fn compare_with_celery(plan: &BenchPlan, report: &mut Report) -
     Ok(())
 }
 
-/// Runs `setup` and the default setup in turn.
+/// Alternates between runs of the default setup and of `setup`.
 async fn run_against_default(plan: &BenchPlan, mut rounds: Rounds, setup: Setup, count: usize) -> Result<Rounds> {
     let sink = Sink::for_webhooks()?;
     for _ in 0..plan.rounds {
@@ -172,17 +172,18 @@ pub(crate) async fn measure_endpoint(plan: &BenchPlan, report: &mut Report) -> R
 
 pub(crate) async fn measure_nodes(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let (sink, count) = (Sink::for_webhooks()?, plan.scaled(MESSAGE_COUNT));
-    let mut single = Rounds::new("1 node", None);
-    let mut several = [2, 3].map(|node_count| (node_count, Rounds::new(format!("{node_count} nodes"), Some("1 node"))));
+    let mut single_node_rounds = Rounds::new("1 node", None);
+    let mut multi_node_rounds =
+        [2, 3].map(|node_count| (node_count, Rounds::new(format!("{node_count} nodes"), Some("1 node"))));
     for _ in 0..plan.rounds {
         let single_result = belfry::run(plan, &sink, Setup::DEFAULT, count).await?;
-        single.push(single_result, None);
-        for (node_count, rounds) in &mut several {
+        single_node_rounds.push(single_result, None);
+        for (node_count, rounds) in &mut multi_node_rounds {
             let setup = Setup { node_count: *node_count, ..Setup::DEFAULT };
             rounds.push(belfry::run(plan, &sink, setup, count).await?, Some(single_result));
         }
     }
-    for rounds in std::iter::once(single).chain(several.map(|(_, rounds)| rounds)) {
+    for rounds in std::iter::once(single_node_rounds).chain(multi_node_rounds.map(|(_, rounds)| rounds)) {
         report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row(), rounds.claimed_row()]);
     }
     Ok(())

@@ -67,11 +67,11 @@ impl Sink {
 pub(super) struct RunResult {
     /// Messages per second.
     pub rate: f64,
-    /// All processes of the system except its databases.
+    /// CPU time of all the system's processes except its databases.
     pub server_micros: f64,
     pub redis_micros: f64,
     pub postgres_micros: f64,
-    /// The load generator and the webhook receiver, which are no part of the system.
+    /// CPU time of the load generator and the webhook receiver, which are not part of the system.
     pub benchmark_micros: f64,
     /// Always zero for systems other than Belfry.
     pub claimed_at_accept_percent: f64,
@@ -107,7 +107,7 @@ pub(super) trait System {
     /// Submits the messages and waits until all are accepted. Returns the time at which the first was submitted.
     async fn submit(&mut self, messages: &Self::Messages) -> Result<Instant>;
 
-    /// Waits for any work that follows the sending of `total` messages since the system started.
+    /// Waits for follow-up work, such as moving records to history. `total` is the number of messages since startup.
     async fn finish(&self, _total: usize) -> Result<()> {
         Ok(())
     }
@@ -161,14 +161,14 @@ pub(super) fn http_load(addresses: Vec<String>, numbers: Range<usize>, build: im
 
 /// Tries each configuration once, and returns the fastest.
 pub(super) async fn find_fastest<T: Copy + fmt::Display>(
-    peer: &str,
+    system_name: &str,
     tunings: &[T],
     try_tuning: impl AsyncFn(T) -> Result<RunResult>,
 ) -> Result<T> {
     let mut fastest = (tunings[0], 0.0);
     for &tuning in tunings {
         let result = try_tuning(tuning).await?;
-        eprintln!("  tried {peer}, {tuning}: {result}");
+        eprintln!("  tried {system_name}, {tuning}: {result}");
         if result.rate > fastest.1 {
             fastest = (tuning, result.rate);
         }

@@ -23,7 +23,7 @@ pub(super) fn sample_key(number: usize, per_day: usize) -> String {
     format!("day{}/{}", number / per_day, number % per_day)
 }
 
-/// Sends `per_day` notifications with each retention period up to [`DAYS`], and waits until they have moved.
+/// Sends `per_day` notifications for each retention from 1 to [`DAYS`] days, and waits until they are in Postgres.
 pub(super) async fn send_sample(
     node: &mut Installation,
     config: &str,

@@ -91,8 +91,7 @@ impl Search {
         Self { name: if has_match { fields } else { format!("{fields}, no match") }, filters, has_match }
     }
 
-    /// Returns the latency of the first page. Fails if the search finds what it should not, or misses what it should
-    /// find.
+    /// Returns the latency of the first page. Fails if the presence of results contradicts `has_match`.
     async fn time(&self, client: &mut ApiClient) -> Result<Duration> {
         let started = Instant::now();
         let page = client.post(SEARCH_PATH, &self.filters).await?;

@@ -24,7 +24,7 @@ const INBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A fan-out during which codes are sent. Its topic has the workflow's name.
-struct Load {
+struct FanOutLoad {
     workflow: &'static str,
     description: &'static str,
     subscriber_count: usize,
@@ -32,14 +32,14 @@ struct Load {
     ramp_up_count: usize,
 }
 
-const EMAIL_LOAD: Load = Load {
+const EMAIL_LOAD: FanOutLoad = FanOutLoad {
     workflow: EMAIL_WORKFLOW,
     description: "by email, 20 ms sink",
     subscriber_count: 20_000,
     ramp_up_count: 2_000,
 };
-const INBOX_LOAD: Load =
-    Load { workflow: INBOX_WORKFLOW, description: "to inboxes", subscriber_count: 150_000, ramp_up_count: 6_000 };
+const INBOX_LOAD: FanOutLoad =
+    FanOutLoad { workflow: INBOX_WORKFLOW, description: "to inboxes", subscriber_count: 150_000, ramp_up_count: 6_000 };
 
 pub(super) async fn measure_small_trigger(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     eprintln!("workflows: small triggers");
@@ -130,7 +130,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
 async fn store_recipients(address: &str, count: usize) -> Result<()> {
     const CONNECTIONS: usize = 16;
     let address = address.to_owned();
-    let store_share = move |first: usize| {
+    let store_partition = move |first: usize| {
         let address = address.clone();
         async move {
             let mut client = ApiClient::connect(&address).await?;
@@ -141,10 +141,10 @@ async fn store_recipients(address: &str, count: usize) -> Result<()> {
             Ok(())
         }
     };
-    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_share).await
+    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_partition).await
 }
 
-/// Sends codes one at a time. Returns the time from each request to its call's arrival.
+/// Sends codes one at a time. Returns the time from each request to the arrival of its email at the sink.
 async fn time_codes(
     client: &mut ApiClient,
     sink: &EmailApiSink,

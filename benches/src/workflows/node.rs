@@ -25,7 +25,7 @@ pub(super) struct WorkflowNode {
     pub client: ApiClient,
 }
 
-/// Returns an id in the form of a UUID, since the size of a run depends on it.
+/// Returns an id in the form of a UUID, since a stored run's size depends on the id's length.
 pub(super) fn recipient_id(number: usize) -> String {
     format!("7c9e6679-7425-40de-944b-{number:012}")
 }

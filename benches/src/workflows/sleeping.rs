@@ -31,7 +31,8 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let unit = "ms per second";
     let label = format!("idle CPU with {count} sleeping runs");
     let mut total_row = ReportRow::informational(&label, unit).with_baseline("none");
-    // CPU time is counted in ticks of 10 ms, and an idle server uses so few that only the difference has a target.
+    // CPU time is counted in ticks of 10 ms, too coarse for a ratio on idle servers, so the target is on the
+    // difference.
     let mut added_row = ReportRow::lower_is_better(&format!("{label}, minus with none"), unit, 5.0, 2.0);
     let (full_installation, empty_installation) = (&node.installation, &empty_node.installation);
     for _ in 0..plan.rounds {

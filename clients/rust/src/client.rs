@@ -69,7 +69,7 @@ impl Builder {
             additional: self.additional_regions.into_iter().collect::<Result<_, _>>()?,
         };
         let http = reqwest::Client::builder();
-        // Bypass the environment's proxy for loopback: it would send local traffic over the network unencrypted.
+        // Bypass the environment's proxy for loopback: the proxy would send local traffic over the network unencrypted.
         let http = if regions.primary.is_loopback() { http.no_proxy() } else { http }
             .tls_backend_preconfigured(tls_config(&self.root_certificates)?)
             .redirect(redirect::Policy::none())
@@ -238,7 +238,7 @@ impl Client {
     }
 
     /// # Errors
-    /// Also returns `not_found` if the notification is in another region: see [`Self::at`].
+    /// Same as [`Self::call`]. The code is also `not_found` if the notification is in another region: see [`Self::at`].
     pub async fn read(&self, id: &str) -> Result<Notification, Error> {
         self.call(&Request::new(Method::GET, &["notifications", id])).await?.json()
     }

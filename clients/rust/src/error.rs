@@ -28,9 +28,9 @@ pub enum Error {
     /// An error from a [`SendStore`](crate::SendStore).
     #[error("the store of pending sends failed")]
     Store(#[source] Arc<std::io::Error>),
-    /// The store failed and the entry could not be removed, so [`resume`](crate::Sender::resume) may still send it.
-    /// Retry only with [`send_as`](crate::Sender::send_as) under `key`, which either sends the intent or refuses
-    /// because it is already stored.
+    /// The send store failed and the pending send could not be removed from it, so [`resume`](crate::Sender::resume)
+    /// may still send it. Retry only with [`send_as`](crate::Sender::send_as) under `key`, which either sends the
+    /// intent or refuses because it is already stored.
     #[error("the store of pending sends failed but may have saved the entry; retry only with the key {key}")]
     MaybeKept {
         key: String,

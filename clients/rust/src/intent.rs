@@ -68,12 +68,12 @@ impl Intent {
         self.with("unique", name)
     }
 
-    pub fn send_at(self, moment: Timestamp) -> Self {
-        self.with("send_at", moment.to_string())
+    pub fn send_at(self, time: Timestamp) -> Self {
+        self.with("send_at", time.to_string())
     }
 
-    pub fn expires_at(self, moment: Timestamp) -> Self {
-        self.with("expires_at", moment.to_string())
+    pub fn expires_at(self, time: Timestamp) -> Self {
+        self.with("expires_at", time.to_string())
     }
 
     fn with_nested(mut self, parent: &str, field: &str, value: Value) -> Self {

@@ -1,5 +1,5 @@
 //! Reads lists item by item. The server examines a bounded number of records per request, so a page may be empty
-//! although later ones are not.
+//! even though later pages have items.
 
 use std::collections::VecDeque;
 

@@ -52,8 +52,8 @@ pub(crate) struct Regions {
 
 impl Regions {
     /// Resolves a redirect target to a region and key. The server that named `home` has just received the key, so
-    /// trusting its redirect reveals nothing new. The remaining risk is a server misconfiguration that would send the
-    /// key over the network unencrypted.
+    /// trusting its redirect reveals nothing new. An unconfigured, non-loopback `http` target is still refused, so that
+    /// a misconfigured server cannot make the client send the key unencrypted.
     pub(crate) fn resolve(&self, home: &str) -> Result<Region, Error> {
         let Some(url) = parse_base_url(home) else {
             return Err(Error::NotFollowed { home: "another region".to_owned(), why: "whose URL is invalid" });

@@ -53,14 +53,15 @@ impl<S: SendStore> Sender<S> {
     }
 
     /// Sends an intent that has no natural key, under a random one. Adds `intent_at` unless the intent already has that
-    /// or `unique`, so that a resume after the server has forgotten the key is rejected instead of sent twice.
+    /// or `unique`, so that a resume after the deduplication window is rejected instead of sent twice.
     ///
     /// # Errors
     /// The intent could not be stored and was not sent; or [`Error::MaybeKept`].
     pub async fn send(&self, intent: &Intent) -> Result<Sent, Error> {
         let key = system::to_hex(&system::random_bytes::<16>()?);
         let mut timestamped_intent = intent.clone();
-        // Two sends with the same `unique` count as duplicates only if their bodies are identical.
+        // Add no timestamp to an intent with `unique`: two such sends are duplicates only if their bodies are
+        // identical.
         if !timestamped_intent.0.contains_key("unique")
             && let Ok(now) = Timestamp::try_from(system::now())
         {

@@ -48,12 +48,12 @@ impl Client {
         self.call(&request.json(changes)).await?.json()
     }
 
-    /// Lists the topics that have subscribers, by name.
+    /// Lists the topics that have subscribers, ordered by name.
     pub fn topics(&self) -> Items<Topic> {
         self.list(Request::new(Method::GET, &["topics"]))
     }
 
-    /// Lists a topic's subscribers by id.
+    /// Lists a topic's subscribers, ordered by id.
     pub fn subscribers(&self, topic: &str) -> Items<Subscriber> {
         self.list(Request::new(Method::GET, &["topics", topic, "subscribers"]))
     }

@@ -66,7 +66,7 @@ impl Trigger {
         self
     }
 
-    /// Omits empty lists, so that the same trigger from another SDK is a duplicate of this one.
+    /// Omits empty lists, as the other SDKs do, so that the server deduplicates the same trigger across SDKs.
     fn to_json(&self) -> Value {
         let list = |name: &str, ids: &[String]| (!ids.is_empty()).then(|| (name.to_owned(), json!(ids)));
         let audience = list("topics", &self.topics).into_iter().chain(list("recipients", &self.recipients));
@@ -181,7 +181,7 @@ impl Client {
     }
 
     /// # Errors
-    /// Also returns `not_found` if the trigger is in another region: see [`Self::at`].
+    /// Same as [`Self::call`]. The code is also `not_found` if the trigger is in another region: see [`Self::at`].
     pub async fn read_trigger(&self, id: &str) -> Result<TriggerStatus, Error> {
         self.call(&Request::new(Method::GET, &["triggers", id])).await?.json()
     }

@@ -86,7 +86,8 @@ impl Drop for Broker {
     }
 }
 
-/// Publishes `bodies` to the destination `e`, each with a fresh id so that the broker cannot deduplicate it.
+/// Publishes `bodies` to the queue, topic or stream named `e`, each with a fresh id so that the broker cannot
+/// deduplicate it.
 pub async fn publish(url: &str, bodies: Vec<String>, headers: Vec<(String, String)>) -> Result<(), TransportError> {
     let transport = TransportConfig { url: url.into(), ..TransportConfig::default() };
     let mut sink = SinkConnector { transport, destination: "e".into(), clock: Arc::new(SystemClock) }.connect().await?;

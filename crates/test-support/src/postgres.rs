@@ -25,7 +25,7 @@ shared_buffers = 16MB
 dynamic_shared_memory_type = mmap
 ";
 
-/// Runs a command as an unprivileged user who owns the current folder, because neither server runs as root.
+/// Runs a command as an unprivileged user who owns the current folder, because both servers refuse to run as root.
 const RUN_UNPRIVILEGED_SCRIPT: &str = r#"
 export PATH="$PATH:/usr/sbin"
 if [ "$(id -u)" -eq 0 ]; then
@@ -94,7 +94,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Waiting closes the script's standard input.
+        // `wait` closes the watchdog script's standard input, which makes the script stop the server.
         self.0.wait().ok();
     }
 }

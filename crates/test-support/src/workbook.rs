@@ -11,7 +11,7 @@ const RELATIONSHIPS_NAMESPACE: &str = "http://schemas.openxmlformats.org/officeD
 const STYLES: &str = r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="00000"/></numFmts><cellXfs>
     <xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="2"/></cellXfs></styleSheet>"#;
 
-/// Returns the XML of rows. A cell that starts with `<` is its own XML; any other is text.
+/// Returns the XML of rows. A cell that starts with `<` is inserted as raw XML; any other becomes a text cell.
 #[must_use]
 pub fn sheet_rows(rows: &[&[&str]]) -> String {
     let cell = |cell: &&str| match cell.starts_with('<') {

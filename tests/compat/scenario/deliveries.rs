@@ -46,9 +46,9 @@ pub(super) fn push_request(recipient: &str) -> Value {
     })
 }
 
-fn comment_request(name: &str, who: &str) -> Value {
+fn comment_request(name: &str, author: &str) -> Value {
     json!({"class": "activity", "to": {"email": format!("{name}@example.com")}, "template": "activity",
-        "digest": "comments", "data": {"who": who}})
+        "digest": "comments", "data": {"who": author}})
 }
 
 fn escalating_request(name: &str) -> Value {
@@ -78,7 +78,7 @@ impl Scenario {
         self.wait_for_state("escalated", "accepted");
     }
 
-    /// A digest that was due at startup may take ten seconds, so this is checked late.
+    /// Waits for the digest that was due at startup. It may take ten seconds, so the scenario calls this late.
     pub(super) fn wait_for_old_digest(&mut self) {
         self.wait_for_state("folded", "cancelled");
         self.api.wait_for_messages("folded@example.com", 1);

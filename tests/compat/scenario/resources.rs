@@ -47,7 +47,7 @@ impl Scenario {
             .call("PUT /v1/recipients/ann/devices/tablet", json!({"kind": "fcm", "token": "fake-fcm-token".repeat(4)}));
     }
 
-    /// The push service reports one subscription as gone, so the next push leaves that device out.
+    /// The push service reports one subscription as gone, so the next push skips that device.
     pub(super) fn create_dead_device(&mut self, service_url: &str) {
         // The example keys of RFC 8291.
         let keys = json!({"auth": "BTBZMqHH6r4Tts7J_aSIgg",
@@ -207,7 +207,7 @@ impl Scenario {
         ] {
             self.api.call("POST /v1/pauses", pause);
         }
-        // A code's content is deleted once it is sent, so one is kept waiting.
+        // A code's content is deleted once it is sent, so pause the template to keep one code's content in the store.
         self.api.call("POST /v1/pauses", json!({"what": "template", "name": "login_code", "forced": true}));
         let request = json!({"recipient": "bob", "purpose": "held", "to": {"email": "never@example.com"}});
         self.api.with_idempotency_key("held").call("POST /v1/codes", request);

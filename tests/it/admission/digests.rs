@@ -76,9 +76,9 @@ on_either_store!(
     an_invalid_digest_item_is_rejected_with_the_offending_field,
 );
 
-fn digest_item(who: &str) -> Value {
+fn digest_item(author: &str) -> Value {
     json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity",
-        "data": {"who": who, "on": "Budget"}})
+        "data": {"who": author, "on": "Budget"}})
 }
 
 fn outbox_texts(app: &LiveServer, to: &str) -> Vec<String> {
@@ -134,7 +134,7 @@ fn items_are_sent_as_one_digest_and_are_linked_both_ways(app: LiveServer) {
 }
 
 fn a_full_digest_is_sent_immediately_and_later_items_wait_for_the_next(app: LiveServer) {
-    let ids: Vec<String> = ["a", "b", "c", "d"].map(|who| app.send(who, &digest_item(who))).into();
+    let ids: Vec<String> = ["a", "b", "c", "d"].map(|author| app.send(author, &digest_item(author))).into();
     let digest_ids: Vec<String> = ids.iter().map(|id| merged_digest_id(&app, &app.wait_until_terminal(id))).collect();
     assert!(
         digest_ids[..3].iter().all(|digest| *digest == digest_ids[0]) && digest_ids[3] != digest_ids[0],
@@ -271,7 +271,7 @@ fn a_cancellation_counts_an_item_whose_digest_was_sent(app: LiveServer) {
 fn a_digest_that_needs_several_passes_to_split_still_completes() {
     const ITEM_COUNT: usize = 70;
     let config = digest_config("1h").replace("digest_max_items = 3", &format!("digest_max_items = {ITEM_COUNT}"));
-    // The template fails to render for two or more items, so each item needs its own part.
+    // The template fails to render for two or more items, so the digest is split into one message per item.
     let app = LiveServer::start_with(runtime(), None, &config, |dir| write_template(dir, "{{ ['', 'one'][count] }}"));
     let ids: Vec<String> = (0..ITEM_COUNT).map(|number| app.send(&number.to_string(), &digest_item("Bob"))).collect();
     for id in ids {

@@ -1,4 +1,4 @@
-//! Pauses: which messages they hold, which they let through, and how they end. The tests run on both stores.
+//! Pauses: which messages they hold, which are exempt, and how they end. The tests run on both stores.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::server::LiveServer;
 
-/// A dedicated email provider that is not the outbox for other channels, so its lanes contain only email.
+/// An email provider that no other channel shares, so its lanes contain only email.
 const EMAIL_CONFIG: &str = "[channels.email]\nproviders = [\"pretend\"]\n[providers.pretend]\nkind = \"outbox\"\n";
 const SAMPLE_DATA: &str = include_str!("../../../templates/order_shipped/sample.json");
 const TIMEOUT: Duration = Duration::from_secs(60);

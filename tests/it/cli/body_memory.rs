@@ -1,4 +1,4 @@
-//! The server's peak memory while it receives bodies that are small to send and large to parse.
+//! The server's peak memory while it receives bodies that are small when compressed but expand greatly when parsed.
 
 use std::io::Write as _;
 use std::time::Duration;

@@ -191,7 +191,8 @@ fn history_is_checked_and_redis_memory_is_projected() {
     ];
     let (with_history, without_history) = (&env[..], &env[..3]);
     let () = redis.query(&["CONFIG", "SET", "maxmemory", "16mb"]);
-    // A node stores its counters every few seconds. Averaged over an hour, 40 requests need 17 MB without history.
+    // A node stores its counters every few seconds. At 40 requests an hour, the projected memory without history is 17
+    // MB, above `maxmemory`.
     let expected = [("memory", "finding", "Memory may run out in about"), ("history", "finding", "url is not set")];
     // A node drops counts that it fails to store, so keep sending until `doctor` sees enough.
     wait_for_checks(dir.path(), without_history, &expected, || send(4));

@@ -142,7 +142,7 @@ fn of_two_rows_for_one_address_the_longer_suppression_wins() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    // The note is larger than any request may be.
+    // The note exceeds the maximum request size.
     let note = "n".repeat(1_200_000);
     let csv = format!("Email,Name,Until,Note\nmia@example.org,Mia,,{note}\nMIA@example.org,Mia,2098-01-01,\n");
     std::fs::write(dir.join("list.csv"), csv).unwrap();

@@ -1,5 +1,5 @@
 //! Tests `belfry drill` as an operator runs it: the guarantees hold with all guards on, turning a guard off shows the
-//! damage it prevents, and serving code cannot reach the guard switches.
+//! failure it prevents, and `belfry serve` cannot turn guards off. A guard is a safeguard against duplicates or loss.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -100,7 +100,7 @@ fn without_a_second_provider_emails_wait_for_the_quota() {
     let relays = RelayFixture::start(refusing_script(SmtpStage::Data, "550 5.4.5 Daily limit"), &["main"]);
     let ids = relays.send_receipt_emails(10);
     relays.wait_for_readiness_check("circuit");
-    // No reload: a trial call finds that the quota has been reset.
+    // No reload: the circuit's trial call finds that the quota has been reset.
     relays.main.set_script(SmtpScript::default());
     assert_eq!((relays.count_in_final_state(&ids, "accepted"), relays.main.messages().len()), (10, 10));
     assert_eq!(relays.readiness_details("circuit"), [""; 0]);

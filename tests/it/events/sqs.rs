@@ -19,7 +19,7 @@ use crate::kill::server::ServerDir;
 use crate::kill::sink::SmtpSink;
 
 /// Number of events enqueued at a time. It is small because moto scans its whole queue for every request.
-const PORTION_SIZE: usize = 100;
+const ENQUEUE_BATCH_SIZE: usize = 100;
 
 fn connector(url: &str, from: &str, secret: &str) -> SourceConnector {
     let mut connector = source_connector(url, from);
@@ -128,9 +128,9 @@ fn ten_thousand_events_are_each_sent_once_despite_duplicates_and_crashes() {
         .collect();
     assert_eq!(event_ids.len(), 10_000);
     let mut node = server_dir.start();
-    for (index, portion) in event_ids.chunks(PORTION_SIZE).enumerate() {
+    for (index, portion) in event_ids.chunks(ENQUEUE_BATCH_SIZE).enumerate() {
         moto.enqueue(portion.iter().copied().map(login_event));
-        wait_for_queue_length(&mut moto, PORTION_SIZE / 2);
+        wait_for_queue_length(&mut moto, ENQUEUE_BATCH_SIZE / 2);
         if [20, 50, 80].contains(&index) {
             node.kill();
             node = server_dir.start();

@@ -18,7 +18,7 @@ fn accepted_json_is_valid_for_serde_and_has_one_canonical_form() {
         assert_eq!(to_canonical_json(&json::parse(canonical_form.as_bytes()).unwrap()), canonical_form);
         match serde_json::from_slice::<Value>(bytes) {
             Ok(serde_value) => assert_eq!(serde_json::from_str::<Value>(&canonical_form).unwrap(), serde_value),
-            // Belfry's parser preserves numbers as written.
+            // Only an out-of-range number may fail in serde, because Belfry's parser preserves numbers as written.
             Err(error) => assert!(error.to_string().starts_with("number out of range"), "{error}"),
         }
         true

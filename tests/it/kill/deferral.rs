@@ -1,5 +1,5 @@
-//! Deliveries that wait in the real process: for credentials to be fixed, or for their tenant's turn. Also deliveries
-//! that are dropped because a newer version was sent.
+//! Tests, against a real server process, of deliveries delayed by rejected credentials or by fair scheduling between
+//! tenants, and of deliveries superseded by a newer version.
 
 use std::fs;
 use std::process::Command;

@@ -35,8 +35,8 @@ pub(crate) fn wait_for_terminal_delivery(client: &mut Client, sink: &SmtpSink, i
         .unwrap_or_else(|| panic!("{id} was accepted but is missing from the store"))
 }
 
-/// Returns a notification's delivery once it is in a terminal state, or `None` if the store does not have it. It may be
-/// behind a backlog, so any email that reaches `sink` counts as progress.
+/// Returns a notification's delivery once it is in a terminal state, or `None` if the store does not have it. The
+/// delivery may be behind a backlog, so any email that reaches `sink` counts as progress.
 pub(crate) fn wait_until_terminal_or_missing(client: &mut Client, sink: &SmtpSink, id: &str) -> Option<Value> {
     wait_with_progress(&format!("{id} ends"), STALL_TIMEOUT, || {
         let received_count = sink.total_received();

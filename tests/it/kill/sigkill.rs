@@ -58,7 +58,7 @@ fn fifty_kills_under_load_lose_nothing_and_cause_no_unexplained_duplicate() {
         *endpoint.lock().unwrap() = None;
         if round % 5 == 4 {
             // Reconciling keeps the server running long enough to take over the claims of the killed processes. Some of
-            // those claims have already been taken over before.
+            // those claims are being taken over for the second time or more.
             reconcile(&mut server.client(), &ledger, &sink, intents_so_far);
         }
         server.kill();

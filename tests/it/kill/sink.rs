@@ -30,7 +30,7 @@ struct SinkState {
     received_total: usize,
     /// Intents in order of arrival.
     arrival_order: Vec<String>,
-    held_phase: Option<Phase>,
+    withheld_phase: Option<Phase>,
     /// Number of connections waiting for a withheld reply, by listener address.
     waiting_by_listener: HashMap<SocketAddr, usize>,
 }
@@ -53,7 +53,7 @@ impl SmtpSink {
         sink
     }
 
-    /// Adds a listener on a new address that shares this sink's state, so that clients can be told apart by address.
+    /// Adds a listener on a new address that shares this sink's state, so that clients can be distinguished by address.
     pub(crate) fn add_listener(&self) -> Self {
         Self::listen(self.state.clone())
     }
@@ -98,7 +98,7 @@ impl SmtpSink {
 
     /// Withholds every reply at `phase` from now on.
     pub(crate) fn withhold_replies(&self, phase: Phase) {
-        self.lock_state().held_phase = Some(phase);
+        self.lock_state().withheld_phase = Some(phase);
     }
 
     /// Number of connections waiting for a withheld reply.
@@ -112,14 +112,14 @@ impl SmtpSink {
     }
 
     pub(crate) fn release_replies(&self) {
-        self.lock_state().held_phase = None;
+        self.lock_state().withheld_phase = None;
         self.state.1.notify_all();
     }
 
-    fn wait_while_held(&self, phase: Phase) {
+    fn wait_while_withheld(&self, phase: Phase) {
         let mut state = self.lock_state();
         *state.waiting_by_listener.entry(self.address).or_default() += 1;
-        while state.held_phase == Some(phase) {
+        while state.withheld_phase == Some(phase) {
             state = self.state.1.wait(state).unwrap();
         }
         *state.waiting_by_listener.entry(self.address).or_default() -= 1;
@@ -129,7 +129,7 @@ impl SmtpSink {
         stream.set_nodelay(true)?;
         let mut reader = BufReader::new(stream);
         let mut line = String::new();
-        self.wait_while_held(Phase::Greeting);
+        self.wait_while_withheld(Phase::Greeting);
         write_reply(&mut reader, "220 sink.example ESMTP")?;
         loop {
             line.clear();
@@ -142,7 +142,7 @@ impl SmtpSink {
                 "DATA" => {
                     write_reply(&mut reader, "354 go ahead")?;
                     self.receive_message(&mut reader)?;
-                    self.wait_while_held(Phase::FinalDot);
+                    self.wait_while_withheld(Phase::FinalDot);
                     write_reply(&mut reader, "250 2.0.0 kept")?;
                 }
                 "QUIT" => return write_reply(&mut reader, "221 bye"),

@@ -55,7 +55,7 @@ fn create_server_dir(redis: &RedisServer, sink: &SmtpSink) -> ServerDir {
     server_dir
 }
 
-/// Maps `people` concurrently, each thread with a client of its own.
+/// Applies `map` to each of `people` concurrently, with one client per thread.
 fn map_concurrently<T: Send>(nodes: &[Node], people: &[String], map: impl Fn(&mut Client, &str) -> T + Sync) -> Vec<T> {
     thread::scope(|scope| {
         let mut threads = Vec::new();

@@ -21,7 +21,7 @@ use tokio::runtime::Runtime;
 use super::{TIMEOUT, email_request, record_exists, with_field};
 use crate::server::{LiveServer, on_two_nodes};
 
-/// Configuration that purges records quickly. It continues the `[engine]` section.
+/// Configuration that purges records quickly. Its first key is appended to the `[engine]` section.
 const FAST_PURGE_CONFIG: &str = "purge = '100ms'\n[retention]\nrecord = '1s'\n";
 
 fn list_files(folder: &Path, suffix: &str) -> Vec<PathBuf> {

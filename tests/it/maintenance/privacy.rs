@@ -22,7 +22,8 @@ fn email_to_annika(text: &str) -> Value {
     email_request(&json!({"recipient": "annika"}), text)
 }
 
-/// Creates every kind of data that can be stored about Annika, and returns the ids of her notifications.
+/// Creates every kind of data that can be stored about the test recipient Annika, and returns the ids of her
+/// notifications.
 fn seed_annika(server: &LiveServer) -> Vec<String> {
     server.put("/v1/recipients/annika", &json!({"email": ANNIKA_EMAIL, "phone": ANNIKA_PHONE}));
     server.put("/v1/recipients/annika/devices/phone", &json!({"kind": "apns", "token": "ab".repeat(32)}));

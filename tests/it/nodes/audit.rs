@@ -28,7 +28,7 @@ impl Audit<'_> {
     }
 
     /// Checks intents after Redis has lost data. A notification may be missing only if a node logs it as lost. The node
-    /// that accepted it may notice the loss later than the node that is asked for it.
+    /// that accepted it may log the loss only after another node has reported it missing.
     pub fn reconcile_allowing_lost(&self, intent_indexes: Range<usize>) -> Tally {
         self.reconcile_with(intent_indexes, |id| {
             wait_until(&format!("{id}, which is missing from the store, is logged as lost"), TIMEOUT, || {
@@ -127,7 +127,7 @@ impl Audit<'_> {
     }
 
     /// Waits until no delivery is pending, including unacknowledged ones, and returns the count. An intent that was
-    /// accepted although its caller got no response may take a moment.
+    /// accepted although its caller got no response may still be in progress.
     fn count_unfinished(&self) -> usize {
         let mut client = self.fleet.client(self.fleet.running_nodes()[0]);
         wait_with_progress("all deliveries have ended", TIMEOUT, || {

@@ -132,7 +132,8 @@ impl ChaosRun {
         self.kill_and_restart_two_nodes();
     }
 
-    /// The node is restarted only after the migration, because it would otherwise wait for the slot at startup.
+    /// Migrates a slot and kills a node midway. The node is restarted only after the migration, because it would
+    /// otherwise wait for the slot at startup.
     fn move_slot(&mut self) {
         let (migration, index) = (self.backend.begin_migration(self.slots_moved), self.random_node());
         self.slots_moved += 1;

@@ -1,4 +1,4 @@
-//! All nodes try to claim the same intents at once, and are woken again after those have ended.
+//! All nodes try to claim the same intents at once, and get another wake-up message after the intents have ended.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const INTENT_COUNT: usize = 600;
 const LATER_INTENT_COUNT: usize = 30;
 const FAST_POLL_CONFIG: &str = "[engine]\npoll = \"1ms\"\n";
 const SHARD_COUNT: u16 = 4;
-/// Once a delivery has been due this long, any node claims it, whichever node prefers its shard.
+/// Once a delivery has been due this long, any node claims it, regardless of shard affinity.
 const SHARD_AFFINITY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the fence of each of a delivery's provider calls. The fence grows by one with every claim, even one that

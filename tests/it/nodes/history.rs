@@ -1,5 +1,5 @@
-//! Nodes, Redis and Postgres are killed under load while records move. No record may be lost or listed twice, sending
-//! must continue without Postgres, and an erased person must not come back.
+//! Nodes, Redis and Postgres are killed under load while records move to the history store. No record may be lost or
+//! listed twice, sending must continue without Postgres, and an erased person's records must not reappear.
 //!
 //! Every request is retried until a node can answer it, so nothing depends on how long anything takes.
 
@@ -86,7 +86,7 @@ impl Api {
         load::send_round_robin(&self.endpoints, &self.ledger, intent_indexes);
     }
 
-    /// Repeats a request on the nodes in turn until the response is not 503.
+    /// Retries a request round-robin across the nodes until the response is not 503.
     fn request(&self, send: impl Fn(&mut Client) -> io::Result<RawResponse>) -> RawResponse {
         wait_until("a node answers the request", TIMEOUT, || {
             let node = self.request_count.fetch_add(1, Ordering::Relaxed) % self.endpoints.len();
@@ -140,8 +140,8 @@ impl Api {
         })
     }
 
-    /// Sends the intent again, which restores its record if it has moved. Returns `false` if that is not possible,
-    /// because repeated kills have parked it.
+    /// Sends the intent again, which restores its record if it has moved. Returns `false` if repeated kills have parked
+    /// the delivery, so that it cannot be resent.
     fn send_again(&self, intent_index: usize) -> bool {
         let delivery = self.wait_for_terminal_delivery(intent_index);
         if delivery["state"] != "accepted" {

@@ -66,7 +66,7 @@ struct StoreSize {
     key_count: usize,
     /// Total bytes of all keys and values.
     key_bytes: usize,
-    /// The server's own figure, which also includes growing hash tables and connections.
+    /// The memory use that Redis reports, which also includes growing hash tables and connections.
     dataset_bytes: usize,
 }
 

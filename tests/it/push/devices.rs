@@ -163,7 +163,7 @@ fn a_retry_is_deduplicated_even_if_the_recipient_has_changed() {
     fixture.server.put("/v1/recipients/ann", &json!({"locale": "sv"}));
     fixture.server.put("/v1/recipients/ann/devices/twin", &json!({"kind": "apns", "token": hex_token(1)}));
     assert_eq!(fixture.server.send("one", &request), id);
-    // A new notification goes out only once to the device that is registered twice.
+    // A new notification is sent only once to the device that is registered twice.
     let notification = fixture.server.wait_until_terminal(&fixture.push("two", "ann"));
     assert_eq!(delivery_states(&notification), ["accepted"], "{notification}");
 }

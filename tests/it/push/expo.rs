@@ -24,7 +24,7 @@ const SDK_SCRIPT: &str = "
         console.log(receipts[ticket.id].status);
     });";
 
-/// Receipts are due after a second. The unused class `digest` has a short lease only to make the sweeper run often.
+/// Receipts are due after a second. The unused class `digest` has a short lease only so that the sweeper runs often.
 fn config(stub: &HttpStub) -> String {
     format!(
         "[classes.digest]\nlease = '1s'\n[classes.transactional.retry]\nbase = '50ms'\ncap = '100ms'\n\

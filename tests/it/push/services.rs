@@ -132,8 +132,8 @@ fn a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
     assert!(fixture.server.metrics().contains(circuit_closed_series));
 }
 
-/// Anyone who can subscribe can name their own push service, and a different one each time, so a per-service limit
-/// alone would not bound their share of the calls.
+/// A subscriber can name a different push service in each subscription, so a per-service limit alone would not bound
+/// the share of calls that unknown services take.
 #[test]
 fn unknown_services_that_never_respond_share_a_quarter_of_the_calls() {
     let fixture = ServicesFixture::new("10m");

@@ -163,7 +163,8 @@ fn receipt_count(server: &LiveServer, fate: &str) -> u32 {
     server.metrics().lines().find_map(|line| line.strip_prefix(&series)?.parse().ok()).unwrap_or(0)
 }
 
-/// Four sent emails that will be, in order, delivered, hard-bounced, blocked and reported as spam.
+/// Four sent emails whose receipts will report them as, in order, delivered, hard-bounced, blocked and reported as
+/// spam.
 struct FourEmails(Vec<(String, ReceivedEmail)>);
 
 impl FourEmails {

@@ -192,7 +192,7 @@ fn a_forged_bounce_cannot_suppress_another_address() {
             403
         );
     }
-    // Bob's address with Eve's mark, as if her email had been forwarded to him.
+    // Bob's address with Eve's `X-Belfry-Mark`, as if her email had been forwarded to him.
     fixture.post_ok(&ReceiptRequest::returned_mail(HARD_BOUNCE, &eve_email));
     fixture.expect_final_state(&eve_id, "bounced");
     fixture.expect_final_state(&bob_id, "accepted");

@@ -33,7 +33,7 @@ use super::world::{NodeRuntime, World};
 #[derive(Clone, Debug)]
 pub struct Intent {
     pub tenant: &'static str,
-    /// An email whose key is `to-NAME` goes to NAME, and any other to Ann.
+    /// The idempotency key. An email whose key is `to-NAME` goes to NAME, and any other to Ann.
     pub key: String,
     pub class: &'static str,
     pub channel: ChannelKind,

@@ -1,4 +1,4 @@
-//! Providers refuse every email while nodes crash, and then recover. Circuits live in memory, so each crash forgets
+//! Providers refuse every email while nodes crash, and then recover. Circuits live in memory, so each crash resets
 //! them; no guarantee may depend on them.
 
 use std::time::Duration;

@@ -32,10 +32,10 @@ pub enum Bug {
     FanOutAdvancedFirst,
     /// Gives a step's notification a new id on each attempt.
     StepIdPerAttempt,
-    /// Takes a run out of its queue instead of leasing it.
-    WakeUpNotRenewed,
-    /// Writes a batch without comparing it with the version that was read.
-    BatchNotCompared,
+    /// Removes a workflow run from its queue instead of leasing it, so that a crash loses its wake-up.
+    RunDequeuedWithoutLease,
+    /// Writes a workflow batch without the compare-and-set on the version that was read.
+    BatchWrittenWithoutVersionCheck,
     /// Applies the writes of a transaction one by one.
     SplitTransaction,
     /// Ends a cancelled trigger's waiting runs without storing the cancellation on the trigger.
@@ -50,10 +50,10 @@ pub enum Bug {
     ReplacedWithoutCommit,
     /// Replaces a record with its tombstone although it has changed since it was copied.
     ReplacedAlthoughChanged,
-    /// Lets a late copy of an old revision overwrite a newer one.
+    /// Lets a late copy of an old revision overwrite a newer one in the history store.
     LastCopyWins,
-    /// Gives a moved record another search position.
-    PositionNotKept,
+    /// Changes a record's search position when it moves to the history store.
+    PositionChangesOnMove,
     /// Treats a moved record as missing while the history store is unavailable.
     UnavailableIsNotFound,
     /// Deletes an erased record from the history store without blocking later copies.
@@ -83,7 +83,7 @@ pub const HISTORY_BUGS: [Bug; 7] = [
     Bug::ReplacedWithoutCommit,
     Bug::ReplacedAlthoughChanged,
     Bug::LastCopyWins,
-    Bug::PositionNotKept,
+    Bug::PositionChangesOnMove,
     Bug::UnavailableIsNotFound,
     Bug::NoErasureMarker,
     Bug::SendingWaitsForHistory,

@@ -188,7 +188,8 @@ fn an_unmarked_at_most_once_delivery_is_sent_after_a_crash() {
     assert!(checked_count > 0, "no crash fell between the claim and the mark");
 }
 
-/// A claim made at accept never counts as running the delivery in isolation, even if it is the node's only claim.
+/// A delivery is parked after crashing workers that run it in isolation. A claim made at accept never counts as
+/// isolated, even if it is the node's only claim.
 #[test]
 fn parking_takes_as_many_crashes_as_for_a_queued_delivery() {
     for always_queues in [false, true] {

@@ -36,7 +36,7 @@ fn failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
     let rules = AdmissionRules { failover_after_unknown: true, ..AdmissionRules::default() };
     let mut causes = BTreeSet::new();
     for seed in 0..200 {
-        // An at-most-once class must ignore the setting even when it is enabled.
+        // An at-most-once class must ignore `failover_after_unknown` even when it is enabled.
         let rules = ["code", "marketing"].map(|class| (class.to_owned(), rules.clone())).into();
         for delivery in run_and_check(random_plan(seed, None), rules, Duration::ZERO).1.concat() {
             for (index, entry) in delivery.timeline.entries.iter().enumerate() {
@@ -80,7 +80,7 @@ fn escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
             run_and_check(plan, classes().into_keys().map(|class| (class, rules.clone())).collect(), Duration::ZERO);
         for deliveries in deliveries_per_intent {
             let (email, sms) = (&deliveries[0], &deliveries[1]);
-            // The SMS may become due while the email's acceptance is being stored. It is skipped all the same.
+            // The SMS may become due while the email's acceptance is being stored. It is still skipped.
             let (case, is_valid) = match sms.escalation_stage.unwrap().started_at.filter(|_| !sms.is_unneeded()) {
                 None => {
                     let sms_was_received =
@@ -125,8 +125,8 @@ fn was_accepted_first(run: &SimRun, email: &Delivery) -> bool {
         .any(|step_event| *step_event == StepTelemetry::Escalated)
 }
 
-/// Sends one email every three seconds, with a primary provider that takes two. Returns the initial of the provider
-/// that sent each email, and the status changes (`true` means demoted).
+/// Sends one email every three seconds, with a primary provider that takes two seconds per call. Returns the initial of
+/// the provider that sent each email, and the status changes (`true` means demoted).
 fn run_with_slow_primary(standby_latency: Duration) -> (String, Vec<bool>) {
     let base_plan = RunPlan {
         node_count: 1,

@@ -37,7 +37,7 @@ pub struct FaultyStore {
     pub inner: Arc<SqliteStore>,
     pub world: World,
     pub bug: Option<Bug>,
-    /// Set if the workflow service makes the calls.
+    /// Additional faults. Set only if this store is used by the workflow service.
     pub workflow_faults: Option<Arc<WorkflowFaults>>,
 }
 
@@ -149,8 +149,8 @@ impl DeliveryStore for FaultyStore {
                     drop(inner.accept(batch).await);
                 }
             };
-            // Simulates a write-behind buffer. The write is dropped at random, because a `WORLD` task would survive a
-            // crash.
+            // Simulates a write-behind buffer. A `WORLD` task survives node crashes, so the write is dropped at random
+            // to imitate losing it in one.
             self.world.sim.spawn(WORLD, Box::pin(delayed_write));
             return Ok(results);
         }

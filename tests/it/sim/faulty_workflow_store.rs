@@ -1,4 +1,4 @@
-//! Topics and workflow records, with the faults of [`FaultyStore`].
+//! Fault-injecting implementations of the topic and workflow store traits for [`FaultyStore`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -105,7 +105,7 @@ impl FaultyStore {
         self.with_faults(async {
             let mut results = Vec::new();
             for mut transaction in transactions {
-                if self.bug == Some(Bug::BatchNotCompared) {
+                if self.bug == Some(Bug::BatchWrittenWithoutVersionCheck) {
                     self.expect_current_batch(&mut transaction).await;
                 }
                 let is_unreachable = self.world.faults_enabled() && sim.chance(3);
@@ -176,11 +176,14 @@ impl WorkflowStore for FaultyStore {
         now: UnixMs,
         retry_at: UnixMs,
     ) -> Result<DueRecords> {
-        let retry_at =
-            if self.bug == Some(Bug::WakeUpNotRenewed) { now.plus(Duration::from_secs(86_400)) } else { retry_at };
+        let retry_at = if self.bug == Some(Bug::RunDequeuedWithoutLease) {
+            now.plus(Duration::from_secs(86_400))
+        } else {
+            retry_at
+        };
         self.with_network_faults(async {
             let due = self.inner.take_due_records(requests, now, retry_at).await?;
-            // Only a poll that has leased something is worth interrupting.
+            // Count this call as an interruption point only if it leased a record.
             if !due.records.is_empty() {
                 self.pass_workflow_point(Point::AfterCall).await?;
             }

@@ -1,5 +1,5 @@
-//! Injects a crash before each poll of a crash-free run, and generates the table in `docs/guarantees.md` from the
-//! results.
+//! Injects a crash before each task poll (executor step) of a crash-free run, and generates the table in
+//! `docs/guarantees.md` from the results.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

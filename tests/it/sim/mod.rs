@@ -1,6 +1,6 @@
 //! Deterministic simulation: the real engine over the real store core, on one thread, with virtual time and a seeded
-//! random number generator. Nodes crash at any poll, replies get lost, workers stall past their leases, clocks jump and
-//! callers send duplicates. A failure prints its seed, which can be replayed:
+//! random number generator. Nodes crash at any poll (one step of an async task), replies get lost, workers stall past
+//! their leases, clocks jump and callers send duplicates. A failure prints its seed, which can be replayed:
 //!
 //! `BELFRY_SIM_SEED=<seed> cargo test -p belfry --test it sim::a_thousand -- --nocapture`
 

@@ -138,7 +138,7 @@ fn all_nodes_share_the_rate_limit_and_waiting_deliveries_are_not_claimed() {
         let ids = run.world.observations().acknowledged_ids.clone();
         let fences = ids.into_values().map(|id| attempt_fence(&run.read_record(id).unwrap().deliveries[0]));
         let reclaimed_count = fences.filter(|fence| *fence > 1).count();
-        // Only deliveries that were released when other nodes joined and took a share are claimed again.
+        // A delivery is claimed again only if it was released when a joining node took a share of the rate.
         assert!(reclaimed_count <= if nodes == 1 { 0 } else { 6 }, "{nodes} nodes: {reclaimed_count}");
     }
 }
@@ -204,7 +204,7 @@ fn a_warm_up_slows_all_nodes_until_its_last_day_is_over() {
     }
 }
 
-/// Each message of a low-volume tenant waits for one turn, not for another tenant's whole backlog.
+/// Tenants are served round-robin, so a low-volume tenant does not wait for another tenant's whole backlog.
 #[test]
 fn tenants_take_turns_within_a_rate_limit() {
     for nodes in [1, 3] {

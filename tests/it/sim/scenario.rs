@@ -48,7 +48,7 @@ pub struct RunPlan {
     pub intents: Vec<Intent>,
     pub inject_faults: bool,
     pub bug: Option<Bug>,
-    /// For each node, the polls before which it crashes, one after another. Polls are counted from each restart.
+    /// For each node, the number of the task poll before which each crash happens. The count restarts with the node.
     pub crash_polls: BTreeMap<NodeId, Vec<u64>>,
     pub inject_clock_jumps: bool,
     /// Delay before the provider responds.
@@ -128,7 +128,7 @@ impl SimRun {
                 world.observations().faults_enabled = false;
             }),
         );
-        // Movers poll all the time, so a run with history that cannot finish is given up sooner.
+        // Movers poll all the time, so a run with history gets a shorter deadline.
         let deadline =
             self.world.sim.now() + Duration::from_secs(if self.history.is_some() { 1_200 } else { 24 * 3600 });
         let mut idle_check_count = 0_u32;

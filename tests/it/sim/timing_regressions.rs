@@ -154,8 +154,8 @@ fn a_panic_before_the_call_does_not_keep_its_claim() {
     }
 }
 
-/// The store fails over while a worker waits for its claim to be replicated. The new primary answers that wait,
-/// although it never received the claim.
+/// The store fails over while a worker waits for its claim to be replicated. The new primary reports the wait as
+/// successful, although it never received the claim.
 #[test]
 fn no_call_is_made_under_a_claim_lost_in_a_failover() {
     for seed in 0..20 {

@@ -97,10 +97,10 @@ pub struct Observations {
     pub workers: BTreeMap<NodeId, Weak<dyn LocalWorker>>,
     /// If set, nodes queue every delivery, as those without the worker role do.
     pub always_queues: bool,
-    /// What happens to the reply to the next accept with a claim offer.
+    /// The fault to inject into the next accept that also tries to claim its delivery.
     pub next_accept_fault: Option<AcceptFault>,
     pub history_outage: Option<OutageKind>,
-    /// The deliveries that a provider has refused because their text asks for it.
+    /// The deliveries that a provider has refused because their text contains `REFUSED_ONCE_MARKER`.
     pub refused_deliveries: BTreeSet<DeliveryId>,
 }
 

@@ -19,7 +19,7 @@ fn schema_name(file: &SourceFile, index: usize) -> Option<&Token> {
     tokens.get(alias_index.map_or(keyword_index + 1, |position| position + 2)).filter(|_| is_derived)
 }
 
-/// Returns the name that a `closed_set!` at `index` defines. It follows the `#[doc = …]` of the comment.
+/// Returns the name that a `closed_set!` at `index` defines. The name follows the doc comment's `#[doc = …]` tokens.
 fn closed_set_name(file: &SourceFile, index: usize) -> Option<&Token> {
     let arguments = file.matches_at(index, &["closed_set", "!"]).then(|| &file.tokens[index..])?;
     arguments.iter().find(|token| token.text.starts_with(char::is_uppercase))

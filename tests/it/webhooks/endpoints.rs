@@ -73,7 +73,7 @@ fn waiting_deliveries_are_not_sent_to_a_moved_or_removed_endpoint() {
             let old_stub = register_endpoint(server, name);
             let ids = send_many(server, name, 100);
             // An endpoint that has never responded gets at most two concurrent calls. The next deliveries are claimed
-            // and wait for their turn.
+            // and wait for a concurrency slot.
             let in_flight_requests = [old_stub.next_request(), old_stub.next_request()];
             if name != "moved" {
                 assert_eq!(server.call("DELETE", &format!("/v1/endpoints/{name}"), None, None).0, 204);

@@ -1,6 +1,6 @@
 //! Extracts the expiry time and the allowed apps from the APNs client certificate.
 //!
-//! Anything unexpected is treated as unknown. Nothing is verified; Apple does that.
+//! A field that cannot be parsed is treated as absent. The certificate is not verified; Apple does that.
 
 use belfry_domain::UnixMs;
 use jiff::Timestamp;
@@ -131,7 +131,7 @@ mod tests {
     fn der_times_are_parsed() {
         for (tag, text, expected) in [
             (UTC_TIME, "310101000000Z", Some(START_OF_2031)),
-            // 1950, not 2050. Times before 1970 are unreadable.
+            // The year `50` means 1950, not 2050, and times before 1970 cannot be parsed.
             (UTC_TIME, "500101000000Z", None),
             (GENERALIZED_TIME, "20310101000000Z", Some(START_OF_2031)),
             (GENERALIZED_TIME, "20310101000001Z", Some(UnixMs(START_OF_2031.0 + 1000))),

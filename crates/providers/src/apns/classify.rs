@@ -1,7 +1,7 @@
 //! Maps APNs responses to outcomes. Pure: no network or clock access.
 //!
 //! Apple documents responses in "Handling notification responses from APNs": a status code and a reason in the body. A
-//! known reason determines the outcome; otherwise the status does, where it is meaningful alone. A 4xx means the
+//! known reason determines the outcome; without one, the status decides if it is unambiguous. A 4xx means the
 //! message was not accepted, a 5xx means it may have been unless the reason says otherwise, and an unrecognised
 //! response is never a success.
 
@@ -67,8 +67,8 @@ impl ApnsResponse {
     }
 }
 
-/// Returns a reason that is safe to display. Apple's reasons are single words, but another server's may quote the
-/// request.
+/// Returns a reason that is safe to display, or `None` if it quotes the device token. Apple's reasons are single words,
+/// but another server's may quote the request.
 fn sanitize_reason(reason: &str, token: &str) -> Option<String> {
     let sanitized: String = reason.chars().filter(char::is_ascii_graphic).take(MAX_REASON_LEN).collect();
     let lowercase = sanitized.to_ascii_lowercase();
@@ -99,7 +99,7 @@ enum ReasonKind {
     Misconfigured,
     /// A configuration error if the topic is the app itself.
     BadTopic,
-    /// The JWT was renewed where Apple allows that and was still rejected, which points to clock skew.
+    /// The JWT was rejected as expired after a renewal, or is too new to renew. Both point to clock skew.
     ExpiredJwt,
     DeviceThrottled,
     TooManyTokenUpdates,

@@ -1,8 +1,8 @@
 //! Apple Push Notification service (APNs) provider, over HTTP/2.
 //!
 //! Before the first byte of the request is written, nothing can have been sent. After that, only a response from Apple
-//! or an HTTP/2 signal proves that the message was not sent. The device replaces a duplicate by its collapse id; Apple
-//! itself does not deduplicate by any key from Belfry.
+//! or an HTTP/2 signal proves that the message was not sent. The device replaces a duplicate by its collapse id; APNs
+//! itself does not deduplicate.
 
 mod certificate;
 pub mod classify;

@@ -24,7 +24,7 @@ pub const MIN_RENEWAL_AGE: Duration = Duration::from_secs(20 * 60);
 const TOKEN_LIFETIME: Duration = Duration::from_secs(60 * 60);
 /// Difference between the elapsed wall time and monotonic time above which the wall clock is taken to have jumped.
 const MAX_CLOCK_DRIFT: Duration = Duration::from_secs(60);
-/// Maximum number of cached keys that no provider uses any more.
+/// Maximum number of cached issuers that no provider uses any more.
 const MAX_UNUSED_ISSUERS: usize = 64;
 
 /// Identifies a signing key. Providers with the same id share one token.

@@ -27,7 +27,7 @@ use self::platform::ChatPlatform;
 
 /// Prefix of a Telegram address, followed by a chat id or a channel's `@name`.
 const TELEGRAM_PREFIX: &str = "telegram:";
-/// Maximum number of hosts that stay connected. In Teams, each organisation has its own host.
+/// Maximum number of hosts with pooled connections. In Teams, each organisation has its own host.
 const MAX_HOSTS: usize = 64;
 /// Maximum response body size. Discord and Telegram echo the whole message, escaped.
 const MAX_RESPONSE_BYTES: usize = 128 * 1024;

@@ -60,7 +60,7 @@ fn classify_ticket_error(code: Option<&str>, retry_after: Option<Duration>) -> O
     }
 }
 
-/// Classifies a response that has no ticket or receipts.
+/// Classifies a request-level error: a response that has neither a ticket nor receipts.
 pub(super) fn classify_request_error(status: u16, body: &Value, retry_after: Option<Duration>) -> Outcome {
     let code = error_code(&body["errors"][0]["code"]);
     let reason = |reason_code| Reason::with_detail(reason_code, summarize(status, code));

@@ -36,7 +36,7 @@ impl ProviderKind for ExpoConfig {
         Ok(BuiltProvider::new(ExpoProvider::new(self, context.clock.clone())?, self.connections))
     }
 
-    /// Requests a receipt, which sends nothing.
+    /// Checks connectivity by requesting a receipt, so that no notification is sent.
     async fn probe(&self, context: &BuildContext<'_>) -> Result<String, String> {
         let provider = ExpoProvider::new(self, context.clock.clone()).map_err(|error| error.to_string())?;
         let result = provider.request_receipts(&[PROBE_TICKET]).await;

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 /// Maximum time for which FCM stores a message.
 const MAX_TTL: Duration = Duration::from_secs(28 * 24 * 3600);
 
-/// Returns a list of one message, or `None` if the content is not an Expo message.
+/// Returns a JSON array with one message, or `None` if the content is not an Expo message.
 pub(super) fn build_body(outgoing: &OutgoingMessage, now: UnixMs) -> Option<String> {
     let RenderedContent::Push { payload, settings } = &outgoing.message else { return None };
     let mut message: Map<String, Value> = serde_json::from_str(payload).ok()?;

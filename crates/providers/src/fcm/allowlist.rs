@@ -1,5 +1,5 @@
-//! The fixed set of terms from an FCM response that may be reported. Responses quote the request, including the token
-//! and the caller's text.
+//! The fixed set of terms from an FCM response that may be logged or stored. Other text may quote the request,
+//! including the token and the caller's text.
 
 /// Statuses, codes and reasons that may be reported. Anything else is omitted.
 const KNOWN_TERMS: [&str; 42] = [
@@ -51,7 +51,7 @@ const KNOWN_TERMS: [&str; 42] = [
     "Unregistered",
 ];
 
-/// Field paths that may be reported. Anything deeper may be one of the caller's own keys.
+/// Field paths that may be reported. A longer path may contain one of the caller's own keys.
 const KNOWN_FIELDS: [&str; 13] = [
     "message.android.data",
     "message.android.notification",

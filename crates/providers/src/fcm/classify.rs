@@ -43,7 +43,7 @@ pub fn classify(response: &FcmResponse<'_>) -> Outcome {
     }
     let error = FcmApiError { response, error_json: &json["error"] };
     match error.fcm_error_code() {
-        // An error body with a status that is not an error is unrecognised.
+        // Any status other than 200, 4xx or 5xx is unrecognised, whatever the body says.
         _ if !(400..600).contains(&response.status) => error.classify_unrecognised(),
         _ if response.status >= 500 => {
             server_error_outcome(response.retry_after, error.to_reason(ReasonCode::ProviderFailed))
@@ -147,7 +147,7 @@ impl<'a> FcmApiError<'a> {
     }
 
     /// Classifies a quota error. A per-device quota, FCM's or Apple's, does not affect other recipients. A quota
-    /// without a subject is assumed to be the project's, because ignoring a 429 only causes more of them.
+    /// without a subject is assumed to be the project's, because continuing to send would only cause more 429s.
     fn classify_quota_error(&self) -> Outcome {
         let mut subjects = self.quota_subjects().peekable();
         let is_per_device = match subjects.peek() {

@@ -1,8 +1,8 @@
 //! Builds the FCM request body: the rendered message plus the values that are only known at send time.
 //!
-//! Values set by the caller are preserved. Duplicates collapse by what the device displays (the tag, the APNs collapse
-//! id, the web push topic), never by `collapse_key`: a device keeps only four collapse keys, and which four is
-//! undefined (Google, "About FCM messages").
+//! Values set by the caller are preserved. Duplicates are collapsed by the notification tag, the APNs collapse id and
+//! the web push topic, never by `collapse_key`: a device keeps only four collapse keys, and which four is undefined
+//! (Google, "About FCM messages").
 
 use std::time::Duration;
 
@@ -180,7 +180,7 @@ impl<'a> SendParams<'a> {
             ("apns-collapse-id", self.collapse_id.as_str()),
             ("apns-expiration", expiration.as_str()),
             ("apns-push-type", push_type_header(push_type)),
-            // FCM's own default is 10, at which it rejects data messages to Apple devices.
+            // Always set the priority: FCM defaults to 10, and rejects data-only messages to Apple devices at 10.
             ("apns-priority", priority_header(PushSettings { urgency, push_type })),
         ];
         set_default_headers(&mut apns, &defaults)?;

@@ -25,7 +25,7 @@ pub(super) struct FcmSettings {
 
 /// Maximum response body size. FCM's responses are under 1 KiB.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
-/// Number of origins that stay connected: FCM and the token endpoint.
+/// Number of origins with pooled connections: FCM and the token endpoint.
 const MAX_ORIGINS: usize = 2;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 

@@ -86,7 +86,7 @@ impl OutboxProvider {
         &self.failure_switches
     }
 
-    /// Whether a copy of this send is already stored, so that a response is lost only once and the retry succeeds. The
+    /// Whether a copy of this send is already stored. `sim-unknown` uses this to lose only the first response. The
     /// check reads the store, so it survives a restart of Belfry, just as a real provider's state would.
     async fn has_copy(&self, outgoing: &OutgoingMessage) -> Result<bool, StoreError> {
         let owner = Owner { tenant: outgoing.tenant.clone(), environment: outgoing.environment.clone() };
@@ -198,7 +198,7 @@ impl Provider for OutboxProvider {
         DuplicateProtection::None
     }
 
-    /// Receipts only come when an address requests one, and then immediately, so nothing waits for them.
+    /// Only `sim-delivered` and `sim-bounced` addresses get a receipt, and it is immediate, so nothing waits for one.
     fn sends_receipts(&self) -> bool {
         false
     }

@@ -1,5 +1,5 @@
-//! Rules for which SMS may be sent and from which sender. They are applied before a provider is called, because each
-//! call costs money.
+//! Rules that decide whether an SMS may be sent, and from which sender. They are applied before a provider is called,
+//! because each call costs money.
 
 use belfry_core::message::sms::{SENDER_RULE, count_sms_segments, is_valid_sender};
 use belfry_core::message::{OutgoingMessage, RenderedContent};
@@ -10,7 +10,7 @@ use phonenumber::Mode;
 use phonenumber::country::Id;
 use serde::{Deserialize, Serialize};
 
-/// The wildcard that replaces a list of countries.
+/// The wildcard in `countries` that allows every country.
 const ALL_COUNTRIES: &str = "*";
 
 /// Returns the default segment limit. Carriers do not reliably reassemble more.

@@ -3,7 +3,7 @@
 //! One provider talks to every push service, and whoever registers a subscription chooses the service. A service's
 //! request to back off therefore applies to that recipient only; otherwise one fake endpoint answering 429 for a day
 //! would stop push for everyone behind its host. Only credential errors from the known browsers' services apply to all
-//! traffic to that service; otherwise a fake endpoint could alert an operator.
+//! traffic to that service; otherwise a fake endpoint could trigger an operator alert.
 //!
 //! A response is reported by its status and a label from the table below, never by its own text, which may contain the
 //! endpoint.
@@ -61,7 +61,7 @@ enum RejectionCause {
     /// The subscription was created with a different VAPID key.
     KeyMismatch,
     /// The VAPID token has expired or expires too far ahead. By the local clock it always expires in 1 to 23 hours, so
-    /// that clock is hours off.
+    /// the local clock must be wrong by hours.
     ClockSkew,
     /// Any other problem with the VAPID token.
     InvalidToken,

@@ -128,7 +128,8 @@ impl WebPushProvider {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         headers.insert(TTL_HEADER, HeaderValue::from(ttl_seconds(outgoing.expires_at, self.clock.now())));
         headers.insert(URGENCY_HEADER, HeaderValue::from_static(urgency_header_value(urgency)));
-        // 24 hex digits: within the limit of 32 base64url characters, and a multiple of 4 because Apple decodes them.
+        // 24 hex digits: within the limit of 32 base64url characters, and a multiple of 4 because Apple base64-decodes
+        // the topic.
         let topic =
             HeaderValue::try_from(outgoing.collapse_id().to_string()).expect("hex digits are a valid header value");
         headers.insert(TOPIC_HEADER, topic);

@@ -10,8 +10,8 @@ use super::config::WebPushConfig;
 use super::vapid::VapidKey;
 
 const VAPID_KEY_SETTING: SettingKeys = SettingKeys { inline_key: "vapid_key", file_key: "vapid_key_file" };
-/// Maximum push services in the connection pool. Exceeds the number of browsers, since a subscription can name any
-/// host.
+/// Maximum push services in the connection pool. Far more than there are browser vendors, since a subscription can name
+/// any host.
 const MAX_SERVICES: usize = 64;
 /// Maximum response body size. The known services' longest error is under 300 bytes.
 const MAX_RESPONSE_BYTES: usize = 4096;

@@ -101,7 +101,7 @@ impl Subscription {
 }
 
 fn parse_endpoint(text: &str, allow_internal: bool) -> Option<(Uri, String, String)> {
-    // A fragment (`#`) is never sent, and anything before `@` would be credentials.
+    // Reject a fragment (`#`), which is never sent, and credentials (anything before `@`).
     if text.len() > MAX_ENDPOINT_BYTES || text.contains('#') {
         return None;
     }

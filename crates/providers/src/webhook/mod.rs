@@ -117,7 +117,7 @@ impl WebhookProvider {
                 "the URL is not a registered endpoint, and no `keys_file` is configured for signing",
             ));
         }
-        // This id is the only reference a receiver can quote when asking about a message.
+        // Use the delivery id, because `webhook-id` is the only reference a receiver can quote about a message.
         let webhook_id = if outgoing.send == 1 {
             outgoing.delivery.to_string()
         } else {

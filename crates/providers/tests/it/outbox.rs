@@ -330,7 +330,7 @@ async fn the_oldest_message_is_evicted_first() {
     assert_eq!(seqs, (11..=60).collect::<Vec<_>>());
 }
 
-/// Child process of the next test, which runs this one by name.
+/// Not a test by itself: `an_injected_crash_happens_right_after_the_message_is_stored` runs it as a child process.
 #[tokio::test]
 #[ignore = "aborts its process; the next test runs it in a subprocess"]
 async fn worker_that_is_told_to_crash() {

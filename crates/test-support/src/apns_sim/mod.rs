@@ -27,8 +27,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// The simulator's initial time in Unix seconds (2023-11-14T22:13:20Z).
 pub const START_TIME_SECS: i64 = 1_700_000_000;
 
-/// A scripted behaviour that replaces the normal response. All except [`ApnsAction::RefuseStream`] and
-/// [`ApnsAction::Respond`] accept the push.
+/// A scripted behaviour that replaces the normal response. The push counts as accepted, except with
+/// [`ApnsAction::RefuseStream`] or a non-200 [`ApnsAction::Respond`].
 #[derive(Clone, Debug)]
 pub enum ApnsAction {
     /// Responds with this status and body. The push is accepted only if the status is 200.

@@ -19,7 +19,7 @@ use super::{ApnsAction, ApnsRequest, ApnsSimState, EarlyGoaway, TIMEOUT, validat
 
 type Rejection = (u16, &'static str);
 
-/// A cloneable handle to the TLS stream, so that raw frames can be written past the HTTP/2 library.
+/// A cloneable handle to the TLS stream, so that raw frames can be written, bypassing the HTTP/2 library.
 #[derive(Clone)]
 struct SharedStream(Arc<Mutex<TlsStream<TcpStream>>>);
 
@@ -52,7 +52,7 @@ pub async fn close_gracefully(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
         while stream.read(&mut discard_buffer).await.ok()? > 0 {}
         Some(())
     };
-    // It does not matter which side closed first.
+    // Ignore errors and timeouts: it does not matter which side closed first.
     drop(tokio::time::timeout(TIMEOUT, close).await);
 }
 

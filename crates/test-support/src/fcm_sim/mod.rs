@@ -195,7 +195,7 @@ impl FcmSim {
         self.service.now_secs.fetch_add(i64::try_from(duration.as_secs()).unwrap(), Ordering::SeqCst);
     }
 
-    /// Releases one request that is waiting for release, or the next one to wait.
+    /// Lets one pending [`FcmAction::RespondOnRelease`] respond, or the next one if none is pending.
     pub fn release(&self) {
         self.service.release_signal.notify_one();
     }

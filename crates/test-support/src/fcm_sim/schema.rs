@@ -109,7 +109,7 @@ fn check_value(kind: &str, value: &Value, path: &str, errors: &mut Vec<String>) 
         "integer/int32" => value.as_i64().is_some_and(|number| i32::try_from(number).is_ok()),
         "string/google-duration" => value.as_str().is_some_and(is_duration),
         "string/google-datetime" => value.as_str().is_some_and(|text| text.ends_with('Z') && text.contains('T')),
-        // FCM takes `high` for `HIGH`.
+        // Enum values are case-insensitive: FCM accepts `high` for `HIGH`.
         enum_variants => {
             value.as_str().is_some_and(|text| enum_variants.split('|').any(|name| name.eq_ignore_ascii_case(text)))
         }

@@ -32,7 +32,7 @@ impl Cluster {
             let () = server.query(&["CLUSTER", "SET-CONFIG-EPOCH", &(index + 1).to_string()]);
             let () = server.query(&["CLUSTER", "ADDSLOTSRANGE", &first_slot.to_string(), &(end_slot - 1).to_string()]);
         }
-        // Introduce every pair: learning of a server through gossip can take a second longer.
+        // Send `CLUSTER MEET` for every pair, because discovery through gossip can take a second longer.
         for (from, to) in [(0, 1), (0, 2), (1, 2)] {
             let (port, bus_port) = (servers[to].port().to_string(), bus_ports[to].to_string());
             let () = servers[from].query(&["CLUSTER", "MEET", "127.0.0.1", &port, &bus_port]);

@@ -12,7 +12,7 @@ pub const MASTER_NAME: &str = "shop";
 /// machine, or they replace a healthy primary, which loses writes that the test did not plan to lose.
 const DOWN_AFTER_MS: u32 = 5_000;
 /// Maximum wait for a failover, which normally takes about 6 s. Each split vote adds 6 s, and a sentinel that was
-/// paused for 2 s does nothing for 30 s.
+/// paused for 2 s enters TILT mode and does nothing for 30 s.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct SentinelGroup {

@@ -247,7 +247,7 @@ impl Session<'_> {
         self.stream.flush().await.map_err(|_| SessionEnded)
     }
 
-    /// Reads the next command, unless the test asks for idle connections to be closed first.
+    /// Reads the next command, or ends the session if the test closes idle connections first.
     async fn read_command(&mut self) -> Result<String, SessionEnded> {
         let mut close_notice = self.state.close_notice.subscribe();
         let notice = async move {

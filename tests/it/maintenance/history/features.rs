@@ -41,15 +41,15 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     app.enable_history("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
     let server = &app.server;
     app.publish_template("activity", "{% for item in items %}{{ item.data.who }};{% endfor %}");
-    let item = |who: &str| -> Value {
-        json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity", "data": {"who": who}})
+    let item = |name: &str| -> Value {
+        json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity", "data": {"who": name}})
     };
     let cancelled_item = server.post("/v1/notifications", "a", &item("a"));
     server.post(&format!("{}/cancel", path_of(&cancelled_item)), "cancel", &json!({"why": "a mistake"}));
     app.wait_until_all_moved();
     // A duplicate does not count as a digest item, so two more items fill the digest.
     assert_eq!(app.full_response("a", &item("a")), cancelled_item);
-    let responses = ["b", "c"].map(|who| server.post("/v1/notifications", who, &item(who)));
+    let responses = ["b", "c"].map(|name| server.post("/v1/notifications", name, &item(name)));
 
     let message = wait_until("the digest is sent", TIMEOUT, || app.outbox().pop());
     assert_eq!(message["message"]["text"], "b;c;\n");

@@ -33,7 +33,7 @@ impl Installation {
         Self { server: LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, ""), redis, postgres }
     }
 
-    /// Restarts the server with history. `sections` continues the `[engine]` section.
+    /// Restarts the server with history. `sections` is appended to the configuration's `[engine]` section.
     fn enable_history(&mut self, sections: &str) {
         self.server.restart(&format!("{sections}\n[history]\nurl = '{}'\nmove_after = '0s'\n", self.postgres.url()));
     }

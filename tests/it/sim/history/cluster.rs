@@ -29,7 +29,7 @@ pub struct HistoryPlan {
 }
 
 pub struct Outage {
-    /// Counted from the end of the previous outage.
+    /// Delay before the outage starts, counted from the end of the previous one.
     pub starts_after: Duration,
     /// With `None`, the outage lasts until every intent has been accepted and sent.
     pub duration: Option<Duration>,
@@ -98,7 +98,7 @@ impl HistoryCluster {
         store
     }
 
-    /// Starts the outages and the users.
+    /// Starts the tasks that cause outages and those that simulate users.
     pub fn start(&self, run: &SimRun) {
         let run = Arc::new(run.clone_for_restarts());
         spawn_awaited(&run.world, &self.ledger, cause_outages(run.clone()));

@@ -48,14 +48,15 @@ impl FaultyHistory {
                 None => break,
             }
         }
-        self.cross_network("failed before reaching the history store").await?;
+        self.simulate_network_hop("failed before reaching the history store").await?;
         let result = call.await;
-        self.cross_network("reply lost").await?;
+        self.simulate_network_hop("reply lost").await?;
         result
     }
 
-    /// The delays leave time for a record to change between two steps of a move, a restore or an erasure.
-    async fn cross_network(&self, failure: &str) -> Result<()> {
+    /// Adds a random network delay or failure. The delay leaves time for a record to change between two steps of a
+    /// move, a restore or an erasure.
+    async fn simulate_network_hop(&self, failure: &str) -> Result<()> {
         let sim = &self.world.sim;
         if !self.world.faults_enabled() {
             return Ok(());
@@ -74,13 +75,13 @@ impl FaultyHistory {
                 self.inner.get(&ids).await?.iter().flatten().map(HistoryRow::version).collect();
             self.inner.delete(&stored_versions).await?;
         }
-        if self.bug == Some(Bug::PositionNotKept) {
+        if self.bug == Some(Bug::PositionChangesOnMove) {
             entries.iter_mut().for_each(|entry| entry.row.position /= 2);
         }
         self.inner.upsert(&entries).await
     }
 
-    /// Commits a call that the node has given up on, possibly after later ones.
+    /// Commits the entries after the node's call has already failed, possibly after later calls.
     fn store_late(&self, entries: Vec<HistoryEntry>) {
         let history = self.clone();
         spawn_awaited(&self.world, &self.ledger, async move {

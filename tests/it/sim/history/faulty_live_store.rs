@@ -1,4 +1,5 @@
-//! The other traits that the combined store needs from the live store, with the faults of [`FaultyStore`].
+//! Fault-injecting implementations, for [`FaultyStore`], of the live store's history, retention, support and journal
+//! traits.
 
 use std::time::Duration;
 

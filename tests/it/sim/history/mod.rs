@@ -3,7 +3,7 @@
 //!
 //! - H1: no record or acknowledged change is lost, and no record is shown twice.
 //! - H2: accepting and sending never wait for the history store.
-//! - H3: an erased record never comes back.
+//! - H3: an erased record never reappears.
 
 mod cluster;
 mod faulty_history;
@@ -26,7 +26,7 @@ use super::provider::REFUSED_ONCE_MARKER;
 use super::scenario::{RunPlan, SimRun};
 use super::{random_plan, timing_regressions};
 
-/// Adds history to the seed's plan, and gives some of its intents to people who are later erased.
+/// Adds history to the seed's plan, and addresses some of its intents to recipients who are later erased.
 fn random_run(seed: u64, bug: Option<Bug>) -> SimRun {
     let (mut plan, mut rng) = (random_plan(seed, bug), SplitMix64(seed ^ 0x4157));
     for (index, intent) in plan.intents.iter_mut().enumerate() {

@@ -34,7 +34,7 @@ impl Ledger {
     }
 }
 
-/// What a read that starts at a given moment must reflect, however long it takes.
+/// A snapshot, taken when a read starts, of the changes that the read's result must include.
 pub struct Expectations {
     /// The minimum revision of every acknowledged notification.
     revisions: BTreeMap<NotificationId, u64>,
@@ -104,7 +104,7 @@ impl Expectations {
 /// Returns a description of every guarantee that the run has violated, including those that hold without history.
 pub fn violations(run: &SimRun, finished: bool) -> Vec<String> {
     let (cluster, expectations) = (HistoryCluster::of(run), Expectations::now(run));
-    // This comes first, because a search deletes the rows of erased records that it comes across.
+    // Check erasures before searching, because a search deletes any rows of erased records that it finds.
     expectations.check_erased(run);
     let search = cluster.observer.search(SearchQuery::for_owner(owner()));
     let page = search.now_or_never().expect("the observer never waits").unwrap();

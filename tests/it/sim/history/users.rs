@@ -24,7 +24,7 @@ use crate::sim::scenario::{SimRun, owner};
 
 /// Prefix of the key of an intent whose recipient is erased. The part of the key after `to-` is the recipient's name.
 const ERASED_KEY_PREFIX: &str = "to-erased";
-/// Small, so that records move between the pages of one search.
+/// Small, so that records move to the history store while a search is being paged.
 const PAGE_SIZE: u16 = 3;
 
 /// Gives the intent a unique recipient, who will be erased.
@@ -116,7 +116,7 @@ pub async fn follow_up(run: Arc<SimRun>, intent: Intent) {
 }
 
 /// Waits until the delivery has no more calls to make. Returns `None` if its record is gone.
-async fn wait_until_settled(run: &SimRun, id: NotificationId) -> Option<Delivery> {
+async fn wait_until_no_calls_remain(run: &SimRun, id: NotificationId) -> Option<Delivery> {
     loop {
         let delivery = run.read_record(id)?.deliveries.remove(0);
         if !delivery.state.is_waiting() && !matches!(delivery.state, State::Sending { .. }) {
@@ -128,12 +128,12 @@ async fn wait_until_settled(run: &SimRun, id: NotificationId) -> Option<Delivery
 
 /// Redrives the delivery if it has failed, and reports it seen if it has arrived.
 async fn change_delivery(run: &SimRun, id: NotificationId) {
-    let Some(delivery) = wait_until_settled(run, id).await else { return };
+    let Some(delivery) = wait_until_no_calls_remain(run, id).await else { return };
     if delivery.state == State::Failed && !delivery.maybe_sent {
         sleep_randomly(run, 6_000).await;
         redrive(run, id, delivery.id).await;
     }
-    if wait_until_settled(run, id).await.is_some_and(|delivery| delivery.state == State::Accepted) {
+    if wait_until_no_calls_remain(run, id).await.is_some_and(|delivery| delivery.state == State::Accepted) {
         sleep_randomly(run, 6_000).await;
         report_seen(run, id, delivery.id).await;
     }

@@ -38,18 +38,18 @@ use crate::sim::faulty_store::FaultyStore;
 use crate::sim::scenario::{SimRun, owner};
 use crate::sim::world::World;
 
-/// A run that has not finished after this long never will.
+/// Simulated time after which an unfinished simulation is treated as stuck.
 const TIME_LIMIT: Duration = Duration::from_secs(150);
 /// The extra time allowed for clock jumps.
 const MAX_CLOCK_DELAY: Duration = Duration::from_secs(180);
-/// Reading every run is the most expensive part of a simulation, so it is done at most this often.
+/// Minimum interval between checks for completion, which read every workflow run and are expensive.
 const FINISH_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
 pub fn expect_ready<T>(future: impl Future<Output = Result<T, StoreError>>) -> T {
     future.now_or_never().expect("the inline store never waits").unwrap()
 }
 
-/// When a request was first sent and first acknowledged, as positions in the order of all such events.
+/// When a request was first sent and first acknowledged, as sequence numbers shared by all requests.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestTiming {
     pub sent_position: u64,

@@ -41,7 +41,7 @@ const BUGS: [InjectedBug; 9] = [
     },
     InjectedBug {
         bug: Bug::FanOutAdvancedFirst,
-        rule: Rule::OneRunEach,
+        rule: Rule::OneRunPerRecipient,
         description: "The fan-out moves on although its runs were not stored",
         symptom: "a recipient has no run",
     },
@@ -53,18 +53,18 @@ const BUGS: [InjectedBug; 9] = [
     },
     InjectedBug {
         bug: Bug::AckBeforeCommit,
-        rule: Rule::RecordIsTrue,
+        rule: Rule::StepRecordIsAccurate,
         description: "A step is recorded before its notification is stored",
         symptom: "a step that is shown as sent has no notification",
     },
     InjectedBug {
-        bug: Bug::WakeUpNotRenewed,
+        bug: Bug::RunDequeuedWithoutLease,
         rule: Rule::EveryRunEnds,
         description: "A run leaves its queue when a worker takes it",
         symptom: "a run never ends",
     },
     InjectedBug {
-        bug: Bug::BatchNotCompared,
+        bug: Bug::BatchWrittenWithoutVersionCheck,
         rule: Rule::EveryRunEnds,
         description: "Joining a batch overwrites a concurrent change to it",
         symptom: "an item waits for a batch that does not have it",
@@ -77,13 +77,13 @@ const BUGS: [InjectedBug; 9] = [
     },
     InjectedBug {
         bug: Bug::CancellationNotStored,
-        rule: Rule::CancellationHolds,
+        rule: Rule::CancellationIsEnforced,
         description: "A cancellation only ends the runs that are waiting",
         symptom: "a cancelled run sends",
     },
     InjectedBug {
         bug: Bug::ReservationPerAttempt,
-        rule: Rule::ReasonIsTrue,
+        rule: Rule::ReasonIsAccurate,
         description: "A repeated throttle step counts again",
         symptom: "a run is throttled below the limit",
     },
@@ -151,7 +151,11 @@ fn concurrent_joins_of_a_batch_violate_no_guarantee() {
 fn every_injected_workflow_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
-        let plan = if bug == Bug::BatchNotCompared { WorkflowPlan::concurrent_joins } else { WorkflowPlan::random };
+        let plan = if bug == Bug::BatchWrittenWithoutVersionCheck {
+            WorkflowPlan::concurrent_joins
+        } else {
+            WorkflowPlan::random
+        };
         let detecting_seed = (0..400).find(|seed| simulate(plan(*seed, Some(bug)), is_found));
         assert!(detecting_seed.is_some(), "400 seeds did not find {bug:?} by {rule:?}");
         println!("{bug:?}: found by seed {}", detecting_seed.unwrap());

@@ -21,23 +21,23 @@ use crate::sim::scenario::{SimRun, owner};
 pub enum Rule {
     /// Every acknowledgement of one key names the same stored trigger and version.
     OneTrigger,
-    /// Each person in the audience has a run, unless the trigger was cancelled, and nobody else has.
-    OneRunEach,
+    /// Each person in the audience has a run, unless the trigger was cancelled, and nobody else has one.
+    OneRunPerRecipient,
     EveryRunEnds,
     /// No step notifies a person twice for one trigger.
     AtMostOnce,
     /// A step that is recorded as accepted has a notification, and any other has none.
-    RecordIsTrue,
+    StepRecordIsAccurate,
     /// The recorded reason for not sending is true.
-    ReasonIsTrue,
+    ReasonIsAccurate,
     /// A merged item is in the batch that it names, with items of the same recipient, key and version only.
     OneBatch,
     /// A notification has the template of the version that its trigger was acknowledged with.
     FrozenVersion,
     /// A step that becomes due after a cancellation was acknowledged sends nothing.
-    CancellationHolds,
+    CancellationIsEnforced,
     /// No more of a recipient's runs pass the throttle than its limit allows.
-    ThrottleHolds,
+    ThrottleIsEnforced,
     /// A trigger's run counts by state match its stored runs.
     CountersMatch,
     /// The delivery guarantees of each notification, which `invariants` checks.
@@ -137,7 +137,7 @@ impl<'a> Oracle<'a> {
         }
     }
 
-    /// Checks who has a run, and returns those runs.
+    /// Checks that exactly the trigger's audience has runs, and returns those runs.
     fn check_trigger(&mut self, trigger: &'a PlannedTrigger) -> Vec<RecipientRun<'a>> {
         let (cluster, key) = (self.cluster, &trigger.key);
         let acknowledgements = cluster.caller_log().triggers.get(key).cloned().unwrap_or_default();
@@ -155,7 +155,7 @@ impl<'a> Oracle<'a> {
 
         let (mut missing_recipients, mut counts) = (trigger.audience(), BTreeMap::new());
         for run in &runs {
-            self.require(missing_recipients.remove(&run.recipient), Rule::OneRunEach, || {
+            self.require(missing_recipients.remove(&run.recipient), Rule::OneRunPerRecipient, || {
                 format!("{key}: {}", run.recipient)
             });
             *counts.entry(run.state_name.to_owned()).or_default() += 1;
@@ -163,7 +163,7 @@ impl<'a> Oracle<'a> {
         let is_cancelled = status.cancelled_at.is_some();
         let is_excused = |person: &String| is_cancelled && self.may_be_cancelled(trigger, timing, person);
         let is_complete = missing_recipients.iter().all(is_excused);
-        self.require(is_complete, Rule::OneRunEach, || format!("{key}: no run for {missing_recipients:?}"));
+        self.require(is_complete, Rule::OneRunPerRecipient, || format!("{key}: no run for {missing_recipients:?}"));
         self.require(counts == status.runs, Rule::CountersMatch, || format!("{key}: {counts:?}, {:?}", status.runs));
         let version = if status.receipt.version == cluster.plan.workflow(trigger.kind, 1).version { 1 } else { 2 };
         runs.into_iter().map(|run| RecipientRun { trigger, timing, version, run }).collect()
@@ -219,27 +219,29 @@ impl<'a> Oracle<'a> {
         };
         let is_stopped =
             self.cancelled_since(recipient_run).is_some_and(|since| due_at.is_none_or(|due_at| due_at > since));
-        self.require(count == 0 || !is_stopped, Rule::CancellationHolds, describe);
+        self.require(count == 0 || !is_stopped, Rule::CancellationIsEnforced, describe);
 
         let is_reason_true = match (outcome(&run, step), run.state.end()) {
             (_, None) => return self.require(false, Rule::EveryRunEnds, describe),
-            (Some(StepOutcome::Accepted(_)), _) => return self.require(count > 0, Rule::RecordIsTrue, describe),
+            (Some(StepOutcome::Accepted(_)), _) => {
+                return self.require(count > 0, Rule::StepRecordIsAccurate, describe);
+            }
             (Some(StepOutcome::NoAddress), _) => run.recipient == RECIPIENT_WITHOUT_ADDRESS,
             (Some(StepOutcome::Skipped(_)), _) => step == "second" && !trigger.is_urgent,
             (None, Some(end)) => self.is_end_justified(recipient_run, step, end),
             (Some(_), _) => false,
         };
-        self.require(is_reason_true, Rule::ReasonIsTrue, describe);
+        self.require(is_reason_true, Rule::ReasonIsAccurate, describe);
         // A cancelled run may have a notification without a recorded step. A worker that stalls in a step while another
         // cancels the run records the step afterwards, and that write is lost if the worker then crashes or the store
         // fails.
         let may_be_unrecorded = run.state.end() == Some(RunEnd::Cancelled)
             && outcome(&run, step).is_none()
             && self.cluster.plan.run.inject_faults;
-        self.require(count == 0 || may_be_unrecorded, Rule::RecordIsTrue, describe);
+        self.require(count == 0 || may_be_unrecorded, Rule::StepRecordIsAccurate, describe);
     }
 
-    /// Whether the run had this reason to end before `step`.
+    /// Whether the plan justifies the run's recorded reason for ending before `step`.
     fn is_end_justified(&self, recipient_run: &RecipientRun<'_>, step: &str, end: RunEnd) -> bool {
         let RecipientRun { trigger, timing, run, .. } = recipient_run;
         match end {
@@ -288,9 +290,9 @@ impl<'a> Oracle<'a> {
         // A run that was cancelled during a step may have used a throttle reservation without recording it.
         let unthrottled_count = reminders().filter(|other| other.run.state.end() != Some(RunEnd::Throttled)).count();
         let describe = || format!("{passed_count} of {} passed for {recipient}", reminders().count());
-        self.require(passed_count <= THROTTLE_LIMIT, Rule::ThrottleHolds, describe);
+        self.require(passed_count <= THROTTLE_LIMIT, Rule::ThrottleIsEnforced, describe);
         if recipient_run.run.state.end() == Some(RunEnd::Throttled) {
-            self.require(unthrottled_count >= THROTTLE_LIMIT, Rule::ReasonIsTrue, describe);
+            self.require(unthrottled_count >= THROTTLE_LIMIT, Rule::ReasonIsAccurate, describe);
         }
     }
 
@@ -301,7 +303,7 @@ impl<'a> Oracle<'a> {
         let mut intents = Vec::new();
         for message in &self.messages {
             if !message.titles.iter().all(|title| known_runs.contains(&(&message.recipient, title))) {
-                self.violations.push((Rule::OneRunEach, format!("{message:?} belongs to no run")));
+                self.violations.push((Rule::OneRunPerRecipient, format!("{message:?} belongs to no run")));
             }
             run.world.observations().acknowledged_ids.insert(message.id.to_string(), message.id);
             intents.push(Intent {

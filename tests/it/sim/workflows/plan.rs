@@ -1,4 +1,4 @@
-//! The inputs of a workflow simulation: the definitions, the people, and what callers request when.
+//! The inputs of a workflow simulation: the definitions, the people, and the callers' requests with their times.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,14 +26,14 @@ pub const DONE_RECIPIENT: &str = "bob";
 /// The topic whose fan-out takes several pages.
 const LARGE_TOPIC: &str = "everyone";
 const LARGE_TOPIC_SIZE: usize = 140;
-/// The members of the large topic who are not excluded, spread over its pages. Excluded members cost almost nothing.
+/// Indexes of the large topic's members who get a run, spread over its pages. The rest are excluded, for speed.
 const LARGE_TOPIC_RECIPIENTS: [usize; 4] = [2, 60, 131, 139];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkflowKind {
-    /// A message, a delay, a batch that drops items whose message was sent, and one message for the batch.
+    /// Steps: a message, a delay, a batch that drops items whose message was sent, and one message for the batch.
     Comment,
-    /// A throttle, a message, a delay, a `stop_if` on the recipient, and a message with a condition on the data.
+    /// Steps: a throttle, a message, a delay, a `stop_if` on the recipient, and a message with a condition on the data.
     Reminder,
 }
 

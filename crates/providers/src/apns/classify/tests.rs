@@ -186,7 +186,8 @@ fn apns_id_timestamp_and_retry_after_are_parsed() {
 }
 
 /// Apple's guide recommends waiting 15 minutes after any 5xx without `Retry-After`. A login code would have expired by
-/// then, and when a gateway shuts down one server its others still work, so the class's own backoff applies.
+/// then, and when a gateway shuts down one server its others still work, so Belfry uses the class's own backoff
+/// instead.
 #[test]
 fn a_5xx_sets_a_delay_only_with_retry_after() {
     let retry_delay = |outcome: Outcome| match outcome {

@@ -48,7 +48,7 @@ fn every_fcm_error_code_is_classified() {
         // The error detail takes precedence over the status.
         (410, "GONE", "UNREGISTERED", Kind::RecipientGone, Code::NoSuchRecipient),
         (400, "INVALID_ARGUMENT", "SENDER_ID_MISMATCH", Kind::Refused, Code::WrongApp),
-        // But a 5xx or a success status with a rejection in its body is neither a rejection nor a success.
+        // A 5xx or a success status with a rejection in its body has an unknown outcome.
         (500, "INTERNAL", "UNREGISTERED", Kind::Unknown, Code::ProviderFailed),
         (200, "OK", "UNREGISTERED", Kind::Unknown, Code::Unrecognised),
         (204, "OK", "UNREGISTERED", Kind::Unknown, Code::Unrecognised),

@@ -43,7 +43,7 @@ impl ErrorCodes {
         lists.into_iter().flat_map(|(codes, reason_code)| codes.iter().map(move |code| (code, reason_code)))
     }
 
-    /// Reports problems under `key`.
+    /// Validates the pointer and rejects duplicate codes. Errors name the configuration key `key`.
     pub(super) fn validate(&self, key: &'static str) -> Result<(), ConfigError> {
         check_pointer(key, &self.pointer)?;
         match find_repeated(self.listed_codes().map(|(code, _)| code)) {

@@ -21,7 +21,7 @@ const ED25519_KEY_LEN: usize = 32;
 const BODY_PLACEHOLDER: &str = "{body}";
 const TIMESTAMP_PLACEHOLDER: &str = "{timestamp}";
 
-/// Checks one header of a receipt.
+/// Verifies the signature or token in a receipt's authentication header.
 pub(super) struct Verifier {
     header: HeaderName,
     timestamp_header: Option<HeaderName>,
@@ -38,7 +38,7 @@ enum VerificationKey {
 }
 
 impl Verifier {
-    /// Returns `None` if the reference alone authenticates a receipt.
+    /// Returns `None` for `auth = "reference"`, where only the message's signed reference authenticates a receipt.
     pub fn new(config: &ReceiptsConfig) -> Result<Option<Self>, ConfigError> {
         reject_unused_keys(config)?;
         let hmac_key = |secret: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, secret);
@@ -76,7 +76,7 @@ impl Verifier {
         }
     }
 
-    /// Returns `None` if a timestamp is expected and is missing or not recent.
+    /// Returns the bytes that the provider signed, or `None` if a required timestamp is missing or not recent.
     fn signed_bytes(&self, callback: &Callback<'_>, now: UnixMs) -> Option<Vec<u8>> {
         let mut timestamp = "";
         if let Some(name) = &self.timestamp_header {
@@ -101,7 +101,7 @@ fn decode_signature(text: &str) -> Option<Vec<u8>> {
     (0..text.len()).step_by(2).map(|index| u8::from_str_radix(text.get(index..index + 2)?, 16).ok()).collect()
 }
 
-/// Rejects keys that the chosen method ignores, so that nobody relies on a check that is not made.
+/// Rejects settings that the chosen `auth` method ignores, so that nobody relies on a check that never runs.
 fn reject_unused_keys(config: &ReceiptsConfig) -> Result<(), ConfigError> {
     let is_signed = matches!(config.auth, ReceiptAuth::HmacSha256 | ReceiptAuth::Ed25519);
     let keys = [
@@ -152,7 +152,7 @@ fn signed_affixes(config: &ReceiptsConfig) -> Result<(String, String), ConfigErr
             "must contain {body} once, and no other placeholder than {timestamp}",
         ));
     };
-    // An unsigned timestamp does not prevent replay attacks.
+    // The timestamp must be part of the signed text, or it would not prevent replay attacks.
     if signed.contains(TIMESTAMP_PLACEHOLDER) != config.timestamp_header.is_some() {
         return Err(config_error("receipts.signed", "must contain {timestamp} if and only if timestamp_header is set"));
     }

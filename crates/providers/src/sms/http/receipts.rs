@@ -36,7 +36,7 @@ pub(super) struct ReceiptEndpoint {
 }
 
 impl ReceiptEndpoint {
-    /// Returns `None` in a standalone context, which has no signing key and receives nothing.
+    /// Returns `None` if the provider is built without a vault (outside a server), and so has no signing key.
     pub fn new(config: &ReceiptsConfig, context: &BuildContext<'_>) -> Result<Option<Self>, ConfigError> {
         let verifier = Verifier::new(config)?;
         Ok(context.vault.as_ref().map(|vault| Self {
@@ -68,7 +68,7 @@ impl ReceiptEndpoint {
         }
         let body = serde_json::from_slice(callback.body).unwrap_or_else(|_| parse_form(callback.body));
         let Some(mark) = self.find_mark(callback, &body) else {
-            // An authenticated callback may be about something else, such as an inbound message.
+            // No valid reference. Ignore the callback if it was authenticated: it may be an inbound message.
             return self.verifier.as_ref().map(|_| CallbackEvent::Ignored).ok_or(UnverifiedCallbackError);
         };
         let Some(report) = self.parse_report(&body) else { return Ok(CallbackEvent::Ignored) };

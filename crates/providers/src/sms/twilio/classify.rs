@@ -30,12 +30,12 @@ const fn classify_error_code(code: u64) -> Option<(TwilioErrorKind, ReasonCode)>
         // SMS pumping.
         21408 | 30004 | 30007 | 30450 => (TwilioErrorKind::Permanent, ReasonCode::PolicyRefused),
         21617 => (TwilioErrorKind::Permanent, ReasonCode::TooLarge),
-        // The sender's queue is full; the carrier gave no reason.
+        // The sender's queue is full, or the carrier failed without giving a reason.
         21611 | 30001 | 30008 => (TwilioErrorKind::Temporary, ReasonCode::TryLater),
         30003 => (TwilioErrorKind::Temporary, ReasonCode::PhoneUnreachable),
         20429 => (TwilioErrorKind::RateLimited, ReasonCode::RateLimited),
         20003 | 20005 | 30002 => (TwilioErrorKind::Account, ReasonCode::CredentialRefused),
-        // No such account at this URL; the callback URL was rejected.
+        // There is no such account at this URL, or the callback URL was rejected.
         20404 | 21609 => (TwilioErrorKind::Account, ReasonCode::SetupRefused),
         // The account is not active, or is a trial account, which can send only to verified numbers.
         10001 | 21608 => (TwilioErrorKind::Account, ReasonCode::AccountRefused),

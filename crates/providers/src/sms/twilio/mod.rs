@@ -220,7 +220,7 @@ fn build_messages_uri(config: &TwilioConfig) -> Result<Uri, ConfigError> {
 
 fn require_auth_token(config: &TwilioConfig) -> Result<&str, ConfigError> {
     let token = config.auth_token.as_ref().map(|token| token.expose_secret().trim());
-    // With an empty key, anyone could forge a callback signature.
+    // Reject an empty token: it is also the callback signing key, so anyone could forge a signature.
     token
         .filter(|token| !token.is_empty())
         .ok_or_else(|| config_error("auth_token_file", "is required: the account's auth token"))

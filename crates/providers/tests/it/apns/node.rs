@@ -67,7 +67,7 @@ fn full_push(index: usize, tokens: &[String]) -> Value {
     json!({"notification": notification, "tokens": tokens})
 }
 
-/// Returns the headers that the simulator should receive for such a push.
+/// Returns the headers that the simulator should receive for a [`full_push`].
 fn expected_headers(index: usize) -> HashMap<String, String> {
     let (id, collapse_id) = (apns_id(index), format!("order-{index}"));
     [
@@ -112,7 +112,8 @@ async fn the_simulator_accepts_requests_from_an_independent_client() {
         let aps = json!({"alert": alert(), "badge": 3, "sound": "default"});
         assert_eq!(serde_json::from_slice::<Value>(&request.body).unwrap(), json!({"order": index, "aps": aps}));
     }
-    // Belfry sends every header that node-apn sends. A team may use a new provider token after 20 minutes.
+    // Belfry sends every header that node-apn sends. Advance the clocks first: Apple allows a team a new provider token
+    // only after 20 minutes.
     fixture.advance_clocks(Duration::from_secs(1200));
     assert!(is_accepted(&send(&fixture.provider(), &push_to("ours", &device_token(1))).await));
     let belfry_request = fixture.sim.accepted_pushes().pop().unwrap();

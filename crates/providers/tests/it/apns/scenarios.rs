@@ -1,4 +1,4 @@
-//! APNs scenarios that users have met in production.
+//! APNs scenarios that users have encountered in production.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! FCM scenarios that users have met in production.
+//! FCM scenarios that users have encountered in production.
 
 use std::time::Duration;
 
