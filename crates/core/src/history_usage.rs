@@ -32,9 +32,9 @@ impl HistoryUsage {
 
     /// Records that the history store holds records until at least `until`.
     pub async fn extend(vault: &Vault, until: UnixMs) -> Result<(), StoreError> {
-        let raise =
+        let extend_expiry =
             |usage: &mut Option<Self>| *usage = Some(Self { until: usage.map_or(until, |old| old.until.max(until)) });
-        vault.update(document_key().into(), raise).await
+        vault.update(document_key().into(), extend_expiry).await
     }
 
     /// Removes the marker, after the operator has deleted the history store.

@@ -1,5 +1,5 @@
-//! Operator actions on a delivery, stored with their idempotency key. A retry under the same key must make the same
-//! request; a different request must not be reported as done.
+//! Operator actions on a delivery, stored with their idempotency key. Repeating a request under the same key is a
+//! duplicate; a different request under that key is rejected.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,9 @@ use crate::timeline::Resolution;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "verb", rename_all = "snake_case")]
 pub enum ActionRequest {
-    /// Retries the same send. `after_send` is the send number the operator saw.
+    /// Retries the same send. `after_send` is the expected current send number; the action is rejected if it differs.
     Redrive { after_send: u32 },
-    /// Starts a new send.
+    /// Starts a new send. `after_send` is checked as for `Redrive`.
     SendAgain { after_send: u32 },
     /// Sets the final state of an unknown or parked delivery. `reason` is empty if none was given.
     Resolve {

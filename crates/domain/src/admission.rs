@@ -46,7 +46,7 @@ pub enum AdmissionVerdict {
 /// The admission rules of one class.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AdmissionRules {
-    /// `None` for messages that may wake people: login codes, security alerts.
+    /// `None` for classes that are sent at any time of day, such as login codes and security alerts.
     pub quiet_hours: Option<QuietHours>,
     /// Channel settings for recipients who have set no preference.
     pub defaults: ChannelToggles,
@@ -123,8 +123,8 @@ pub fn check_admission(
 /// Checks expiry, then cancellation, then whether a newer version exists.
 ///
 /// `newest_version` is the highest version accepted for the same collapse key and address, and `own_version` is the
-/// delivery's own. A delivery whose earlier call may have arrived is not superseded: its outcome must be resolved under
-/// its own key. An item that may already be part of a digest skips these checks; no call is made for it.
+/// delivery's own. A delivery whose earlier call may have arrived is not superseded: the outcome of that call must be
+/// resolved first. An item that may already be part of a digest skips these checks; no call is made for it.
 #[must_use]
 pub fn check_still_wanted(
     delivery: &Delivery,
@@ -160,8 +160,8 @@ pub const IN_FLIGHT_RECHECK_DELAY: Duration = Duration::from_secs(30);
 ///
 /// A delivery is never suppressed because of in-flight calls, which may still fail. A delivery whose earlier call may
 /// have arrived, and so counts against the cap, is not suppressed either: it waits for capacity until it is resolved or
-/// expires. A delivery is rechecked no later than the end of the in-flight calls, so that a later delivery does not
-/// take the capacity that they release.
+/// expires. A deferred delivery is rechecked by the earliest deadline of the in-flight calls, so that a newer delivery
+/// does not take the capacity that they release.
 #[must_use]
 pub fn full_cap_verdict(delivery: &Delivery, cap: &Cap, cap_full: CapFull, now: UnixMs) -> AdmissionVerdict {
     let defer = |until| AdmissionVerdict::DeferForCap { until, cap: cap.name.clone() };

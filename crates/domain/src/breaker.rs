@@ -219,8 +219,8 @@ impl CircuitBreaker {
             return self.record_failure(reason, now);
         }
         match outcome {
-            Outcome::Throttled { retry_after: after, scope: ThrottleScope::Provider, .. } => {
-                self.trip(now, CircuitOpenReason::Throttled, Some(*after))
+            Outcome::Throttled { retry_after, scope: ThrottleScope::Provider, .. } => {
+                self.trip(now, CircuitOpenReason::Throttled, Some(*retry_after))
             }
             Outcome::Throttled { scope: ThrottleScope::Credential, reason, .. } => {
                 self.trip(now, CircuitOpenReason::from_reason_code(reason.code), None)
@@ -273,7 +273,7 @@ impl CircuitBreaker {
 
     fn trip(&mut self, now: Duration, reason: CircuitOpenReason, retry_after: Option<Duration>) -> CircuitChange {
         let reason_changed = self.open_until.is_none_or(|(_, previous)| previous != reason);
-        // Each trial tests one token. Short waits are needed to find a good token among many bad ones.
+        // Use a shorter backoff for rejected tokens: each trial tests one token, and a good one may be rare.
         let max_backoff =
             if reason == CircuitOpenReason::TokensRejected { Self::MAX_BACKOFF_FOR_TOKENS } else { Self::MAX_BACKOFF };
         let backoff = Self::INITIAL_BACKOFF.saturating_mul(1 << self.open_count.min(6)).min(max_backoff);
@@ -413,7 +413,7 @@ mod tests {
         assert_eq!(breaker.record(&accepted_outcome(), at(20)), CircuitChange::Closed);
         let limits: Vec<_> = [20, 21, 22, 29, 30].map(|second| breaker.concurrency_limit(at(second))).to_vec();
         assert_eq!(limits, [Some(2), Some(4), Some(8), Some(1024), None]);
-        // The same ramp-up applies after an operator's fix.
+        // The same ramp-up applies after an operator resets the circuit.
         assert_eq!(
             breaker.record(&account_error(ReasonCode::BadToken), at(40)),
             CircuitChange::Opened(CircuitOpenReason::TokensRejected)

@@ -2,11 +2,11 @@
 //!
 //! Right before a call, the worker makes a reservation under each cap that applies. The reservation is released if the
 //! provider definitely did not accept the message, and counts if the recipient may have received it. The exact time of
-//! delivery within the call is unknown, so a reservation is dated at the latest possible time: the call's deadline,
-//! until the call ends. A cap is therefore enforced without any further write. A crash or lost write between reserving
+//! delivery within the call is unknown, so a reservation carries the latest possible time: first the call's deadline,
+//! then its actual end. A cap is therefore enforced without any further write. A crash or lost write between reserving
 //! and reporting the result wastes capacity for a while but never exceeds the limit.
 //!
-//! [`CapLedger`] is the reference model for every store. Each store keeps its operations short as follows:
+//! [`CapLedger`] is the reference model for every store. The stores implement it with bounded work per operation:
 //!
 //! - Redis: one sorted set per cap key, alone in its hash slot. Members are reservations (12 bytes) and scores are
 //!   their latest times. *Reserve* is one script that reads the server's `TIME`. An existing member that still counts
@@ -151,8 +151,9 @@ pub fn required_reservations<'a>(caps: &'a [Cap], subject: &CallSubject) -> Vec<
     reservations
 }
 
-/// Returns the key of one call's reservations, derived from its delivery, send and claim. A claim makes at most one
-/// call and its fence is never reused, whereas an attempt number is reused after a throttle or a worker's death.
+/// Returns the key of one call's reservations, derived from its delivery, send and fence. The fence identifies the
+/// call, because a claim makes at most one call and no fence is reused, whereas an attempt number is reused after a
+/// throttle or a worker's death.
 #[must_use]
 pub fn reservation_key(delivery: &Delivery, fence: u64) -> Key {
     derive_key(KeyKind::CapReservation, &[delivery.id.0.as_bytes(), &delivery.send.to_be_bytes(), &fence.to_be_bytes()])

@@ -5,7 +5,7 @@
 pub const MAX_SKEW_MS: i64 = 5_000;
 
 /// Returns how far `local` is ahead of the agreeing clocks in milliseconds, if those are a majority and `local` is not
-/// one of them. All values must use the same reference, and `others` must not include `local`.
+/// one of them. All values are offsets from the same reference clock, and `others` must not include `local`.
 #[must_use]
 pub fn skew_from_majority(local: i64, others: &[i64]) -> Option<i64> {
     let mut clocks: Vec<i64> = others.iter().copied().chain([local]).collect();

@@ -42,7 +42,7 @@ pub enum StopRequest {
         #[serde(rename = "into")]
         digest_id: NotificationId,
     },
-    /// An earlier escalation channel was sufficient.
+    /// The delivery is a later escalation stage, and an earlier stage has made it unnecessary.
     Unneeded,
 }
 
@@ -115,11 +115,12 @@ pub struct Delivery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "gathering")]
     pub digest_membership: Option<DigestMembership>,
-    /// Set for a later escalation stage, which is sent only if the earlier channels are not sufficient.
+    /// Set for a later escalation stage, which is sent only if no earlier stage meets the `skip_if` condition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "stage")]
     pub escalation_stage: Option<EscalationStage>,
-    /// The webhook endpoint's generation at accept. If absent, the delivery goes to the endpoint's current URL.
+    /// The webhook endpoint's `generation` at accept, which changes with its URL. If absent, the delivery goes to the
+    /// endpoint's current URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "generation")]
     pub endpoint_generation: Option<u64>,
@@ -280,7 +281,7 @@ impl Delivery {
     #[must_use]
     pub const fn merged_into(&self) -> Option<NotificationId> {
         match &self.stop_request {
-            Some(StopRequest::MergeIntoDigest { digest_id: into }) => Some(*into),
+            Some(StopRequest::MergeIntoDigest { digest_id }) => Some(*digest_id),
             _ => None,
         }
     }

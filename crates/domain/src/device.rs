@@ -130,8 +130,8 @@ pub fn applies_to_registration(registered_at: UnixMs, since: Option<UnixMs>, rec
     since.unwrap_or(received_at) >= registered_at
 }
 
-/// Turns a "recipient gone" outcome into a retry if it predates the device's registration at `registered_at`, because
-/// it says nothing about that registration.
+/// Turns a "recipient gone" outcome into a retry if the device registered again (at `registered_at`) after the token
+/// was found dead.
 #[must_use]
 pub fn ignore_stale_rejection(outcome: Outcome, registered_at: UnixMs, now: UnixMs) -> Outcome {
     match outcome {
@@ -165,7 +165,7 @@ named_enum!(
         Dead = "dead",
         /// The device's token is quarantined.
         Quarantined = "quarantined",
-        /// The device's app or platform has changed since the message was accepted.
+        /// The device's app or platform has changed since Belfry accepted the message.
         Moved = "moved",
     }
 );

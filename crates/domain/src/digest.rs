@@ -17,8 +17,8 @@ pub struct DigestRules {
     pub max_items: u16,
 }
 
-/// An item still unmerged this long after its slot ended is claimed like any other delivery and put back into its slot.
-/// So losing a slot never loses its items.
+/// How long after its slot's end an unmerged item becomes due. A worker then claims the item and puts it back into the
+/// slot, so the item survives even if the store lost the slot.
 pub const MERGE_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// One batch: the items of one group up to one end time.
@@ -70,7 +70,7 @@ pub fn digest_group_key<const N: usize>(parts: [&str; N]) -> Key {
 mod tests {
     use super::*;
 
-    /// Golden vectors: if the id changed, a digest stored before a crash would be sent a second time.
+    /// Golden values: if the id changed, a digest stored before a crash would be sent a second time.
     #[test]
     fn golden_vectors() {
         let group =

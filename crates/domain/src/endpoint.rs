@@ -35,13 +35,14 @@ pub struct EndpointRules {
     pub retry_schedule: Vec<Duration>,
     /// An endpoint is disabled after failing continuously for this long.
     pub disable_after: Duration,
-    /// Limit per receiver.
+    /// The limit applies to each receiver separately.
     pub max_concurrent_calls: u16,
 }
 
 impl EndpointRules {
-    /// Returns the class adjusted for webhooks. Receivers deduplicate by id, and the schedule bounds the retries. The
-    /// lane's retry budget is bypassed, because one dead receiver could use it up for all.
+    /// Returns the class adjusted for webhooks. The retry schedule limits the attempts, and also the resends after an
+    /// unknown outcome, which receivers deduplicate by id. The lane's retry budget is bypassed, because one dead
+    /// receiver could exhaust it for all the others.
     #[must_use]
     pub fn webhook_class(&self, mut class: Class) -> Class {
         let retry_count = u32::try_from(self.retry_schedule.len()).unwrap_or(u32::MAX);
@@ -119,7 +120,8 @@ pub enum EndpointAuth {
     },
 }
 
-/// A change to an endpoint's credentials. A part that is `None` is kept, because callers cannot read it back.
+/// A change to an endpoint's credentials. A field that is `None` stays unchanged, because callers cannot read the
+/// stored value to send it again.
 #[derive(Clone, Default)]
 pub struct CredentialsUpdate {
     pub auth: Option<EndpointAuth>,
@@ -167,7 +169,7 @@ impl EndpointCredentials {
 /// An endpoint's health, derived from its responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointHealth {
-    /// When the endpoint was created, moved or enabled. Results of calls made before then are outdated.
+    /// When the endpoint was created, enabled or given a new URL. Results of calls made before then are outdated.
     #[serde(rename = "since")]
     pub reset_at: UnixMs,
     pub disabled: Option<(DisabledReason, UnixMs)>,
@@ -199,7 +201,7 @@ impl EndpointHealth {
     pub fn with_outcome(mut self, outcome: &Outcome, disable_after: Duration, now: UnixMs) -> Self {
         match outcome.reason().code {
             _ if self.disabled.is_some() => {}
-            // Belfry's failure, not the endpoint's.
+            // These failures are Belfry's own, so they do not count against the endpoint.
             ReasonCode::LeaseLost | ReasonCode::ShutDown | ReasonCode::Panicked | ReasonCode::RenderFailed => {}
             ReasonCode::Ok => self.failure_span = None,
             ReasonCode::EndpointGone => self.disabled = Some((DisabledReason::Gone, now)),
@@ -280,7 +282,7 @@ impl Delivery {
     }
 
     /// Returns the delivery's sub-queue: its tenant and, for webhooks, its endpoint or host. A lane serves its
-    /// sub-queues in turn.
+    /// sub-queues round-robin.
     #[must_use]
     pub fn queue(&self) -> Cow<'_, str> {
         if self.channel != ChannelKind::Webhook {

@@ -1,5 +1,6 @@
-//! Escalation: try one channel first, and another only if that was not sufficient. Every stage is a separate delivery
-//! from accept onwards and polls the earlier stages itself, so a crash between two writes cannot skip a stage.
+//! Escalation: send on one channel first, and on the next only if the message was not accepted, delivered or seen in
+//! time. Every stage is a separate delivery from accept onwards and polls the earlier stages itself, so a crash between
+//! two writes cannot skip a stage.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const BOUNCE_GRACE_PERIOD: Duration = Duration::from_secs(10 * 60);
 
 named_enum!(
-    /// The progress of an earlier stage that makes a stage unnecessary. Each variant implies the ones before it.
+    /// How far an earlier stage's message must get for a later stage to be skipped. Each variant implies the ones
+    /// before it.
     SkipCondition {
         Accepted = "accepted",
         Delivered = "delivered",
@@ -88,11 +90,11 @@ impl Escalation {
     #[must_use]
     pub fn stage_for(&self, channel: ChannelKind, first_channel: ChannelKind) -> Option<EscalationStage> {
         let (number, step) = (1..).zip(&self.later_steps).find(|(_, step)| step.channels.contains(&channel))?;
-        let EscalationStep { delay: after, skip_if: unless, .. } = *step;
+        let EscalationStep { delay, skip_if, .. } = *step;
         (!step.channels.contains(&first_channel)).then_some(EscalationStage {
             number,
-            delay: after,
-            skip_if: unless,
+            delay,
+            skip_if,
             started_at: None,
         })
     }
@@ -135,7 +137,7 @@ impl Delivery {
         self.timeline.entries_for_send(self.send).iter().any(|entry| entry.event == seen_event)
     }
 
-    fn reached_condition(&self) -> Option<SkipCondition> {
+    fn highest_condition_met(&self) -> Option<SkipCondition> {
         let seen_event = TimelineEvent::Receipt { kind: ReceiptKind::Seen };
         match self.state {
             _ if self.timeline.entries.iter().any(|entry| entry.event == seen_event) => Some(SkipCondition::Seen),
@@ -151,7 +153,7 @@ impl Delivery {
 
     fn first_call_at(&self) -> Option<UnixMs> {
         self.timeline.entries.iter().find_map(|entry| match entry.event {
-            TimelineEvent::Attempt { duration: took, .. } => Some(entry.at.minus(took)),
+            TimelineEvent::Attempt { duration, .. } => Some(entry.at.minus(duration)),
             _ => None,
         })
     }
@@ -181,7 +183,7 @@ pub fn decide_escalation(
     now: UnixMs,
 ) -> Option<EscalationDecision> {
     let stage = delivery.pending_stage()?;
-    // Cc and Bcc copies went to someone else.
+    // Ignore Cc and Bcc copies, which went to someone other than the recipient.
     let earlier_stages = || {
         deliveries.iter().filter(|earlier| {
             !earlier.is_cc_or_bcc()
@@ -189,7 +191,7 @@ pub fn decide_escalation(
         })
     };
     let is_stopped = |earlier: &Delivery| earlier.stop_request.is_some() && !earlier.is_unneeded();
-    if earlier_stages().any(|earlier| earlier.reached_condition() >= Some(stage.skip_if))
+    if earlier_stages().any(|earlier| earlier.highest_condition_met() >= Some(stage.skip_if))
         || earlier_stages().all(is_stopped)
     {
         return Some(EscalationDecision::Unneeded);
@@ -216,7 +218,7 @@ pub fn decide_escalation(
             && earlier.first_call_at().is_none()
             && !is_stuck(earlier)
     };
-    // A user waiting for a login code cannot wait for retries.
+    // Urgent messages, such as login codes, escalate without waiting for an earlier stage's retries.
     let is_urgent = delivery.lane.priority == Priority::High && !delay_starts_at_first_call;
     let has_failed = |earlier: &Delivery| {
         earlier.definitely_failed() || is_urgent && is_stuck(earlier) && !earlier.may_have_arrived()

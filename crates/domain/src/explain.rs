@@ -17,7 +17,7 @@ impl Delivery {
             State::Scheduled { .. } => "Waiting for its scheduled time.".into(),
             State::Queued if self.attempts == 0 && self.expired_leases == 0 => "Waiting for a worker.".into(),
             State::Queued => "Waiting for a worker to retry.".into(),
-            State::Deferred { reason: cause, .. } => self.explain_deferred(cause),
+            State::Deferred { reason, .. } => self.explain_deferred(reason),
             State::Sending { .. } => "A worker is sending it now.".into(),
             State::Accepted => self.explain_accepted().into(),
             State::Delivered => self.explain_delivered(),
@@ -47,7 +47,7 @@ impl Delivery {
                 "May have arrived: {}. It will not be resent automatically, because its class sends at most once.",
                 self.describe_last_reason("the outcome is unknown")
             ),
-            State::Parked { reason: cause } => self.explain_parked(cause),
+            State::Parked { reason } => self.explain_parked(reason),
         };
         match self.duplicate_warning() {
             Some(note) => format!("{sentence} {note}"),
@@ -71,7 +71,7 @@ impl Delivery {
                 Some("An earlier attempt may also have arrived, so there may be two copies.")
             }
             State::Accepted | State::Delivered | State::Unknown => None,
-            // The main sentence already says so.
+            // The main sentence already says that the message may have arrived.
             State::Parked { reason: ParkReason::MayHaveArrived } => None,
             // An operator or the provider has stated the result.
             State::Failed if self.manual_resolution.is_some() => None,
@@ -171,7 +171,7 @@ impl Delivery {
 
     fn explain_bounced(&self) -> String {
         if self.is_recipient_gone() || self.reports().any(|report| report.is_failure()) {
-            // A bounce is final, so the usual description would suggest a retry that never comes.
+            // The usual description of `TryLater` suggests a retry, but a bounce is final, so use different wording.
             if self.last_reason_is(&[ReasonCode::TryLater]) && !self.uses_outbox() {
                 return "Bounced: the recipient's side had a temporary problem, such as a full mailbox or a rate \
                         limit. Belfry will not retry it."
@@ -206,8 +206,8 @@ impl Delivery {
 
     fn explain_cancelled(&self) -> String {
         match &self.stop_request {
-            Some(StopRequest::MergeIntoDigest { digest_id: into }) => {
-                format!("Merged into the digest {into} instead of being sent individually.")
+            Some(StopRequest::MergeIntoDigest { digest_id }) => {
+                format!("Merged into the digest {digest_id} instead of being sent individually.")
             }
             Some(StopRequest::Cancel { reason, .. }) if !reason.is_empty() => {
                 format!("Cancelled: {}.", trim_full_stop(reason))
@@ -265,7 +265,7 @@ impl Delivery {
         if self.last_reason.is_none() || self.last_reason_is(UNKNOWN_OUTCOME_CODES) {
             return format!("{prefix}: {}. {DECISION_NEEDED}", self.describe_last_reason("the outcome is unknown"));
         }
-        // The last call got a response; the unknown outcome belongs to an earlier one.
+        // The last call got a response; the unknown outcome belongs to an earlier call.
         format!(
             "{prefix}: an earlier attempt had an unknown outcome, and the last failed because {}. {DECISION_NEEDED}",
             { self.describe_last_reason("it was not accepted") }

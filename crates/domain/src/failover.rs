@@ -117,8 +117,8 @@ impl Delivery {
         self.failovers().filter(|(from, ..)| *from == provider).map(|(.., until)| until).max()
     }
 
-    /// Whether the call that may have arrived went to another provider, so the current one can neither look it up nor
-    /// deduplicate it.
+    /// Whether the delivery failed over after an unknown outcome, so that its current provider can neither look up nor
+    /// deduplicate the earlier call.
     #[must_use]
     pub fn is_unknown_at_other_provider(&self) -> bool {
         self.failovers().any(|(_, cause, _)| cause == FailoverCause::AfterUnknown)

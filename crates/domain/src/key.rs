@@ -17,13 +17,14 @@ use crate::time::UnixMs;
 pub enum KeyKind {
     /// An intent received over HTTP: tenant, environment, namespace, Idempotency-Key.
     Http,
-    /// An intent that carries a business key: tenant, environment, class, `unique`.
+    /// An intent that carries a business key in its `unique` field: tenant, environment, class, `unique`.
     Unique,
     /// A delivery: notification, channel, address slot.
     Delivery,
     /// A send: delivery, send number.
     Send,
-    /// An email: notification, send number, and what its [`crate::message_id::MessageIdVersion`] adds.
+    /// An email's Message-ID: notification, send number, and any parts that [`crate::message_id::MessageIdVersion`]
+    /// adds.
     Message,
     /// An operator's action: tenant, environment, namespace, Idempotency-Key, delivery.
     Action,
@@ -64,7 +65,7 @@ pub enum KeyKind {
     Event,
     /// A workflow's version: its settings and steps.
     WorkflowVersion,
-    /// A workflow's trigger: tenant, environment, where it came from, and the names that identify it there.
+    /// A workflow's trigger: tenant, environment, origin (HTTP, event or schedule), and its id within that origin.
     Trigger,
     /// A workflow run: trigger and recipient, or the batch that it continues.
     Run,
@@ -77,7 +78,7 @@ pub enum KeyKind {
 }
 
 impl KeyKind {
-    /// The first hashed part. Never change one: every stored id depends on it.
+    /// Returns the kind's name, which is the first hashed part. Never change a name: stored ids depend on it.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -364,7 +365,7 @@ impl DeliveryId {
 mod tests {
     use super::*;
 
-    /// Golden vectors: changing these orphans every stored id, so it is never a mere refactoring.
+    /// Golden values: if a derivation changed, no stored record would be found under its id any more.
     #[test]
     fn golden_vectors() {
         let id = NotificationId::from_idempotency_key("default", "live", "main", "order-42/shipped");
@@ -385,9 +386,9 @@ mod tests {
     #[test]
     fn keys_are_ordered_as_their_bytes() {
         let keys: Vec<Key> =
-            (0..12).map(|position| Key(std::array::from_fn(|peer| u8::from(peer == position) << 7))).collect();
+            (0..12).map(|position| Key(std::array::from_fn(|index| u8::from(index == position) << 7))).collect();
         for key in &keys {
-            assert!(keys.iter().all(|peer| key.cmp(peer) == key.0.cmp(&peer.0)), "{key}");
+            assert!(keys.iter().all(|other| key.cmp(other) == key.0.cmp(&other.0)), "{key}");
         }
     }
 

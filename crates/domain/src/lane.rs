@@ -75,7 +75,8 @@ named_enum!(
 impl ChannelKind {
     /// The channels that reach devices, which requests and templates call `push`.
     pub const PUSH: [Self; 4] = [Self::Apns, Self::Fcm, Self::WebPush, Self::Expo];
-    /// The push channels that the `push` preference sets. Expo follows the settings of APNs and FCM.
+    /// The push channels that a recipient's `push` preference turns on or off. Expo follows the settings of APNs and
+    /// FCM.
     pub const DIRECT_PUSH: [Self; 3] = [Self::Apns, Self::Fcm, Self::WebPush];
 }
 

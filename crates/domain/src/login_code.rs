@@ -10,8 +10,8 @@ use crate::key::{Key, NotificationId};
 use crate::lane::{ChannelKind, named_enum};
 use crate::time::UnixMs;
 
-/// Maximum validity of a code. Also how long a check's result is replayed, and how long an expired code is
-/// distinguished from a wrong one.
+/// Maximum validity of a code. Also how long a repeated check gets its stored result, and how long an expired code is
+/// reported as expired rather than wrong.
 pub const MAX_CODE_VALIDITY: Duration = Duration::from_secs(10 * 60);
 /// Maximum lockout, and how long a lockout is remembered after it ends.
 const MAX_LOCKOUT: Duration = Duration::from_secs(24 * 3_600);
@@ -24,7 +24,7 @@ pub struct CodeRules {
     pub validity: Duration,
     /// Number of wrong guesses that triggers a lockout.
     pub max_tries: u8,
-    /// Length of a lockout, and how long a wrong guess counts. Doubles with each further round of tries.
+    /// Length of a lockout, and how long a wrong guess counts. Doubles after every `max_tries` wrong guesses.
     pub lockout: Duration,
     /// Maximum number of code requests in any `request_window`.
     pub request_limit: u8,
@@ -116,7 +116,8 @@ pub struct LoginCodeState {
     /// Each request with the end of its rate limit window.
     requests: Vec<(NotificationId, UnixMs)>,
     checks: Vec<PastCheck>,
-    /// Wrong guesses in the current round. A new code does not reset this, or requesting one would bypass the lockout.
+    /// Wrong guesses that count towards `max_tries`. A new code does not reset this; otherwise requesting a new code
+    /// would bypass the lockout.
     #[serde(rename = "wrong")]
     wrong_guesses: u8,
     #[serde(rename = "wrong_until")]
@@ -130,7 +131,7 @@ pub struct LoginCodeState {
     notification_ids: Vec<NotificationId>,
 }
 
-/// The status that support staff may see.
+/// The status that support staff may see; it contains no code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoginCodeStatus {
     pub valid_until: Option<UnixMs>,

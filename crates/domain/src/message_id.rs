@@ -16,7 +16,7 @@ pub enum MessageIdVersion {
     /// From the notification id and the send number. Applies to a record that names no version.
     #[default]
     V1,
-    /// Also from the request's keyed fingerprint and the period in which the request was accepted.
+    /// Like version 1, but also from the request's keyed fingerprint and the period in which the request was accepted.
     V2,
     /// Like version 2, but also from the expiry, which is that of the login code. If the store loses an accepted
     /// request and its code, the retry gets a new code. Its email needs a different Message-ID, or mail stores would
@@ -57,9 +57,9 @@ impl Notification {
         }
     }
 
-    /// Returns floor(`created_at` ÷ deduplication window). An idempotency key can be reused only after a whole window,
-    /// so a reuse always falls in a later period. A retry of a request that the store lost nearly always falls in the
-    /// same period.
+    /// Returns the number of the period of acceptance: floor(`created_at` ÷ deduplication window). An idempotency key
+    /// can be reused only after a whole window, so a reuse always falls in a later period. A retry of a request that
+    /// the store lost nearly always falls in the same period.
     fn accept_period(&self) -> i64 {
         let window_ms = self.dedup_until.0.saturating_sub(self.created_at.0).max(1);
         self.created_at.0.div_euclid(window_ms)

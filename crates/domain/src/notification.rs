@@ -113,7 +113,7 @@ pub struct TemplateRef {
 pub struct Collapse {
     /// The caller's collapse key.
     pub key: String,
-    /// With a version, an older unsent delivery of the same key and address ends superseded.
+    /// If set, an unsent delivery with the same key and address and a lower version ends as superseded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<i64>,
 }
@@ -125,7 +125,7 @@ pub struct Fingerprint {
     /// Hex HMAC-SHA256 of the canonical JSON.
     #[serde(rename = "whole")]
     pub request_hash: String,
-    /// Pointer → first 8 hex digits of the part's HMAC; at most 64 pointers.
+    /// The first 8 hex digits of each field's HMAC, by JSON pointer; at most 64 fields.
     #[serde(rename = "parts")]
     pub field_hashes: BTreeMap<String, String>,
 }
@@ -197,7 +197,8 @@ pub fn least_finished_state(states: impl Iterator<Item = StateName>) -> StateNam
     states.min_by_key(|state| finished_rank(*state)).unwrap_or(StateName::Failed)
 }
 
-/// Lower is less finished. Among final states, those that need an operator's attention come first.
+/// Ranks a state by progress: lower is less finished. Among final states, those that need an operator's attention come
+/// first.
 const fn finished_rank(state: StateName) -> u8 {
     match state {
         StateName::Scheduled => 0,

@@ -33,9 +33,9 @@ named_enum!(
         PhoneUnreachable = "phone_unreachable",
         /// Too large for the provider.
         TooLarge = "too_large",
-        /// The provider asked for a later retry (4yz, greylisting, or a 503 that says so).
+        /// The provider asked for a later retry (SMTP 4xx, greylisting, or an HTTP 503 that asks for a retry).
         TryLater = "try_later",
-        /// The provider's rate limit.
+        /// The provider's rate limit was exceeded.
         RateLimited = "rate_limited",
         /// No connection, or the connection was lost before the message was sent.
         Unreachable = "unreachable",
@@ -59,7 +59,7 @@ named_enum!(
         ProviderFailed = "provider_failed",
         /// The response is not recognised.
         Unrecognised = "unrecognised",
-        /// The lease no longer covered the call, so it was not made.
+        /// The call was not made, because the lease no longer covered it or the last check before sending failed.
         LeaseLost = "lease_lost",
         /// A lookup found no record of the message at the provider.
         LookedUpAbsent = "looked_up_absent",
@@ -71,7 +71,7 @@ named_enum!(
         InternalEndpoint = "internal_endpoint",
         /// The token belongs to another app, project or VAPID key.
         WrongApp = "wrong_app",
-        /// The provider reported the token dead as of a time before it was registered again.
+        /// The provider reported the token dead, but the device has registered it again since the reported time.
         TokenNewer = "token_newer",
         /// A setting in Belfry or at the provider is wrong (topic, project, a required key); the message is not at
         /// fault.
@@ -161,7 +161,7 @@ named_enum!(
         Provider = "provider",
         /// The provider rejects Belfry's credentials, settings or account; the circuit opens until they are fixed.
         Credential = "credential",
-        /// Messages from the same sender, or those that a streak of refusals affects ([`crate::refusals`]).
+        /// Messages from the same sender, or those blocked after repeated identical refusals ([`crate::refusals`]).
         Sender = "sender",
     }
 );
@@ -184,7 +184,7 @@ pub enum Outcome {
     },
     /// Permanently refused because the recipient no longer exists; suppresses the address.
     RecipientGone {
-        /// Since when, if the provider reports it.
+        /// When the recipient ceased to exist, if the provider reports it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         since: Option<UnixMs>,
         #[serde(rename = "why")]
@@ -233,7 +233,7 @@ impl Outcome {
     #[must_use]
     pub const fn retry_after(&self) -> Option<Duration> {
         match self {
-            Self::Throttled { retry_after: after, .. } => Some(*after),
+            Self::Throttled { retry_after, .. } => Some(*retry_after),
             Self::NotAccepted { retry_after, .. } | Self::Unknown { retry_after, .. } => *retry_after,
             Self::Accepted { .. } | Self::Refused { .. } | Self::RecipientGone { .. } => None,
         }

@@ -23,8 +23,8 @@ impl Pace {
     pub const MAX_PERIOD: Duration = Duration::from_secs(24 * 3600);
     /// Maximum time to refill a whole burst. Anything longer indicates a configuration mistake.
     const MAX_REFILL_NANOS: u128 = Self::MAX_PERIOD.as_nanos();
-    /// The default burst is the number of calls allowed in this much time, which covers the tokens that accrue during
-    /// one call.
+    /// The default burst is the number of calls allowed in this much time. It is large enough to hold the tokens that
+    /// accrue during one call.
     const DEFAULT_BURST_NANOS: u128 = Duration::from_millis(100).as_nanos();
 
     /// Creates a rate limit. `burst` defaults to a tenth of a second's calls, and at least one.
@@ -78,8 +78,8 @@ impl Pace {
         (requested_rate < current_rate).then(|| Self { rate: calls, per, burst: (calls / 24).clamp(1, self.burst) })
     }
 
-    /// Returns the interval between calls for a node that holds `parts` (1 or more) of [`Self::burst`]. Rounded up, so
-    /// that all parts together never exceed the rate.
+    /// Returns the interval between calls for a node whose share is `parts` (1 or more) out of [`Self::burst`] parts.
+    /// Rounded up, so that all parts together never exceed the rate.
     fn call_interval(&self, parts: u32) -> Duration {
         let nanos = (self.per.as_nanos() * u128::from(self.burst)).div_ceil(u128::from(self.rate) * u128::from(parts));
         // At most `MAX_REFILL_NANOS`, so it fits.
@@ -91,7 +91,7 @@ impl Pace {
 /// call. An unused reservation does not count against the rate.
 #[derive(Clone, Debug)]
 pub struct TokenBucket {
-    /// The bucket's capacity: the maximum burst after idle time.
+    /// This node's share of the limit, in parts. Also the bucket's capacity: the maximum burst after idle time.
     parts: u32,
     refill_interval: Duration,
     /// When the bucket will be full.
@@ -229,10 +229,10 @@ mod tests {
             let pace = Pace::new(rate, per, Some(burst)).unwrap();
             for parts in 1..=burst {
                 let call_interval = pace.call_interval(parts);
-                // Calls per `per`, as fractions: 1 / period <= rate / per * parts / burst.
-                let (share_rate, rate_per_part) =
+                // Checks 1 / call_interval <= rate / per * parts / burst, cross-multiplied to avoid division.
+                let (left_side, right_side_per_part) =
                     (per.as_nanos() * u128::from(burst), call_interval.as_nanos() * u128::from(rate));
-                assert!(share_rate <= rate_per_part * u128::from(parts), "{rate} {per:?} {parts}/{burst}");
+                assert!(left_side <= right_side_per_part * u128::from(parts), "{rate} {per:?} {parts}/{burst}");
             }
         }
     }

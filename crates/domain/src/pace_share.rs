@@ -1,6 +1,6 @@
-//! Splits a provider's rate limit between nodes. A node leases some of the limit's parts and renews before the lease
-//! expires; the parts of a dead node become free. The nodes together never use more than all parts, whichever requests
-//! and responses are lost.
+//! Splits a provider's rate limit between nodes. The limit is divided into equal *parts*. A node leases some parts and
+//! renews them before the lease expires; the parts of a dead node become free. The nodes together never use more than
+//! all parts, whichever requests and responses are lost.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,7 +69,8 @@ impl PaceShares {
 }
 
 impl NodeShare {
-    /// Converts the share to a limit with `parts` parts. While a new limit propagates, nodes split it differently.
+    /// Rescales the share to a limit with `parts` parts in total. Nodes disagree on that total while a changed limit
+    /// propagates.
     fn scaled_to(&self, parts: u32) -> u64 {
         (u64::from(self.parts_held) * u64::from(parts)).div_ceil(u64::from(self.total_parts))
     }

@@ -49,8 +49,8 @@ impl<'de> Deserialize<'de> for PauseTarget {
 }
 
 impl PauseTarget {
-    /// Returns the target as it is stored. A version without workflows cannot read the list of pauses if one has an
-    /// unknown kind, so a workflow is stored as a template, which such a version can list and lift.
+    /// Returns the target as it is stored. A workflow pause is stored as a template pause, so that Belfry versions
+    /// without workflows can list and lift it. An unknown kind would make the whole list unreadable to them.
     #[must_use]
     pub fn to_stored(&self) -> Self {
         match self {

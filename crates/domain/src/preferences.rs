@@ -52,7 +52,8 @@ impl ChannelToggles {
         }
     }
 
-    /// Turns a group of channels on or off. In the push group, Expo loses its own setting and follows the others.
+    /// Turns a group of channels on or off. If the group includes Expo, its own setting is removed, so that it follows
+    /// APNs and FCM.
     pub fn set(&mut self, group: impl IntoIterator<Item = ChannelKind>, is_enabled: bool) {
         for channel in group {
             if channel == ChannelKind::Expo {
@@ -98,8 +99,8 @@ impl Preferences {
     }
 
     /// Whether the recipient wants this category on this channel. The most specific setting wins: category and channel,
-    /// then either one alone, then the global setting, then the class's `defaults`. If the category setting and the
-    /// channel setting disagree, the result is off.
+    /// then the category alone or the channel alone, then the global setting, then the class's `defaults`. If the
+    /// category setting and the channel setting disagree, the result is off.
     #[must_use]
     pub fn wants(&self, category: &str, channel: ChannelKind, defaults: &ChannelToggles) -> bool {
         let category = self.categories.get(category);

@@ -52,8 +52,8 @@ impl QuietHours {
             add_error("zone", "must be an IANA time zone such as Europe/Stockholm");
         }
         match (times, zone) {
-            ([Some(from), Some(to)], Ok(fallback)) if errors.is_empty() => {
-                Ok(Self { start_ms: from, end_ms: to, fallback_zone: fallback })
+            ([Some(start_ms), Some(end_ms)], Ok(fallback_zone)) if errors.is_empty() => {
+                Ok(Self { start_ms, end_ms, fallback_zone })
             }
             _ => Err(errors),
         }

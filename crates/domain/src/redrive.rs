@@ -1,5 +1,5 @@
-//! Bulk redrive of dead letters. The selection is frozen first, an operator previews the expected results, and only
-//! then are they sent.
+//! Bulk redrive of dead letters. The selection is fixed first, an operator previews the expected results, and only then
+//! are the dead letters sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -44,8 +44,8 @@ named_enum!(
 );
 
 named_enum!(
-    /// An operator's command. `Resume` is separate from `Start`, so that a retried start cannot release the rest after
-    /// the canary.
+    /// An operator's command. `Resume` is separate from `Start`, so that a retried start cannot continue past the
+    /// canary batch.
     RedriveCommand { Start = "start", Resume = "resume", Abort = "abort" }
 );
 
@@ -60,8 +60,8 @@ pub struct RedriveOptions {
 }
 
 impl RedriveOptions {
-    /// Whether a dead letter with these findings is included. Each finding must be accepted separately: including
-    /// expired dead letters does not include those that may also be duplicates.
+    /// Whether a dead letter with these findings is included. The options must include every finding: including expired
+    /// dead letters does not include those that may also be duplicates.
     #[must_use]
     pub fn includes(&self, verdicts: &BTreeSet<RedriveVerdict>) -> bool {
         verdicts.iter().all(|verdict| {
@@ -81,7 +81,7 @@ impl RedriveOptions {
 pub struct RedriveCounts {
     pub found: u32,
     pub verdicts: BTreeMap<RedriveVerdict, u32>,
-    /// Dead letters found that the options include. Each ends up in one of the following counts.
+    /// The number of found dead letters that the options include. Each ends up in one of the following counts.
     #[serde(rename = "frozen")]
     pub included: u32,
     pub redriven: u32,

@@ -1,6 +1,6 @@
-//! Distinguishes bad tokens from a wrong setting. If most recent tokens are rejected, the gateway (sandbox or
-//! production), topic or project is wrong, not the tokens. The same goes for mailboxes: if most are reported as
-//! nonexistent, the server is at fault.
+//! Distinguishes bad push tokens from a misconfigured provider. If most recent tokens are rejected, the gateway
+//! (sandbox or production), topic or project is wrong, not the tokens. The same goes for mailboxes: if most are
+//! reported as nonexistent, the server is at fault.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -39,17 +39,17 @@ impl RejectionSpikeDetector {
     /// Records a response for `token` (its hash) and returns whether there is now a spike of rejections. Times are on a
     /// monotonic clock.
     pub fn record(&mut self, token: &str, is_rejected: bool, now: Duration) -> bool {
-        let token = fnv1a(token);
+        let token_hash = fnv1a(token);
         while self.responses.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= Self::WINDOW) {
             self.responses.pop_front();
         }
-        if let Some(index) = self.responses.iter().position(|response| response.token_hash == token) {
+        if let Some(index) = self.responses.iter().position(|response| response.token_hash == token_hash) {
             self.responses.remove(index);
         }
         if self.responses.len() == Self::MAX_TOKENS {
             self.responses.pop_front();
         }
-        self.responses.push_back(TokenResponse { at: now, token_hash: token, is_rejected });
+        self.responses.push_back(TokenResponse { at: now, token_hash, is_rejected });
         // An acceptance, which is the common case, never starts a spike.
         if !is_rejected {
             return false;
@@ -91,13 +91,13 @@ mod tests {
         for index in 0..6 {
             detector.record(&format!("good {index}"), false, at(1));
         }
-        let bad = |detector: &mut RejectionSpikeDetector| {
-            (0..6).map(|bad| detector.record(&format!("bad {bad}"), true, at(2))).collect::<Vec<_>>()
+        let reject_six_tokens = |detector: &mut RejectionSpikeDetector| {
+            (0..6).map(|index| detector.record(&format!("bad {index}"), true, at(2))).collect::<Vec<_>>()
         };
-        assert!(bad(&mut detector)[5]);
+        assert!(reject_six_tokens(&mut detector)[5]);
         detector.clear_rejections();
         detector.record("good 6", false, at(3));
-        assert!(!bad(&mut detector).contains(&true), "only six of thirteen tokens are rejected");
+        assert!(!reject_six_tokens(&mut detector).contains(&true), "only six of thirteen tokens are rejected");
     }
 
     #[test]

@@ -41,12 +41,13 @@ impl DeliveryReport {
     }
 }
 
-/// The result of polling a provider for a receipt. A failure receipt is a [`DeliveryReport`] instead.
+/// The result of polling a provider for a receipt. A receipt that reports a failure is passed as a [`DeliveryReport`]
+/// instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PollResult {
     /// There is no receipt yet, or the provider could not be polled.
     NotReady { next_poll_at: UnixMs },
-    /// The provider passed the message on to the platform, and will report nothing more.
+    /// The provider passed the message on to the push service, and will report nothing more.
     PassedOn(Reason),
 }
 
@@ -98,9 +99,9 @@ impl Delivery {
             || self.is_unknown_at_other_provider() && self.provider_ref.as_ref() != Some(&report.provider_ref)
     }
 
-    /// Whether the next call relies on the provider deduplicating an earlier one. False if an operator has redriven the
-    /// delivery since, or its class let it fail over. Also false for high priority within the class's resend limit,
-    /// where a duplicate is preferable.
+    /// Whether the next call is safe only if the provider deduplicates it against an earlier call with an unknown
+    /// outcome. False if the delivery has been redriven or has failed over since that call. Also false for high
+    /// priority within the class's resend limit, where a duplicate is preferable to a lost message.
     #[must_use]
     pub fn needs_provider_deduplication(&self, class: &Class) -> bool {
         let duplicate_allowed = self.lane.priority == Priority::High && self.unknown_outcomes <= class.resend_limit;
@@ -119,7 +120,7 @@ impl Delivery {
         let mut lower_bound = earlier_entries.last().map_or(self.created_at, |entry| entry.at);
         for TimelineEntry { at, event } in current_send_entries {
             match event {
-                TimelineEvent::Attempt { outcome: OutcomeKind::Unknown, duration: took, .. } => return at.minus(*took),
+                TimelineEvent::Attempt { outcome: OutcomeKind::Unknown, duration, .. } => return at.minus(*duration),
                 // A dead worker's call time is not recorded, but it follows the entries written before its claim.
                 TimelineEvent::LeaseExpired { .. } => break,
                 TimelineEvent::Attempt { .. } | TimelineEvent::Deferred { .. } => lower_bound = *at,

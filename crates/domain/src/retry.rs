@@ -39,7 +39,7 @@ mod tests {
         RetryPolicy { base_delay: Duration::from_secs(2), max_delay: Duration::from_secs(60), max_attempts: 9 };
 
     #[test]
-    fn the_bound_doubles_up_to_the_cap() {
+    fn the_backoff_upper_bound_doubles_up_to_max_delay() {
         let bounds: Vec<u64> =
             (1..8).map(|attempts| backoff(&POLICY, attempts, None, u64::MAX).as_millis() as u64 + 1).collect();
         assert_eq!(bounds, [2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000]);

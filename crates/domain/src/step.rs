@@ -26,8 +26,9 @@ pub const POISON_THRESHOLD: u32 = 3;
 const MAX_UNRECOGNISED_ATTEMPTS: u32 = 2;
 /// Delay before repeating a provider lookup that found nothing, because providers' message lists lag.
 const LOOKUP_RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Maximum number of messages per send that a provider may accept and then fail to deliver. Each one is billed.
-const MAX_UNDELIVERED: usize = 3;
+/// Retries of a send stop after this many reports that an accepted message was not delivered, because the provider
+/// bills each message.
+const MAX_FAILURE_REPORTS: usize = 3;
 /// Maximum number of operator actions stored per delivery.
 const MAX_STORED_ACTIONS: usize = 8;
 
@@ -43,7 +44,7 @@ pub enum DeliveryEvent {
     },
     /// The claim is released; no call was started.
     Released,
-    /// No pause applies any more to a delivery that a pause deferred.
+    /// The delivery was deferred by a pause, and no pause applies to it any more.
     Resumed,
     /// The delivery's provider is no longer configured; another one now serves its channel.
     Rerouted(Lane),
@@ -58,8 +59,8 @@ pub enum DeliveryEvent {
     BuildFailed(Reason),
     /// The device cannot receive messages (any more).
     Undeliverable(UndeliverableReason),
-    /// The provider's rejection of the token is disregarded: most tokens were being rejected, which points to a
-    /// misconfiguration.
+    /// The device token was not at fault, so the failed delivery is requeued. The provider was rejecting most tokens,
+    /// which points to a misconfiguration.
     TokenExonerated,
     /// The device's token has changed since the last write. The new token is recorded before it is used.
     TokenChanged {
@@ -82,8 +83,8 @@ pub enum DeliveryEvent {
     },
     /// The message now differs from the one that may already have arrived.
     ContentChanged,
-    /// No call is made until an operator acts: the endpoint accepts nothing, or the provider no longer remembers the
-    /// idempotency key.
+    /// No call is made until an operator acts: the webhook endpoint is disabled, changed or failing, or the provider no
+    /// longer remembers the idempotency key.
     Parked(ParkReason),
     /// An operator redirects the delivery to its endpoint's current URL.
     EndpointRebound {
@@ -155,7 +156,7 @@ pub enum StepTelemetry {
         reason: ReasonCode,
         duration: Duration,
     },
-    /// The call followed an unknown outcome.
+    /// The call was a resend after an unknown outcome.
     Resent,
     /// The delivery moved to its provider from another one.
     FailedOver {
@@ -195,7 +196,7 @@ pub enum StepError {
     KeyReused { action_name: &'static str, differing_fields: &'static [&'static str] },
     /// Not possible in this state.
     InvalidState(StateName),
-    /// The caller saw an older send.
+    /// The event refers to a send other than the current one.
     OutdatedSend { current_send: u32 },
     /// The receipt arrived before its call was recorded; keep it and apply it again later.
     EarlyReceipt,
@@ -308,8 +309,8 @@ impl TransitionBuilder<'_> {
             | DeferReason::Unconfigured
             | DeferReason::Escalation
             | DeferReason::Paused => until,
-            // Come due only after a grace period, so that the digest worker gets to the delivery first, but no later
-            // than the expiry.
+            // Add a grace period, so that the digest worker merges the delivery before it becomes due. The expiry is
+            // still the limit.
             DeferReason::Gathering => {
                 requested_until.plus(MERGE_GRACE_PERIOD).min(self.next.expires_at).max(self.context.now)
             }
@@ -338,8 +339,8 @@ impl TransitionBuilder<'_> {
         self.next.due_at = self.context.now;
     }
 
-    /// Requeues the delivery with its due time unchanged. A delivery that was due before a restore from backup thus
-    /// stays on hold, whichever worker had claimed it; otherwise it would be sent with the new ones.
+    /// Requeues the delivery with its due time unchanged. A post-restore hold selects deliveries by due time, so a
+    /// later due time would let a held delivery escape the hold.
     fn requeue(&mut self) {
         self.next.state = State::Queued;
     }
@@ -424,7 +425,8 @@ impl TransitionBuilder<'_> {
         Ok(())
     }
 
-    /// Reroutes only a delivery that cannot have arrived, because another provider could not deduplicate it.
+    /// Moves the delivery to `lane`. A delivery that may have arrived is parked instead, because another provider could
+    /// not deduplicate it.
     fn on_rerouted(&mut self, lane: Lane) -> Result<(), StepError> {
         self.on_released()?;
         if self.next.state == State::Queued && !self.next.maybe_sent {
@@ -470,7 +472,7 @@ impl TransitionBuilder<'_> {
             _ if self.apply_pending_stop() => {}
             EscalationDecision::Wait { recheck_at } => self.defer(recheck_at, DeferReason::Escalation),
             EscalationDecision::Unneeded => self.on_admitted(AdmissionVerdict::Stop(StopRequest::Unneeded))?,
-            // Record the start before any call, so a lease that expires earlier is known to have sent nothing.
+            // Store the stage's start before any call. If a lease expires before that write, no call was made.
             EscalationDecision::Escalate => {
                 self.next.escalation_stage.iter_mut().for_each(|stage| stage.started_at = Some(self.context.now));
                 self.next.timeline.push(self.context.now, TimelineEvent::Escalated);
@@ -489,7 +491,7 @@ impl TransitionBuilder<'_> {
         Ok(())
     }
 
-    /// Points the delivery at the endpoint's new URL, ending any wait caused by the old one.
+    /// Points the delivery at the endpoint's new URL, ending any wait caused by the old URL.
     fn on_endpoint_rebound(&mut self, generation: u64) -> Result<(), StepError> {
         if self.next.endpoint_generation.replace(generation) == Some(generation) {
             return Err(StepError::Duplicate);
@@ -601,7 +603,7 @@ impl TransitionBuilder<'_> {
                 && !self.provider_deduplicates()
                 && self.context.duplicate_protection != DuplicateProtection::Collapse;
         }
-        // The marked attempt now has an outcome; an unknown one is tracked by `maybe_sent`.
+        // The call now has an outcome, so clear the flag. `maybe_sent` tracks an unknown outcome.
         self.next.marked_attempted = false;
         let reason = outcome.reason().clone();
         self.telemetry.push(StepTelemetry::Attempted { outcome: outcome.kind(), reason: reason.code, duration });
@@ -622,7 +624,7 @@ impl TransitionBuilder<'_> {
             Outcome::Refused { .. } => self.end(State::Failed),
             Outcome::RecipientGone { .. } => self.end(State::Bounced),
             Outcome::NotAccepted { retry_after, .. } => self.on_not_accepted(retry_after, reason.code),
-            Outcome::Throttled { retry_after: after, scope, .. } => self.on_throttled(after, scope),
+            Outcome::Throttled { retry_after, scope, .. } => self.on_throttled(retry_after, scope),
             Outcome::Unknown { retry_after, .. } => self.on_unknown(retry_after, reason.code),
         }
         Ok(())
@@ -662,17 +664,17 @@ impl TransitionBuilder<'_> {
         self.defer(self.context.now.plus(delay), DeferReason::Retry);
     }
 
-    fn on_throttled(&mut self, after: Duration, scope: ThrottleScope) {
+    fn on_throttled(&mut self, retry_after: Duration, scope: ThrottleScope) {
         let StepContext { now, jitter, .. } = self.context;
-        let backoff = |retry_after| retry::backoff(&self.class.retry, 1, retry_after, jitter);
+        let backoff = |min_delay| retry::backoff(&self.class.retry, 1, min_delay, jitter);
         let (delay, reason) = match scope {
-            ThrottleScope::Recipient | ThrottleScope::Provider => (backoff(Some(after)), DeferReason::Pace),
+            ThrottleScope::Recipient | ThrottleScope::Provider => (backoff(Some(retry_after)), DeferReason::Pace),
             // With rejected credentials the circuit controls the wait, and a reload with valid credentials ends the
             // wait.
             ThrottleScope::Credential => (backoff(None), DeferReason::Breaker),
             ThrottleScope::Sender => {
                 let recheck_after = recheck_delay(now.since(self.next.created_at), jitter);
-                (recheck_after.max(after.min(retry::MAX_RETRY_AFTER)), DeferReason::Sender)
+                (recheck_after.max(retry_after.min(retry::MAX_RETRY_AFTER)), DeferReason::Sender)
             }
         };
         self.defer_unless_stopped(now.plus(delay), reason);
@@ -795,16 +797,16 @@ impl TransitionBuilder<'_> {
         }
         self.next.stop_request = Some(stop_request.clone());
         match self.next.state {
-            // A call may be in flight. No further call starts, because the settle sees the stop request.
+            // A call may be in flight, so only record the request. The worker applies it when it settles the claim.
             State::Sending { .. } => Ok(()),
-            // The digest may already be stored.
+            // The digest may already include this item, so the request takes effect only if the merge is aborted.
             state if state.is_waiting() && self.next.merging_into().is_some() => Ok(()),
             state if state.is_waiting() => {
                 self.end_as_stopped(&stop_request);
                 Ok(())
             }
-            // The delivery has ended, but would be requeued if its token turns out not to be at fault.
-            State::Failed if self.token_may_be_exonerated() => Ok(()),
+            // Record the request although the delivery has ended: it is requeued if its token turns out to be good.
+            State::Failed if self.may_requeue_after_token_rejection() => Ok(()),
             // Likewise, a replay may requeue a webhook.
             _ if self.next.endpoint_name().is_some()
                 && matches!(self.next.state, State::Failed | State::Parked { .. }) =>
@@ -840,7 +842,7 @@ impl TransitionBuilder<'_> {
         self.next.possibly_reached = true;
         self.telemetry.push(StepTelemetry::ReceiptApplied { kind });
         match (kind, self.next.state) {
-            // Never backwards: accepted < delivered < bounced.
+            // The state only advances, in the order accepted, delivered, bounced.
             (ReceiptKind::Delivered, State::Delivered | State::Bounced) | (ReceiptKind::Bounced, State::Bounced) => {}
             (ReceiptKind::Delivered, _) => self.end(State::Delivered),
             (ReceiptKind::Bounced, _) => self.end(State::Bounced),
@@ -879,8 +881,8 @@ impl TransitionBuilder<'_> {
         Ok(())
     }
 
-    /// Derives the state from all reports, never moving backwards: accepted < delivered < bounced. Leaves a claimed
-    /// delivery to its worker and keeps a manual resolution.
+    /// Derives the state from all reports, never moving backwards: accepted < delivered < bounced. Does not change a
+    /// delivery that is claimed or was resolved manually.
     fn apply_reports(&mut self) {
         let delivery = &self.next;
         if delivery.reports().next().is_none()
@@ -890,8 +892,8 @@ impl TransitionBuilder<'_> {
             return;
         }
         let bounce_report = delivery.reports().find(|report| report.status == ReportStatus::Bounced);
-        // Relays assign their own ids to an email, and bounces may carry none, so a different id does not mean another
-        // message that could still arrive.
+        // Any bounce ends an email, whatever its message id. Relays assign their own ids and bounces may carry none, so
+        // a different id does not mean that another copy could still arrive.
         if let Some(bounce_report) = bounce_report.filter(|_| delivery.channel == ChannelKind::Email) {
             return self.end_as_reported(ReceiptKind::Bounced, bounce_report.clone());
         }
@@ -922,7 +924,7 @@ impl TransitionBuilder<'_> {
         }
         let is_final = self.class.is_at_most_once()
             || self.next.has_ended()
-            || self.next.reports().filter(|earlier_report| earlier_report.is_failure()).count() >= MAX_UNDELIVERED;
+            || self.next.reports().filter(|earlier_report| earlier_report.is_failure()).count() >= MAX_FAILURE_REPORTS;
         let awaits_receipt = matches!(self.next.state, State::Accepted | State::Unknown);
         if report.status == ReportStatus::Bounced || awaits_receipt && is_final {
             self.end_as_reported(ReceiptKind::Bounced, report);
@@ -933,8 +935,8 @@ impl TransitionBuilder<'_> {
         }
     }
 
-    /// Fails the delivery, so that it can be redriven once the account or sender is fixed. The provider would accept a
-    /// resend, bill it and drop it again.
+    /// Fails the delivery, so that it can be redriven once the account or sender is fixed. It is not retried, because
+    /// the provider would accept the message, bill it and drop it again.
     fn on_reported_account_error(&mut self, report: DeliveryReport) {
         let is_unresolved = self.next.state.is_waiting() || matches!(self.next.state, State::Accepted | State::Unknown);
         if is_unresolved && !self.next.is_report_outdated(&report) && !self.apply_pending_stop() {
@@ -1026,8 +1028,8 @@ impl TransitionBuilder<'_> {
 
     /// Requeues a delivery whose token was wrongly rejected, keeping its original expiry.
     fn on_token_exonerated(&mut self) -> Result<(), StepError> {
-        // A stop request also covers this retry.
-        if !self.token_may_be_exonerated() || self.next.stop_request.is_some() {
+        // A stop request also prevents this automatic requeue.
+        if !self.may_requeue_after_token_rejection() || self.next.stop_request.is_some() {
             return Err(self.invalid_state());
         }
         let expires_at = self.next.expires_at;
@@ -1037,12 +1039,12 @@ impl TransitionBuilder<'_> {
         Ok(())
     }
 
-    /// Whether the delivery failed because of its token and has not yet been requeued for that in this send. A token
-    /// that is rejected again after others were accepted really is bad.
-    fn token_may_be_exonerated(&self) -> bool {
+    /// Whether the delivery failed because its token was rejected, and this send has not yet been requeued
+    /// automatically. A token that is rejected again after others were accepted really is bad.
+    fn may_requeue_after_token_rejection(&self) -> bool {
         let is_token_rejection = |reason: &Reason| matches!(reason.code, ReasonCode::BadToken | ReasonCode::WrongApp);
         let is_automatic_redrive =
-            |event: &TimelineEvent| matches!(event, TimelineEvent::Redriven { actor: by } if by == SYSTEM_ACTOR);
+            |event: &TimelineEvent| matches!(event, TimelineEvent::Redriven { actor } if actor == SYSTEM_ACTOR);
         self.next.state == State::Failed
             && self.next.manual_resolution.is_none()
             && self.next.last_reason.as_ref().is_some_and(is_token_rejection)

@@ -5,8 +5,7 @@ use crate::delivery::Delivery;
 use crate::lane::ChannelKind;
 use crate::notification::Notification;
 
-/// What a call is about and whom it is for, taken from the records and the recipient. Not `Debug`, because it may
-/// contain a phone number.
+/// The message and recipient attributes of one provider call. Not `Debug`, because it may contain a phone number.
 #[derive(Clone, Copy)]
 pub struct CallSubject<'a> {
     pub tenant: &'a str,

@@ -1,7 +1,7 @@
 //! Suppressions: entries that block some kinds of message to an address or recipient.
 //!
-//! Each entry covers one address or one recipient, and the store loads both kinds for a call. So a report that names
-//! one of an email's three recipients creates one entry.
+//! Each entry covers one address or one recipient, and the store loads both kinds for a call. A bounce for one of an
+//! email's recipients therefore suppresses only that address.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -90,7 +90,7 @@ impl Suppression {
                 .map_or_else(|_| "an out-of-range date".into(), |timestamp| timestamp.to_string())
         };
         let category_text = self.category.as_ref().map(|category| format!("class {category}, ")).unwrap_or_default();
-        let until_text = self.until.map(|until_text| format!(" until {}", format_time(until_text))).unwrap_or_default();
+        let until_text = self.until.map(|until| format!(" until {}", format_time(until))).unwrap_or_default();
         format!("{category_text}since {}{until_text}", format_time(self.since))
     }
 }

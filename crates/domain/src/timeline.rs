@@ -25,7 +25,7 @@ named_enum!(
         Unique = "unique",
         /// A redrive, send-again or other operator action.
         Action = "action",
-        /// A worker whose claim had been taken over.
+        /// A write from a worker whose claim had been taken over, detected by its stale fence.
         Fence = "fence",
         /// A provider's callback.
         Receipt = "receipt",
@@ -133,7 +133,7 @@ pub enum TimelineEvent {
     /// The device's token changed; later calls use the new one.
     #[serde(rename = "readdressed")]
     TokenChanged,
-    /// The earlier channels were not sufficient.
+    /// This escalation stage started, because no earlier stage had met the `skip_if` condition.
     Escalated,
     /// The delivery moved between the named providers.
     FailedOver {
@@ -296,7 +296,7 @@ impl Timeline {
             TimelineEvent::LeaseExpired { may_have_sent, .. } => *may_have_sent,
             _ => false,
         };
-        // A lease expiry does not name its send, so its position decides.
+        // A lease expiry records no send number, so stop at the entry that starts the next send.
         let is_same_send = |entry: &&TimelineEntry| !matches!(entry.event, TimelineEvent::SentAgain { send: started_send, .. } if started_send > send_number);
         self.entries_for_send(send_number).iter().take_while(is_same_send).filter(is_unknown).count()
     }

@@ -54,7 +54,7 @@ impl WarmUp {
         if daily_limits.iter().any(|call_limit| *call_limit == 0 || *call_limit > Self::MAX_CALLS_PER_DAY) {
             return error("must each be from 1 to 100000000");
         }
-        // A decrease is probably a missing zero.
+        // Reject a decrease, which is probably a typo such as a missing zero.
         if daily_limits.is_sorted() {
             Ok(Self { starts_at, daily_limits })
         } else {
@@ -62,7 +62,7 @@ impl WarmUp {
         }
     }
 
-    /// Returns the day and its call limit: the first day before the start, and `None` after the end.
+    /// Returns the current day and its call limit. Before the start that is day 1; after the end, `None`.
     fn day_at(&self, now: UnixMs) -> Option<(WarmUpDay, u32)> {
         let elapsed_days = usize::try_from(now.since(self.starts_at).as_nanos() / DAY.as_nanos()).unwrap_or(usize::MAX);
         let call_limit = *self.daily_limits.get(elapsed_days)?;

@@ -78,7 +78,8 @@ impl Zone {
             AmbiguousOffset::Unambiguous { offset } => offset.to_timestamp(local).ok()?,
             // The offset before clocks are set back is the larger one, so it gives the earlier instant.
             AmbiguousOffset::Fold { before, .. } => before.to_timestamp(local).ok()?,
-            // With the offset after the gap, the time falls before the jump; the next transition is the jump.
+            // Applying the offset from after the gap gives an instant just before the clocks jump, so the next
+            // transition is that jump.
             AmbiguousOffset::Gap { after, .. } => {
                 let before = after.to_timestamp(local).ok()?;
                 self.0.following(before).next()?.timestamp()

@@ -105,7 +105,7 @@ pub fn parse_footer(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Parses a logo's URL. A valid one cannot end an HTML attribute or a CSS `url()`, even if it is not escaped.
+/// Parses a logo's URL. A valid URL cannot break out of an HTML attribute or a CSS `url()`, even if it is not escaped.
 ///
 /// # Errors
 /// A description of the problem.
@@ -141,7 +141,7 @@ mod tests {
     use crate::message::Address;
 
     #[test]
-    fn a_logo_url_cannot_leave_its_attribute_or_css_function() {
+    fn a_logo_url_cannot_inject_html_or_css() {
         assert!(parse_logo_url("https://cdn.example:8443/a%20b.png?v=1&w=2").is_ok());
         assert_eq!(url_origin("https://cdn.example:8443/a.png"), Some("https://cdn.example:8443"));
         for url in [
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_footer_has_several_lines() {
+    fn line_breaks_are_allowed_in_a_footer_but_not_in_a_name() {
         assert!(parse_name("Acme\r\nBcc: x@example.com").is_err() && parse_name("\u{202e}emcA").is_err());
         assert_eq!(parse_footer("Acme Ltd\r\n1 Main St\n").as_deref(), Ok("Acme Ltd\n1 Main St"));
         assert!(parse_footer("a\rb").is_err() && parse_footer(" ").is_err());

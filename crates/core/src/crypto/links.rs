@@ -21,7 +21,7 @@ pub const MAX_TOKEN_BYTES: usize = 2048;
 const KEY_ID_LEN: usize = 4;
 const KEY_BYTES: usize = 32;
 
-/// The content of a link: whom it acts for and what it is about.
+/// The content of a link: the recipient or address that it acts for, and the context of its message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkPayload {
     #[serde(rename = "t")]
@@ -114,7 +114,8 @@ impl SealingKey {
         URL_SAFE_NO_PAD.encode(self.seal_bytes(serde_json::to_vec(link).expect("plain data serializes to JSON")))
     }
 
-    /// Returns the key id, the nonce, then the ciphertext. Different contents differ within the first 16 bytes.
+    /// Returns the key id, the nonce, then the ciphertext. The first 16 bytes differ for different plaintexts, so they
+    /// can serve as a version stamp.
     #[expect(clippy::expect_used, reason = "encryption fails only for gigabytes of input")]
     pub(super) fn seal_bytes(&self, mut buffer: Vec<u8>) -> Vec<u8> {
         let nonce = self.derive_nonce(&buffer);
@@ -160,8 +161,8 @@ pub struct LinkPolicy {
     pub base_url: String,
     /// The sender name shown on the pages.
     pub sender: Option<String>,
-    /// The first key seals and all keys open. The installation's own key also opens links, and seals them if this list
-    /// is empty.
+    /// The first key encrypts new links; all keys are tried for decryption. The installation's own key is tried too,
+    /// and encrypts if this list is empty.
     pub keys: Vec<Arc<SealingKey>>,
     /// Page settings by class name.
     pub pages: BTreeMap<String, ClassPage>,

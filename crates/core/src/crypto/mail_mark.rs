@@ -11,8 +11,8 @@ use ring::hmac;
 
 use super::constant_time_eq;
 
-/// Length of the truncated HMAC in bytes. It must be short because a local part has at most 64 characters. That is safe
-/// because every forgery attempt costs an email or a request.
+/// Length of the truncated HMAC in bytes. It must be short because a local part has at most 64 characters. The short
+/// length is safe because every forgery attempt costs an email or a request.
 const SIGNATURE_LEN: usize = 8;
 
 /// `<delivery>-<send>-<signature>`: only letters, digits and `-`, which every provider passes through. Contains no

@@ -21,7 +21,7 @@ use crate::ports::documents::{DocumentKey, DocumentPart, DocumentStore, version_
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// Maximum number of attempts at a compare-and-swap that keeps losing to other nodes.
+/// Maximum number of attempts at a compare-and-swap that conflicts with other nodes' writes.
 pub(crate) const MAX_SWAP_ATTEMPTS: usize = 32;
 
 pub trait Document: Serialize + DeserializeOwned + Send {

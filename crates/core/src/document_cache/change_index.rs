@@ -49,7 +49,7 @@ pub(super) struct ChangeIndex {
     copy_keys: [Key; COPY_COUNT],
     documents: Arc<dyn DocumentStore>,
     clock: Arc<dyn Clock>,
-    known: Mutex<CachedIndex>,
+    cached_index: Mutex<CachedIndex>,
     /// One write lock per copy, so that this node's writes do not invalidate each other.
     write_permits: [Semaphore; COPY_COUNT],
 }
@@ -63,7 +63,7 @@ impl ChangeIndex {
             Key::from_bytes(bytes)
         });
         let write_permits = std::array::from_fn(|_| Semaphore::new(1));
-        Self { kind, copy_keys, documents, clock, known: Mutex::default(), write_permits }
+        Self { kind, copy_keys, documents, clock, cached_index: Mutex::default(), write_permits }
     }
 
     /// Returns the owner's revision as of at most [`MAX_STALENESS`] ago, or `None` if it never stored a document.
@@ -107,10 +107,10 @@ impl ChangeIndex {
     /// Returns whether the caller must read the index. While the cached index is still valid, other callers use it
     /// instead of waiting for that read.
     fn start_refresh(&self, now: MonotonicTime) -> bool {
-        let mut known = self.lock();
-        let is_due = known.refresh_at <= now;
+        let mut cached_index = self.lock();
+        let is_due = cached_index.refresh_at <= now;
         if is_due {
-            known.refresh_at = known.valid_until;
+            cached_index.refresh_at = cached_index.valid_until;
         }
         is_due
     }
@@ -123,9 +123,9 @@ impl ChangeIndex {
                 self.merge_copy(copy, &stored);
             }
         }
-        let mut known = self.lock();
-        known.refresh_at = started_at + REFRESH_INTERVAL;
-        known.valid_until = known.valid_until.max(started_at + MAX_STALENESS);
+        let mut cached_index = self.lock();
+        cached_index.refresh_at = started_at + REFRESH_INTERVAL;
+        cached_index.valid_until = cached_index.valid_until.max(started_at + MAX_STALENESS);
         Ok(())
     }
 
@@ -167,19 +167,19 @@ impl ChangeIndex {
     }
 
     fn merge_copy(&self, copy: usize, stored: &[u8]) {
-        let (mut known, stamp) = (self.lock(), version_stamp(stored));
+        let (mut cached_index, stamp) = (self.lock(), version_stamp(stored));
         // Copies are usually identical, and need to be merged only once.
-        if !known.stamps.iter().any(|merged| merged == stamp) {
+        if !cached_index.stamps.iter().any(|merged| merged == stamp) {
             for (owner_key, revision) in decode(stored) {
-                let known_revision = known.revisions.entry(owner_key).or_default();
+                let known_revision = cached_index.revisions.entry(owner_key).or_default();
                 *known_revision = revision.max(*known_revision);
             }
         }
-        known.stamps[copy] = stamp.to_vec();
+        cached_index.stamps[copy] = stamp.to_vec();
     }
 
     fn lock(&self) -> MutexGuard<'_, CachedIndex> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

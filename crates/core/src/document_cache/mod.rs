@@ -26,8 +26,8 @@ type Result<T> = std::result::Result<T, StoreError>;
 
 /// The longest that a node serves a document after its replacement was acknowledged.
 pub const MAX_STALENESS: Duration = Duration::from_secs(2);
-/// How long a document is trusted although its owner's revision is unchanged. This covers a writer that failed between
-/// writing the document and raising the revision.
+/// How long a cached document is used before it is read again, even if its owner's revision is unchanged. This covers a
+/// writer that failed between writing the document and raising the revision.
 const DOCUMENT_TTL: Duration = Duration::from_secs(60);
 /// How long to wait for a read before using a fallback: the cached document, or separate reads of the index's copies.
 const SLOW_READ: Duration = Duration::from_millis(200);

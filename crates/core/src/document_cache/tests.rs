@@ -133,7 +133,7 @@ async fn owners_without_documents_share_one_read_a_second_and_take_no_memory() {
 }
 
 #[tokio::test]
-async fn any_two_unavailable_shards_leave_unused_and_cached_documents_available() {
+async fn cached_documents_and_owners_without_documents_survive_any_two_shard_outages() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
     let reader = node(&fake_store);
     put(&node(&fake_store), &owner(0), 1).await.unwrap();
@@ -181,7 +181,7 @@ async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
 }
 
 #[tokio::test]
-async fn a_lost_copy_of_the_index_hides_nothing_and_is_repaired() {
+async fn documents_stay_visible_when_an_index_copy_is_lost_and_a_write_repairs_it() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
     put(&node(&fake_store), &owner(0), 1).await.unwrap();
     fake_store.documents.lock().unwrap().retain(|key, _| key.as_bytes()[..2] != [0, 0]);

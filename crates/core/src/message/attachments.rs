@@ -1,5 +1,5 @@
 //! Content-addressed attachment storage. An attachment is stored once, however many emails use it, under a digest of
-//! its owner and content. It is retained beside the inputs that refer to it for as long as any of them does.
+//! its owner and content. It is retained as long as any notification's stored content refers to it.
 
 use std::fmt;
 use std::sync::Arc;

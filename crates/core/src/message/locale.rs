@@ -16,8 +16,8 @@ pub fn is_language_tag(text: &str) -> bool {
             .all(|subtag| (1..=8).contains(&subtag.len()) && subtag.bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }
 
-/// Whether `text` is a language tag in the stricter form that names templates and titles: letters, then subtags after
-/// `-`.
+/// Whether `text` is a language tag in the stricter form used for the locales of templates and page titles: letters,
+/// then subtags after `-`.
 #[must_use]
 pub fn is_locale(text: &str) -> bool {
     let mut subtags = text.split('-');

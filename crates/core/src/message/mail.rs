@@ -1,10 +1,11 @@
 //! Email validation rules. The accept path uses them to reject requests and templates, and the MIME builder relies on
 //! them, so nothing is accepted that can never be sent. They are as permissive as SMTP: they reject only input that
-//! could break out of its field, or that states something only Belfry or a relay can know.
+//! could break out of its field, and headers that only Belfry or a relay may set.
 
 use super::Attachment;
 
-/// Maximum length of a header name. With a value's longest word it fits a line of 998 octets (RFC 5322, 2.1.1).
+/// Maximum length of a header name. The name and the longest word of a value must fit a line of 998 octets (RFC 5322,
+/// 2.1.1).
 const MAX_HEADER_NAME_LEN: usize = 76;
 /// Maximum bytes in a header value: enough for a List-Unsubscribe with several addresses.
 pub const MAX_HEADER_VALUE_LEN: usize = 2_000;

@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_must_survive_transmission() {
+    fn values_with_padding_or_control_or_non_ascii_characters_are_rejected() {
         assert_eq!(validate_value("Token a=\"b\", c"), Ok(()));
         for value in [" a", "a ", "a\tb", "a\r\nb: c", "é"] {
             assert!(validate_value(value).is_err(), "{value:?}");

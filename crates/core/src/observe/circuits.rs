@@ -9,8 +9,8 @@ use belfry_domain::{ReasonCode, UnixMs};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenCircuit {
     pub provider: String,
-    /// The affected upstream service or request sender. `None` for the provider itself, and for the operator's account
-    /// and senders there.
+    /// The affected upstream service, or a sender that a request chose. `None` if the circuit is that of the provider
+    /// itself, or of the operator's account or configured sender at the provider.
     pub service: Option<&'static str>,
     pub reason: CircuitOpenReason,
     /// The reason code of the outcome that opened the circuit.

@@ -32,7 +32,8 @@ pub enum ProviderEvent {
     RetryAfterCapped { requested: Duration },
     /// Expiry of the client certificate that Belfry presents to the provider. Emitted at each start and reload.
     Certificate(CertificateExpiry),
-    /// The provider is slow and its messages go to a faster peer (`is_deprioritized`), or that condition has ended.
+    /// The provider is slow and its messages go to a faster provider of the same route (`is_deprioritized`), or that
+    /// condition has ended.
     Deprioritized { is_deprioritized: bool },
     /// An event about receipts for email sent through the provider.
     Receipts(ReceiptEvent),
@@ -81,7 +82,7 @@ impl BroadcastEvent {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PauseEvent {
-    /// The pause was created or changed. `actor` is the public name of the API key.
+    /// The pause was created or changed. `actor` is the public id of the API key.
     Set { actor: String },
     /// The pause was lifted on request.
     Lifted { actor: String },
@@ -106,7 +107,7 @@ impl ScheduleLabel {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScheduleEvent {
-    /// The schedule was created or changed. `actor` is the public name of the API key.
+    /// The schedule was created or changed. `actor` is the public id of the API key.
     Set {
         actor: String,
     },

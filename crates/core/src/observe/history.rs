@@ -14,12 +14,13 @@ pub enum HistoryEvent {
     Restored { count: usize },
     /// Duplicate requests were answered from their tombstones alone, because the history store did not respond.
     AnsweredFromTombstone { count: usize },
-    /// The live store has this many records. With `has_backlog`, the mover has not paused since the last measurement.
+    /// The live store has this many records. `has_backlog` means that the task that moves records has been busy without
+    /// a break since the last measurement.
     Measured { live_records: u64, has_backlog: bool },
     /// Background work failed and will be retried. `operation` is `move` or `expire`.
     Failed { operation: &'static str, error: String },
     /// After a restore from a backup, this many tombstones have been rebuilt so far.
     TombstonesRebuilt { count: usize, is_complete: bool },
-    /// This node has no history store, but one holds records until this time.
+    /// This node has no history store configured, although moved records exist there until this time.
     NotConfigured { until: UnixMs },
 }

@@ -12,7 +12,7 @@ pub enum MaintenanceEvent {
     ArchiveRunFinished {
         error: Option<String>,
     },
-    /// An erasure completed. `actor` is the public name of the API key. The erased person is not identified.
+    /// An erasure completed. `actor` is the public id of the API key. The erased person is not identified.
     Erased {
         actor: String,
         notification_count: u32,

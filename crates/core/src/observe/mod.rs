@@ -50,7 +50,7 @@ pub enum TelemetryEvent {
         class: String,
         delivery_count: usize,
     },
-    /// New deliveries went straight to this node's worker, without waiting in the queue.
+    /// This node's worker claimed new deliveries as they were stored, so they skipped the queue.
     ClaimedAtAccept {
         count: usize,
     },
@@ -153,7 +153,7 @@ pub enum TelemetryEvent {
     CodeChecked {
         reason: CodeVerdict,
     },
-    /// A login code lockout was cleared. `actor` is the public name of the API key.
+    /// A login code lockout was cleared. `actor` is the public id of the API key.
     CodesUnlocked {
         actor: String,
     },
@@ -172,18 +172,18 @@ pub enum TelemetryEvent {
     StoreRecovered,
     /// A health event reported by the store.
     Store(StoreHealthEvent),
-    /// Startup found or created a hold at time `at`: deliveries due by then are held.
+    /// Startup found or placed a post-restore hold at time `at`: deliveries due by then are held.
     HeldAfterRestore {
         at: UnixMs,
         /// Whether this start requested a hold but an earlier one already existed, which then applies.
         already_held: bool,
     },
-    /// An operator released the hold placed at `at`. `actor` is the public name of the API key.
+    /// An operator released the hold placed at `at`. `actor` is the public id of the API key.
     HoldReleased {
         actor: String,
         at: UnixMs,
     },
-    /// A caller cancelled one page of a filter's matches. The counts are deliveries.
+    /// A bulk cancellation processed one page of matching notifications. The counts are of deliveries.
     BulkCancelled {
         actor: String,
         cancelled_count: u32,

@@ -17,8 +17,8 @@ pub const NO_TEMPLATE: &str = "(none)";
 pub const OTHER_GROUPS: &str = "(other)";
 /// Maximum number of named groups in one dimension.
 pub const MAX_GROUPS: usize = 100;
-/// Maximum number of notifications per outcome whose template is looked up after one collection. If there are more, the
-/// counts by template are extrapolated from this sample.
+/// Maximum number of notifications per outcome whose template is looked up each time the counts are collected. If there
+/// are more, the counts by template are extrapolated from this sample.
 pub const MAX_TEMPLATE_LOOKUPS: usize = 200;
 /// Upper bounds of the latency histogram's buckets, in milliseconds. The last bucket also counts everything slower.
 const LATENCY_BOUNDS_MS: [u64; 18] = [
@@ -143,8 +143,8 @@ impl Outcomes {
     }
 }
 
-/// Messages with one outcome that are not yet counted by template. A delivery does not record its template, and a
-/// receipt is applied without reading the notification.
+/// Messages with one outcome that are not yet counted by template. Their templates must be looked up later, because
+/// only the notification records the template and applying a receipt does not read it.
 #[derive(Clone, Debug, Default)]
 pub struct PendingTemplates {
     pub count: u64,

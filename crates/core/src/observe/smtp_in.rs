@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SmtpEvent {
     Listening(SocketAddr),
-    /// An email was answered with 250. `Deferred` and `Refused` are for 4yz and 5yz replies.
+    /// An email was answered with 250. `Deferred` and `Refused` are for 4xx and 5xx replies.
     Accepted,
     Deferred,
     Refused,

@@ -63,30 +63,30 @@ pub async fn load_consent(
     queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
     let mut results = vec![Ok(Consent::default()); queries.len()];
-    let (mut addressees, mut recipients) = ((Vec::new(), Vec::new()), (Vec::new(), Vec::new()));
+    let (mut addressee_query_indexes, mut addressees) = (Vec::new(), Vec::new());
+    let (mut recipient_query_indexes, mut recipients) = (Vec::new(), Vec::new());
     for (index, query) in queries.into_iter().enumerate() {
         for addressee in query.addressees {
-            addressees.0.push(index);
-            addressees.1.push(addressee);
+            addressee_query_indexes.push(index);
+            addressees.push(addressee);
         }
         if let Some(recipient) = query.recipient {
-            recipients.0.push(index);
-            recipients.1.push(recipient);
+            recipient_query_indexes.push(index);
+            recipients.push(recipient);
         }
     }
     let address_results =
-        async { if addressees.1.is_empty() { Vec::new() } else { suppressions.find_suppressions(addressees.1).await } };
-    let preference_results = async {
-        if recipients.1.is_empty() { Vec::new() } else { preference_store.get_preferences(recipients.1).await }
-    };
+        async { if addressees.is_empty() { Vec::new() } else { suppressions.find_suppressions(addressees).await } };
+    let preference_results =
+        async { if recipients.is_empty() { Vec::new() } else { preference_store.get_preferences(recipients).await } };
     let (address_results, preference_results) = futures::future::join(address_results, preference_results).await;
-    for (index, lookup) in addressees.0.into_iter().zip(address_results) {
+    for (index, lookup) in addressee_query_indexes.into_iter().zip(address_results) {
         let suppression_rules = lookup.map(|lookup| lookup.iter().map(SuppressionEntry::to_rule).collect());
         merge_result(&mut results[index], suppression_rules, |consent, suppression_rules: Vec<_>| {
             consent.suppressions.extend(suppression_rules)
         });
     }
-    for (index, record) in recipients.0.into_iter().zip(preference_results) {
+    for (index, record) in recipient_query_indexes.into_iter().zip(preference_results) {
         let preferences = record.map(|record| record.map(|record| record.preferences).unwrap_or_default());
         merge_result(&mut results[index], preferences, |consent, preferences| consent.preferences = preferences);
     }

@@ -49,7 +49,7 @@ pub struct Policy {
     pub providers: BTreeMap<String, ConfiguredProvider>,
     /// The default providers of each channel. A channel without any uses [`OUTBOX_PROVIDER`].
     pub routes: BTreeMap<ChannelKind, Vec<Route>>,
-    /// The routes by class, tenant and brand of each channel that has any. Such a channel also has default providers.
+    /// Each channel's rules that select providers by class, tenant and brand. A channel with rules is also in `routes`.
     pub route_rules: BTreeMap<ChannelKind, Vec<routing::RouteRule>>,
     pub environments: BTreeMap<String, EnvironmentRule>,
     pub links: LinkPolicy,
@@ -83,7 +83,7 @@ pub struct Route {
     pub weight: u16,
     /// A call that takes longer than this counts as slow. If absent, none does.
     pub slow_after: Option<Duration>,
-    /// Whether an operator has diverted this provider's messages to its peers.
+    /// Whether an operator has diverted this provider's messages to the route's other providers.
     pub diverted: bool,
 }
 
@@ -185,8 +185,8 @@ impl Policy {
         channels.iter().copied().filter(|channel| is_served(channel) || !channels.iter().any(is_served)).collect()
     }
 
-    /// Returns the tenant and environment of every possible sender: `key_owners`, event sources, and the key created at
-    /// first start.
+    /// Returns every tenant and environment that can send: `key_owners`, the owners of event sources, and the owner of
+    /// the API key created at first start.
     #[must_use]
     pub fn owners(&self, key_owners: impl IntoIterator<Item = Owner>) -> BTreeSet<(String, String)> {
         let source_owners =
@@ -251,7 +251,7 @@ mod tests {
     use crate::policy::event_routes::SourceRules;
 
     #[test]
-    fn a_tenant_that_sends_only_from_a_source_is_an_owner() {
+    fn owners_include_a_tenant_that_has_only_an_event_source() {
         let source = SourceRules {
             owner: Owner { tenant: "acme".into(), environment: "live".into() },
             start_at: None,

@@ -17,9 +17,9 @@ pub struct ProviderOverrides(pub BTreeMap<String, ProviderOverride>);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderOverride {
-    /// Maximum calls per second for all nodes together, if the configuration allows more.
+    /// Maximum calls per second for all nodes together. It can only lower the configured limit.
     pub rate: Option<u32>,
-    /// Whether messages that can go through the provider's peers are sent there instead.
+    /// Whether the provider's messages are sent through another provider of their route, where there is one.
     pub diverted: bool,
     /// When a trial call on the provider's open circuit was last requested. A different value is a new request.
     #[serde(rename = "tried_at")]

@@ -43,7 +43,7 @@ impl RouteRule {
     /// Whether some message of `class` matches this rule and none of `earlier_rules`.
     #[must_use]
     pub fn is_reachable_for(&self, class: &str, earlier_rules: &[Self]) -> bool {
-        // Without a selector, it is enough to try a tenant or brand that no rule names.
+        // An empty list matches any name, so test it with `None`: a tenant or brand that no rule names.
         fn candidates(names: &[String]) -> impl Iterator<Item = Option<&str>> {
             names.iter().map(|name| Some(name.as_str())).chain(names.is_empty().then_some(None))
         }
@@ -74,18 +74,19 @@ impl Policy {
         self.routes.get(&channel).into_iter().chain(rules.map(|rule| &rule.providers))
     }
 
-    /// Returns the providers between which this message can fail over, including `provider`; empty without others.
+    /// Returns the providers between which this message can fail over, including `provider`. Empty if there is no other
+    /// provider.
     #[must_use]
     pub fn peers(&self, channel: ChannelKind, provider: &str, subject: RouteSubject<'_>) -> &[Route] {
         let routes = if FAILOVER_CHANNELS.contains(&channel) { self.route_providers(channel, subject) } else { &[] };
-        if routes.len() > 1 && lists(routes, provider) { routes } else { &[] }
+        if routes.len() > 1 && includes_provider(routes, provider) { routes } else { &[] }
     }
 
-    /// Returns the other providers to which at least some of `provider`'s messages can fail over. One may appear
+    /// Returns the other providers to which at least some of `provider`'s messages can fail over. A provider may appear
     /// several times.
     pub fn peers_in_any_route<'a>(&'a self, provider: &str) -> impl Iterator<Item = &'a Route> {
         let provider_lists = FAILOVER_CHANNELS.into_iter().flat_map(move |channel| self.provider_lists(channel));
-        let peers = provider_lists.filter(move |routes| lists(routes, provider)).flatten();
+        let peers = provider_lists.filter(move |routes| includes_provider(routes, provider)).flatten();
         peers.filter(move |peer| peer.provider != provider)
     }
 
@@ -122,13 +123,13 @@ impl Policy {
         failover::choose_weighted(routes.map(|route| (route.provider.as_str(), route.weight)), notification)
     }
 
-    /// Whether a waiting delivery must move because its route no longer lists its provider. It stays after a call that
-    /// may have arrived, which only that provider can look up or deduplicate. It also stays in the outbox, where its
-    /// environment may have put it.
+    /// Whether a waiting delivery must change provider because its route no longer lists the current one. The delivery
+    /// stays after a call that may have arrived, which only that provider can look up or deduplicate. It also stays in
+    /// the outbox, where its environment may have put it.
     #[must_use]
     pub fn is_off_route(&self, delivery: &Delivery, subject: RouteSubject<'_>) -> bool {
         self.route_rules.contains_key(&delivery.channel)
-            && !lists(self.route_providers(delivery.channel, subject), &delivery.lane.provider)
+            && !includes_provider(self.route_providers(delivery.channel, subject), &delivery.lane.provider)
             && delivery.lane.provider != OUTBOX_PROVIDER
             && !delivery.this_send_may_have_arrived()
             && !delivery.is_reported_accepted()
@@ -136,7 +137,7 @@ impl Policy {
     }
 }
 
-fn lists(routes: &[Route], provider: &str) -> bool {
+fn includes_provider(routes: &[Route], provider: &str) -> bool {
     routes.iter().any(|route| route.provider == provider)
 }
 

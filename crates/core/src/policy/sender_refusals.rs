@@ -23,7 +23,7 @@ pub struct SenderRefusal {
     pub sender: String,
     pub cause: ReasonCode,
     pub at: UnixMs,
-    /// The tenant of the refused message, if that had high priority.
+    /// The tenant of the refused message, if the message had high priority.
     pub high_priority_tenant: Option<String>,
 }
 
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_for_one_sender_are_spaced() {
+    fn writes_for_one_sender_are_rate_limited() {
         let stored = SenderRefusals(vec![refusal("a", 0)]);
         let covered =
             [refusal("a", 9), refusal("a", 10), refusal("b", 1)].map(|new_refusal| stored.already_covers(&new_refusal));

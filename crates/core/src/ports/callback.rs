@@ -48,6 +48,6 @@ pub struct CallbackReport {
     /// The senders that the message came from: a number, and the pool that it is in.
     pub senders: Vec<String>,
     pub report: DeliveryReport,
-    /// The keys of the configured senders' circuits that the report opens, because it refuses the sender or account.
+    /// If the report refuses the sender or account: the keys of the configured senders' circuits to open.
     pub refused_senders: Vec<String>,
 }

@@ -9,7 +9,7 @@ use belfry_domain::UnixMs;
 pub type BoxFuture = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 
 /// An instant on a monotonic clock that keeps running while the machine is suspended (Linux: `CLOCK_BOOTTIME`), counted
-/// from an arbitrary start. Leases use it, so a worker notices when it has slept through its lease.
+/// from an arbitrary start. Leases use it, so a worker notices if its lease expired during a suspend.
 pub type MonotonicTime = Duration;
 
 #[async_trait::async_trait]

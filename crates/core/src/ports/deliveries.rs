@@ -18,7 +18,7 @@ use crate::message::attachments::{AttachmentBlob, AttachmentId};
 /// Maximum number of items in one store call.
 pub const MAX_BATCH_ITEMS: usize = 128;
 
-/// A new notification with its planned deliveries and frozen inputs.
+/// A new notification with its planned deliveries and the inputs that its messages are rendered from.
 #[derive(Clone, Debug)]
 pub struct NewNotification {
     pub notification: Notification,
@@ -26,7 +26,7 @@ pub struct NewNotification {
     pub entry_point: EntryPoint,
     /// In the order of the request.
     pub deliveries: Vec<Delivery>,
-    /// The frozen inputs (addresses, data, content): canonical JSON, opaque to the store.
+    /// The render inputs (addresses, template data, content), fixed at accept: canonical JSON, opaque to the store.
     pub inputs: String,
     /// The attachments that the inputs refer to, each once. Retained as long as the inputs.
     pub attachments: Vec<AttachmentBlob>,
@@ -36,7 +36,8 @@ pub struct NewNotification {
     pub collapse_groups: Vec<Option<CollapseGroup>>,
 }
 
-/// At accept, `version` raises the group's newest version but never lowers it.
+/// A delivery's version within the group that shares its collapse key and address. At accept, `version` raises the
+/// group's newest version but never lowers it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CollapseGroup {
     pub group: String,
@@ -82,7 +83,7 @@ pub struct Claim {
     /// In state `sending`, at its new `rev`.
     pub delivery: Delivery,
     pub notification: Notification,
-    /// `None` once purged.
+    /// See [`NewNotification::inputs`]. `None` once purged.
     pub inputs: Option<String>,
     pub token: ClaimToken,
     /// The newest version accepted in the delivery's collapse group.
@@ -131,7 +132,7 @@ pub enum WriteResult {
     Done,
     /// The token no longer holds the claim.
     Stale,
-    /// The claim is still held but the record has changed; decide again on this version.
+    /// The claim is still held but the record has changed; recompute the write from this version.
     Conflict(Box<Delivery>),
     /// The delivery does not exist (any more) or is unreadable.
     NotFound,
@@ -163,7 +164,7 @@ pub struct ActiveClaim {
     pub lease_until: UnixMs,
     pub is_expired: bool,
     pub lease: Duration,
-    /// Whether the delivery had to run alone in its batch.
+    /// Whether the delivery had to be claimed in a batch of its own ([`Delivery::must_run_alone`]).
     pub ran_alone: bool,
 }
 
@@ -273,7 +274,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
     }
 
     /// Moves due deliveries to `sending` under a fence higher than any before, except those under a hold
-    /// ([`super::holds`]). A lane's sub-queues ([`Delivery::queue`]) are served in turn; within each, the longest
+    /// ([`super::holds`]). A lane's sub-queues ([`Delivery::queue`]) are served round-robin; within each, the longest
     /// overdue goes first.
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch, StoreError>;
 
@@ -309,14 +310,15 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// owner, so no owner check is needed.
     async fn get_tombstone(&self, id: NotificationId) -> Result<Option<Tombstone>, StoreError>;
 
-    /// Returns once everything read before the call is as durable as a response requires. Reads may be ahead of the
-    /// disk, so answering a duplicate from a read alone could acknowledge data that a power cut would lose.
+    /// Waits until everything read before the call has the store's configured durability. A read can see writes that
+    /// are not yet on disk, so answering a duplicate from a read alone could acknowledge data that a power cut would
+    /// lose.
     async fn wait_until_durable(&self) -> Result<(), StoreError>;
 
     /// Returns the record that a delivery belongs to, or `None` if it is absent or another owner's.
     async fn read_by_delivery(&self, owner: &Owner, id: DeliveryId) -> Result<Option<NotificationRecord>, StoreError>;
 
-    /// Returns the frozen inputs, unless they were purged.
+    /// Returns the notification's [render inputs](NewNotification::inputs), unless they were purged.
     async fn get_inputs(&self, id: NotificationId) -> Result<Option<String>, StoreError>;
 
     /// Returns the contents of attachments that the notification's inputs refer to, in the order of `ids` (at most
@@ -335,8 +337,8 @@ pub trait DeliveryStore: Send + Sync + 'static {
         self.search(query).await
     }
 
-    /// Returns the newest stored SMS to a phone number of every owner that has one, in any order. Reads no records of
-    /// other numbers, apart from those that [`Self::update_phone_index`] has yet to index.
+    /// Returns each owner's newest stored SMS to this phone number, in any order. Reads no records of other numbers,
+    /// apart from those that [`Self::update_phone_index`] has yet to index.
     async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>, StoreError>;
 
     /// Indexes the phone numbers of records that an earlier release stored, if the store needs that. May take minutes
@@ -349,7 +351,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
     async fn queue_depths(&self) -> Result<QueueDepths, StoreError>;
 
-    /// Returns when an accept, apply or settle may have made a delivery due since the previous call returned. May wake
+    /// Waits until an accept, apply or settle may have made a delivery due since the previous call returned. May wake
     /// spuriously.
     async fn wait_for_due(&self) -> DueUrgency;
 

@@ -24,8 +24,8 @@ pub struct DocumentKey {
 }
 
 impl DocumentKey {
-    /// Creates the key of a permanent document in a list. The key starts like the list's, so a sharded store puts both
-    /// on one shard.
+    /// Creates the key of a permanent document in a list. The key gets the same first bytes as the list's key, so a
+    /// sharded store puts both on one shard.
     #[must_use]
     pub fn in_list(list_key: Key, key: Key) -> Self {
         Self { key: key.in_partition_of(list_key), list_key: Some(list_key) }
@@ -46,8 +46,9 @@ pub enum DocumentPart {
 
 #[async_trait]
 pub trait DocumentStore: Send + Sync + 'static {
-    /// Stores `next` if the stored stamp is `expected_stamp`, or is already that of `next` after a lost reply, and
-    /// returns whether it was. Durable on return. The document may be deleted at any time after `ttl`.
+    /// Stores `next` if the stored version stamp is `expected_stamp`, and returns whether it did. Also returns `true`
+    /// if `next` is already stored, as after a lost reply. Durable on return. The document may be deleted at any time
+    /// after `ttl`.
     async fn swap_document(
         &self,
         key: DocumentKey,

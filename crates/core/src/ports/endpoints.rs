@@ -22,7 +22,7 @@ pub trait EndpointStore: Send + Sync + 'static {
     /// Returns the endpoint. Sees all writes acknowledged before the call.
     async fn get_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>, StoreError>;
 
-    /// Updates the endpoint's health, unless it was moved or enabled since the `endpoint` snapshot was read.
+    /// Updates the endpoint's health, unless it was enabled or given a new URL since the `endpoint` snapshot was read.
     async fn record_call(
         &self,
         owner: &Owner,

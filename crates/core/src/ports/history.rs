@@ -28,7 +28,7 @@ pub fn revision_of(record: &NotificationRecord) -> u64 {
     RecordVersion::from_record(record).rev_sum + u64::from(record.duplicate_count)
 }
 
-/// A notification's frozen inputs and attachments, exactly as they were given to the live store.
+/// A notification's render inputs and attachments, exactly as they were given to the live store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordContent {
     pub inputs: String,
@@ -55,7 +55,8 @@ pub struct MovableRequest {
     /// How long a record must have been unchanged. A restore counts as a change; a store may or may not count a
     /// duplicate request as one. With zero, every finished record is ready at once, whatever `now` is.
     pub move_after: Duration,
-    /// Records that were returned and not replaced are returned again, to any node, after about this long.
+    /// How long the returned records are leased. Any that are not replaced with tombstones are returned again, to any
+    /// node, after about this long.
     pub lease: Duration,
     /// Maximum number of records from each shard.
     pub limit: u16,
@@ -75,7 +76,7 @@ pub struct MovedTombstone {
     /// Its `dedup_until` is the later of the end of the deduplication window and the record's expiry. `accept`,
     /// `get_tombstone` and `purge` treat it like any other tombstone.
     pub tombstone: Tombstone,
-    /// The [`revision_of`] the record when it moved.
+    /// The record's revision ([`revision_of`]) when it moved.
     pub revision: u64,
 }
 
@@ -97,8 +98,9 @@ pub struct RestoreRequest {
     pub moved_revision: u64,
     /// As in [`NewNotification`](super::deliveries::NewNotification), for the search index.
     pub recipient_hash: Option<String>,
-    /// As in [`NewNotification`](super::deliveries::NewNotification), so that an outdated version is still superseded
-    /// if it is sent again. See [`collapse_groups_of`](crate::store_rules::collapse::collapse_groups_of).
+    /// As in [`NewNotification`](super::deliveries::NewNotification), so that a delivery with an outdated collapse
+    /// version is still superseded if it is sent again. See
+    /// [`collapse_groups_of`](crate::store_rules::collapse::collapse_groups_of).
     pub collapse_groups: Vec<Option<CollapseGroup>>,
 }
 
@@ -127,10 +129,10 @@ pub struct PositionedPage {
 /// while moved content may refer to it.
 #[async_trait]
 pub trait LiveRecordStore: Send + Sync + 'static {
-    /// Returns records that have no waiting or sending delivery and have not changed for `move_after`. That includes
-    /// failed, parked and unknown ones, those that wait for a receipt, restored ones, and those stored before history
-    /// was turned on or by a node without it. Concurrent callers should get different records; an overlap only wastes
-    /// work. Unreadable records and unreachable shards are skipped.
+    /// Leases and returns records to move to the history store: those that have no waiting or sending delivery and have
+    /// not changed for `move_after`. That includes failed, parked and unknown ones, those that wait for a receipt,
+    /// restored ones, and those stored by a node that had no history store configured. Concurrent callers should get
+    /// different records; an overlap only wastes work. Unreadable records and unreachable shards are skipped.
     async fn take_movable(&self, request: MovableRequest) -> Result<MovableBatch, StoreError>;
 
     /// Replaces each record with the given tombstone if it still has that revision and no waiting or sending delivery.
@@ -181,8 +183,8 @@ pub struct HistoryRow {
     /// The record's revision when it moved. [`HistoryStore::record_duplicates`] does not change it.
     pub revision: u64,
     pub record: NotificationRecord,
-    /// When the row may be deleted. A later revision may have an earlier or a later time. It may be in the past, or
-    /// more than a year after the record's creation.
+    /// When the row may be deleted. A new revision can move this time in either direction. The time may be in the past,
+    /// or more than a year after the record's creation.
     pub expires_at: UnixMs,
 }
 
@@ -308,8 +310,8 @@ pub trait HistoryStore: Send + Sync + 'static {
     async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError>;
 
     /// Stores any number of entries with distinct ids. A higher revision replaces the row with its content and
-    /// duplicate log. The same revision only clears [`Self::mark_restored`], and a lower one changes nothing. An upsert
-    /// that runs concurrently with [`Self::erase`] leaves no row behind.
+    /// duplicate log. The same revision only clears the flag set by [`Self::mark_restored`], and a lower revision
+    /// changes nothing. An upsert that runs concurrently with [`Self::erase`] leaves no row behind.
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>, StoreError>;
 
     async fn get(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryRow>>, StoreError>;

@@ -1,7 +1,7 @@
 //! Post-restore holds. Deliveries that were due before the store was restored from a backup may have been sent between
-//! the backup and the data loss, so they are held until an operator reviews them. A hold is one instant per
-//! installation. While it is active, no node can claim a delivery that was due at or before it; the claim checks this
-//! atomically.
+//! the backup and the data loss, so they are held until an operator reviews them. An installation has at most one hold,
+//! identified by its time. While the hold is active, no node can claim a delivery that was due at or before that time;
+//! the claim checks this atomically.
 
 use async_trait::async_trait;
 use belfry_domain::{Delivery, UnixMs};

@@ -1,4 +1,4 @@
-//! Storage for the installation secret and frozen templates.
+//! Storage for the installation secret and for snapshots of the template versions that messages were accepted with.
 
 use async_trait::async_trait;
 
@@ -16,8 +16,8 @@ pub struct TemplateSnapshot {
 
 #[async_trait]
 pub trait InstallationStore: Send + Sync + 'static {
-    /// Returns the secret that keys fingerprints and address hashes. The first caller stores `candidate`; every caller
-    /// gets the stored value.
+    /// Returns the secret key for request fingerprints and address hashes. The first caller stores `candidate`; every
+    /// caller gets the stored value.
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> Result<[u8; 32], StoreError>;
     /// Stores a template's files under their content-addressed version.
     async fn save_template(&self, version: &str, snapshot: &TemplateSnapshot) -> Result<(), StoreError>;

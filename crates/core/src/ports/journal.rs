@@ -72,6 +72,6 @@ pub trait JournalStore: Send + Sync + 'static {
     /// to another node.
     async fn fetch_changes(&self, sink: &str, node: &str) -> Result<JournalBatch, StoreError>;
 
-    /// Removes these entries if they are still among the oldest.
+    /// Removes published entries from the sink's journal, if they are still among its oldest entries.
     async fn mark_published(&self, sink: &str, changes: Vec<JournalEntry>) -> Result<(), StoreError>;
 }

@@ -39,11 +39,13 @@ pub struct MailReceipt {
     pub provider_ref: Option<String>,
     /// Empty if there is nothing to act on.
     pub statuses: Vec<RecipientStatus>,
-    /// Whether the receipt is a returned email. An address other than the delivery's is then a forwarding target.
+    /// Whether the receipt is a returned email. If so, an address other than the delivery's is one that the email was
+    /// forwarded to.
     pub is_returned_mail: bool,
 }
 
-/// A signature that does not cover the request body, and so may be used with only one body.
+/// A callback signature that does not cover the request body. To prevent replay with a forged body, it is accepted with
+/// only one body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SingleUseSignature {
     pub token: String,
@@ -86,7 +88,8 @@ pub trait MailReceiptSource: Send + Sync {
     fn mailbox(&self) -> Option<&dyn BounceMailbox>;
 }
 
-/// The bounce mailbox is unavailable. The text is Belfry's own, because a server's may contain an address.
+/// The bounce mailbox is unavailable. The text is Belfry's own, because the mail server's response may contain an
+/// address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MailboxError(pub &'static str);
 

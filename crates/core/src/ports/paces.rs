@@ -11,10 +11,10 @@ pub const MAX_RATE_LIMITS_PER_CALL: usize = 128;
 
 #[async_trait]
 pub trait PaceStore: Send + Sync + 'static {
-    /// Returns how many parts of each limit this node may use, in request order, for [`SHARE_LEASE`] from before the
-    /// call. `node` is generated anew at every start. `sequence` increases with each of a node's calls, and an earlier
-    /// call is ignored once a later one has been received. Uses the store's clock: if that steps forward, or a server
-    /// loses the shares, the limit may be exceeded for one lease.
+    /// Returns how many parts of each limit this node may use, in request order. A grant is valid for [`SHARE_LEASE`],
+    /// counted from just before the call. `node` is generated anew at every start. `sequence` increases with each of a
+    /// node's calls, and an earlier call is ignored once a later one has been received. Uses the store's clock: if that
+    /// steps forward, or a server loses the shares, the limit may be exceeded for one lease.
     async fn acquire_shares(
         &self,
         node: &str,

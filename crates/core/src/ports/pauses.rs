@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::due::DueIndex;
 
-/// Maximum number of pauses per installation; each is checked on every call.
+/// Maximum number of pauses per installation; each is checked before every provider call.
 pub const MAX_PAUSES: usize = 256;
 
 /// A stored pause, with who set it and why.
@@ -83,8 +83,8 @@ pub struct WaitingPage {
 /// Stores pauses. Its [`DueIndex`] finds the deliveries to resume when one is lifted.
 #[async_trait]
 pub trait PauseStore: DueIndex {
-    /// Stores a pause, replacing any with the same id. If the old one has not expired by the new one's `since`, the old
-    /// `since` is kept. Durable on return and idempotent.
+    /// Stores a pause, replacing any with the same id. If the replaced pause was still in effect at the new pause's
+    /// `since`, its own `since` is kept. Durable on return and idempotent.
     async fn save_pause(&self, record: &PauseRecord) -> Result<PutPauseResult, StoreError>;
 
     /// Removes the pause and returns it, if it exists. Durable on return.

@@ -92,9 +92,9 @@ pub struct UpstreamService {
 
 impl UpstreamService {
     const CONFIGURED_SENDER: &str = "configured sender";
-    /// The name of a sender that a request chose.
+    /// The `name` label of a sender that a request chose.
     pub const REQUEST_SENDER: &str = "request sender";
-    /// The name of the operator's account at a provider or a well-known service.
+    /// The `name` label of the operator's account at a provider or a well-known service.
     pub const ACCOUNT: &str = "account";
 
     /// Returns a sender from the provider's configuration.
@@ -103,8 +103,9 @@ impl UpstreamService {
         Self { key, name: Self::CONFIGURED_SENDER, is_well_known: true }
     }
 
-    /// Returns the sender of a message, given the provider's own From address if it has one. Each tenant has its own
-    /// circuit even for that address, because a tenant's headers or recipients can provoke the same refusal.
+    /// Returns the circuit of a message's sender. `configured_from` is the provider's own From address, if any. Each
+    /// tenant has its own circuit even for that address, because one tenant's headers or recipients can cause the
+    /// provider to refuse the sender.
     #[must_use]
     pub fn from_message_sender(outgoing: &OutgoingMessage, configured_from: Option<&str>) -> Self {
         let from = if let RenderedContent::Email(mail) = &outgoing.message { mail.from.as_ref() } else { None };
@@ -208,8 +209,8 @@ pub trait Provider: Send + Sync + 'static {
         UpstreamService::from_message_sender(outgoing, None)
     }
 
-    /// Whether a refusal does not say if the recipient, the message or the account is at fault. Many identical ones in
-    /// a row count as an account error ([`belfry_domain::refusals::RefusalStreak`]).
+    /// Whether a refusal is ambiguous: the recipient, the message or the account could be at fault. Many identical
+    /// refusals in a row count as an account error ([`belfry_domain::refusals::RefusalStreak`]).
     fn is_unrecognised_refusal(&self, reason: &Reason) -> bool {
         reason.code == ReasonCode::Unrecognised
     }

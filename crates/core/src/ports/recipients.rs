@@ -15,7 +15,8 @@ use crate::message::{Address, Mailbox};
 /// Maximum devices per recipient. All devices plus the recipient's other addresses must fit one notification, which has
 /// at most 50 deliveries.
 pub const MAX_DEVICES: usize = 40;
-/// Maximum number of previous tokens stored per device, for calls that may have arrived.
+/// Maximum number of previous tokens stored per device. A resend after an unknown outcome must use the same token as
+/// the earlier call.
 pub const MAX_PREVIOUS_TOKENS: usize = 3;
 /// Maximum number of dead tokens in one page.
 pub const MAX_DEAD_TOKEN_PAGE_SIZE: u16 = 500;

@@ -35,8 +35,8 @@ pub struct PartialPurge {
 #[async_trait]
 pub trait RetentionStore: Send + Sync + 'static {
     /// Like [`DeliveryStore::purge`](super::deliveries::DeliveryStore::purge), but an expired record loses only its
-    /// content and is returned. No other caller gets it for `lease`; it is returned again unless it was replaced with a
-    /// tombstone by then.
+    /// content and is returned for archiving. No other caller gets the record for `lease`; it is returned again unless
+    /// it was replaced with a tombstone by then.
     async fn purge_keeping_records(&self, request: PurgeRequest, lease: Duration) -> Result<PartialPurge, StoreError>;
 
     /// Deletes up to [`MAX_BATCH_ITEMS`](super::deliveries::MAX_BATCH_ITEMS) records and their contents, whatever their

@@ -1,6 +1,6 @@
-//! Storage for recurring schedules and their progress. [`belfry_domain::schedule`] computes when they run. A slot is
-//! sent under its own derived id *before* the schedule advances, so a duplicate after a crash or on another node is
-//! detected.
+//! Storage for recurring schedules and their progress. [`belfry_domain::schedule`] computes when they run. Each slot
+//! (due time) is accepted under its own derived id *before* the schedule advances, so a duplicate after a crash or on
+//! another node is detected.
 
 use async_trait::async_trait;
 use belfry_domain::key::{KeyKind, derive_key};
@@ -33,8 +33,8 @@ pub struct Schedule {
     pub missed_slot_policy: MissedSlotPolicy,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<UnixMs>,
-    /// The notification request submitted at each slot, as canonical JSON. For a schedule that triggers, an object
-    /// with `topic` or `workflow`, and the trigger's body under `request`.
+    /// The notification request submitted at each slot, as canonical JSON. For a schedule that notifies a topic or
+    /// triggers a workflow, an object with `topic` or `workflow`, and the trigger's body under `request`.
     pub notification: String,
     /// Absent while the schedule is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]

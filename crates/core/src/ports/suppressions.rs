@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::deliveries::Owner;
 
-/// Maximum number of entries for one address, not counting the reserve.
+/// Maximum number of entries for one address, not counting [`RESERVED_ENTRIES`].
 pub const MAX_ENTRIES_PER_ADDRESS: usize = 32;
 /// Extra capacity per address for entries without a category, so that category entries can never crowd out a bounce or
 /// a complaint.
@@ -72,7 +72,7 @@ pub struct SuppressionEntry {
     /// When the entry expires. If absent, it applies until it is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<UnixMs>,
-    /// Source of the entry: the public name of an API key, or the id of the delivery whose outcome caused it.
+    /// Source of the entry: the public id of an API key, or the id of the delivery whose outcome caused it.
     pub origin: String,
     /// Free-text note from an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -176,7 +176,7 @@ pub trait WorkflowStore: Send + Sync + 'static {
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError>;
 }
 
-/// Lets an erasure reach workflow runs, which the service crate cannot read.
+/// Erases a recipient's workflow runs on behalf of the service crate, which cannot read them itself.
 #[async_trait]
 pub trait RunEraser: Send + Sync + 'static {
     /// Erases a bounded part of a recipient's runs and triggers, and returns whether nothing is left. From then on

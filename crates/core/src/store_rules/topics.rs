@@ -73,7 +73,8 @@ impl PagePlan {
         scans: Vec<Scan>,
         add: impl Fn(&mut T, usize, u64),
     ) -> (Vec<(String, T)>, Option<String>) {
-        // A full scan may be followed by unread rows, so nothing after its last name is known to be complete.
+        // A scan that hit the size limit may be followed by unread rows, so nothing after its last name is known to be
+        // complete.
         let full_scans = scans.iter().filter(|scan| scan.len() >= usize::from(self.scan_size));
         let complete_until = full_scans.filter_map(|scan| scan.last()).map(|(name, _)| name.clone()).min();
         let mut merged = BTreeMap::<String, T>::new();

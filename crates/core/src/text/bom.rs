@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_encodings_are_named() {
+    fn the_error_identifies_an_unsupported_or_damaged_encoding() {
         for (bytes, error) in [
             (&b"one\ntwo\ncaf\xe9"[..], DecodeError::InvalidUtf8 { line: 3 }),
             (b"\xff\xfea\0b", DecodeError::InvalidUtf16),

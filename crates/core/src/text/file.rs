@@ -21,7 +21,7 @@ pub const MAX_SMALL_FILE_BYTES: u64 = 1024 * 1024;
 /// [`io::ErrorKind::InvalidData`] if it is not text; see also [`is_binary`].
 pub fn read(path: &Path, max_bytes: u64) -> io::Result<String> {
     let bytes = read_bytes(path, max_bytes)?;
-    // DER, the binary form of keys and certificates, starts with a sequence of more than 127 bytes.
+    // DER, the binary form of keys and certificates, starts with a SEQUENCE tag (0x30) and a long-form length.
     let looks_binary = || matches!(bytes[..], [0x30, 0x80..=0x84, ..]) || bytes.contains(&0);
     match decode(&bytes) {
         Ok(text) => Ok(text.into_owned()),
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_is_read_as_editors_save_it_or_the_cause_is_named() {
+    fn files_with_a_bom_are_decoded_and_other_encodings_get_a_specific_error() {
         let dir = tempfile::tempdir().unwrap();
         let read_back = |bytes: &[u8]| {
             std::fs::write(dir.path().join("file"), bytes).unwrap();

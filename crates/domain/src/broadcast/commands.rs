@@ -4,8 +4,8 @@ use super::{Broadcast, BroadcastError, BroadcastState, HaltReason, RunStart};
 use crate::UnixMs;
 
 impl Broadcast {
-    /// Starts the broadcast. Does nothing if it was already started: a caller's retry must not lift a pause or pass a
-    /// canary.
+    /// Starts the broadcast. Does nothing if it was already started: a caller's retry must not lift a pause or skip the
+    /// canary review.
     ///
     /// # Errors
     /// [`BroadcastError`] if it was aborted or has no complete audience.

@@ -38,7 +38,7 @@ named_enum!(
     HaltReason {
         /// An operator requested it.
         Asked = "asked",
-        /// The canary rows were sent, and an operator must review their outcome.
+        /// The canary (the first `canary_rows` rows) was sent, and an operator must review its outcome.
         Canary = "canary",
         /// The broadcast's notifications were cancelled by a filter.
         Cancelled = "cancelled",
@@ -161,9 +161,9 @@ pub struct BroadcastCounts {
     pub processed: u64,
     /// Rows that created a new notification.
     pub accepted: u64,
-    /// Accepted rows that are scheduled for a later time of their own.
+    /// Accepted rows whose notification is scheduled for later.
     pub scheduled: u64,
-    /// Accepted rows for which nothing may be sent.
+    /// Accepted rows whose notification was suppressed at accept.
     pub suppressed: u64,
     /// Duplicates of rows accepted earlier.
     #[serde(rename = "repeats")]
@@ -195,7 +195,7 @@ pub struct FanOutOwner {
     pub fence: u64,
 }
 
-/// The start of the current uninterrupted run, and how many rows had been processed by then.
+/// When the broadcast was last started or resumed, and how many rows had been processed by then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunStart {
     #[serde(rename = "since")]
@@ -277,14 +277,14 @@ pub struct NewBroadcast {
 impl Broadcast {
     #[must_use]
     pub fn new_broadcast(new: NewBroadcast, now: UnixMs) -> Self {
-        let NewBroadcast { id, tenant, environment, name, class, created_by: by, plan } = new;
+        let NewBroadcast { id, tenant, environment, name, class, created_by, plan } = new;
         Self {
             id,
             tenant,
             environment,
             name,
             class,
-            created_by: by,
+            created_by,
             created_at: now,
             rev: 1,
             state: BroadcastState::Draft,
@@ -325,7 +325,7 @@ impl Broadcast {
         self.audience.map_or(0, |audience| audience.row_count.saturating_sub(self.counts.processed))
     }
 
-    /// Estimates when the fan-out will finish, at the speed of the current run.
+    /// Estimates when the fan-out will finish, at the speed since the broadcast was last started or resumed.
     #[must_use]
     pub fn estimated_end(&self, now: UnixMs) -> Option<UnixMs> {
         let run_start = self.run_start.filter(|_| self.state == BroadcastState::Running)?;

@@ -1,4 +1,5 @@
-//! Rate limit of a broadcast: a number of rows per period, spread evenly. Idle time does not build up extra capacity.
+//! Rate limit of a broadcast: a number of rows per period, spread evenly. Idle time builds up at most one second of
+//! capacity.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::duration_ms;
 
-/// `rows` rows per `per`.
+/// A limit of `rows` rows in each period of length `per`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rate {
     rows: u32,
@@ -49,7 +50,7 @@ impl Rate {
     }
 }
 
-/// Maximum idle time that is made up for. A stalled node sends at most this much time's worth of rows at once.
+/// Maximum idle time that builds up capacity. This limits the burst of rows after a node has stalled.
 const MAX_CATCH_UP: Duration = Duration::from_secs(1);
 
 /// Limits how many rows a fan-out worker may send, using the worker's monotonic clock. A new limiter initially allows

@@ -45,7 +45,7 @@ impl Broadcast {
             BroadcastState::Aborted(_) => return Err(BroadcastError::Finished),
             BroadcastState::Draft | BroadcastState::Ready | BroadcastState::Paused(_) | BroadcastState::Done => {}
         }
-        // Up to three more entries may follow: the previous upload, this upload and the audience.
+        // Leave room for three more obsolete entries: the previous upload, this upload and the current audience.
         if self.obsolete_chunks.len() + 3 > MAX_OBSOLETE_UPLOADS {
             return Err(BroadcastError::CleanupPending);
         }
@@ -137,15 +137,15 @@ impl Broadcast {
     }
 
     pub(super) fn discard_upload(&mut self) {
-        if let Some(Upload { number, reserved_chunks: reserved }) = self.upload.take() {
-            self.mark_obsolete(ObsoleteChunks { upload_number: number, chunk_count: reserved });
+        if let Some(Upload { number, reserved_chunks }) = self.upload.take() {
+            self.mark_obsolete(ObsoleteChunks { upload_number: number, chunk_count: reserved_chunks });
         }
     }
 
     pub(super) fn discard_audience(&mut self) {
         self.layout = None;
-        if let Some(Audience { upload_number: upload, chunk_count: chunks, .. }) = self.audience.take() {
-            self.mark_obsolete(ObsoleteChunks { upload_number: upload, chunk_count: chunks });
+        if let Some(Audience { upload_number, chunk_count, .. }) = self.audience.take() {
+            self.mark_obsolete(ObsoleteChunks { upload_number, chunk_count });
         }
     }
 

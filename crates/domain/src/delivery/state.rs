@@ -36,13 +36,13 @@ named_enum!(
 named_enum!(
     /// Why a delivery is parked for an operator's decision.
     ParkReason {
-        /// Sent as often as allowed without a clear response; the message may have arrived.
+        /// A call had an unknown outcome and no further call is allowed; the message may have arrived.
         MayHaveArrived = "may_have_arrived",
         /// Every allowed attempt was definitely not accepted.
         AttemptsExhausted = "attempts_exhausted",
         /// Workers died repeatedly while holding only this delivery.
         Poison = "poison",
-        /// A resend would have carried a different message than the first call.
+        /// Content drift: a resend would have carried a different message than the first call.
         Drift = "drift",
         /// The provider's response is not recognised.
         UnrecognisedAnswer = "unrecognised_answer",

@@ -15,8 +15,9 @@ const MAX_RECHECK_DELAY: Duration = Duration::from_secs(60);
 /// A circuit that no delivery has checked for this long is assumed to have no deliveries waiting for it.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Returns how long a delivery of this `age` waits before it checks such a circuit again. Each check costs a claim and
-/// a write, so the delay grows with the age. `jitter` is uniform over all of `u64` and adds up to half.
+/// Returns how long a delivery of this `age` waits before it checks an open sender or streak circuit again. Each check
+/// costs a claim and a write, so the delay grows with the age. `jitter` is uniform over all of `u64` and lengthens the
+/// delay by up to 50%.
 #[must_use]
 pub fn recheck_delay(age: Duration, jitter: u64) -> Duration {
     let delay = (age / 4).clamp(MIN_RECHECK_DELAY, MAX_RECHECK_DELAY);

@@ -1,4 +1,4 @@
-//! The circuit of one sender that a provider refuses.
+//! A circuit breaker for one sender (a From address or phone number) that a provider refuses.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum trial interval when refusals arrive in later reports. It is long because each refused trial of this kind
 /// fails its message.
 const MAX_REPORTED_TRIAL_INTERVAL: Duration = Duration::from_secs(15 * 60);
-const MAX_HELD_TENANTS: usize = 256;
+const MAX_BLOCKED_TENANTS: usize = 256;
 
 /// An open circuit for one sender. A sender that is not refused has none.
 #[derive(Clone, Debug)]
@@ -20,8 +20,8 @@ pub struct SenderCircuit {
     phase: SenderPhase,
     trial_schedule: TrialSchedule,
     last_used_at: Duration,
-    /// The tenants whose high-priority messages wait too, because a delivery report refused one of those messages.
-    held_tenants: BTreeSet<String>,
+    /// Tenants whose high-priority messages must wait too, because one of them was reported as refused.
+    blocked_tenants: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,14 +50,19 @@ impl SenderCircuit {
     #[must_use]
     pub fn after_response(now: Duration) -> Self {
         let trial_schedule = TrialSchedule::new(now, FIRST_TRIAL_INTERVAL, MAX_TRIAL_INTERVAL);
-        Self { phase: SenderPhase::RefusesCalls, trial_schedule, last_used_at: now, held_tenants: BTreeSet::new() }
+        Self { phase: SenderPhase::RefusesCalls, trial_schedule, last_used_at: now, blocked_tenants: BTreeSet::new() }
     }
 
-    /// Opens a circuit because a report refused the sender of a message that had been accepted.
+    /// Opens a circuit because the provider accepted a message and later reported that it refuses the sender.
     #[must_use]
     pub fn after_report(now: Duration) -> Self {
         let trial_schedule = TrialSchedule::new(now, REPORT_TIMEOUT, MAX_REPORTED_TRIAL_INTERVAL);
-        Self { phase: SenderPhase::ReportsRefusals, trial_schedule, last_used_at: now, held_tenants: BTreeSet::new() }
+        Self {
+            phase: SenderPhase::ReportsRefusals,
+            trial_schedule,
+            last_used_at: now,
+            blocked_tenants: BTreeSet::new(),
+        }
     }
 
     pub fn admit(&mut self, now: Duration) -> SenderAdmission {
@@ -86,17 +91,17 @@ impl SenderCircuit {
             SenderPhase::RefusesCalls => self.admit(now),
             SenderPhase::ReportsRefusals | SenderPhase::TrialStarted | SenderPhase::AwaitsReport => {
                 match self.admit(now) {
-                    SenderAdmission::Wait if !self.held_tenants.contains(tenant) => SenderAdmission::Trial,
+                    SenderAdmission::Wait if !self.blocked_tenants.contains(tenant) => SenderAdmission::Trial,
                     admission => admission,
                 }
             }
         }
     }
 
-    /// Records that a report refused one of the tenant's high-priority messages.
+    /// Makes the tenant's high-priority messages wait too, after one of them was reported as refused.
     pub fn hold_high_priority(&mut self, tenant: &str) {
-        if self.held_tenants.len() < MAX_HELD_TENANTS {
-            self.held_tenants.insert(tenant.to_owned());
+        if self.blocked_tenants.len() < MAX_BLOCKED_TENANTS {
+            self.blocked_tenants.insert(tenant.to_owned());
         }
     }
 
@@ -176,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_holds_only_the_login_codes_of_a_tenant_whose_code_was_refused() {
+    fn a_reported_refusal_blocks_high_priority_messages_only_for_the_refused_tenant() {
         let mut circuit = SenderCircuit::after_report(at(0));
         assert_eq!(circuit.admit_high_priority("shop", true, at(1)), SenderAdmission::Trial);
         circuit.hold_high_priority("shop");
@@ -185,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn login_codes_alone_can_prove_recovery_from_a_report() {
+    fn a_high_priority_trial_can_close_a_circuit_opened_by_a_report() {
         let mut circuit = SenderCircuit::after_report(at(0));
         assert_eq!(circuit.admit_high_priority("shop", true, at(60)), SenderAdmission::Trial);
         assert!(!circuit.record_acceptance(at(60)));

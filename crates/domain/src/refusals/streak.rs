@@ -1,4 +1,4 @@
-//! Infers an account error from refusals that no table of codes recognises: the same refusal for many different
+//! Infers an account error from refusals that the provider adapter cannot classify: the same refusal for many different
 //! recipients in a row, with no success in between.
 //!
 //! The inference can be wrong, because a bad list or one tenant's content looks the same. So the circuit blocks only
@@ -26,7 +26,7 @@ const CODE_WORD_COUNT: usize = 3;
 /// Number of words of a response that identify the refusal.
 const SIGNATURE_WORD_COUNT: usize = 10;
 
-/// What a streak needs to know about a call.
+/// The attributes of a provider call that [`RefusalStreak`] tracks.
 #[derive(Clone, Copy, Debug)]
 pub struct StreakCall {
     recipient_hash: u64,
@@ -63,7 +63,7 @@ pub enum StreakVerdict {
 pub struct RefusalStreak {
     signature: u64,
     recipients: RecentHashes,
-    /// The groups that were refused and their trials, oldest first.
+    /// The `group_hash` and trial schedule of each refused group, oldest first.
     groups: VecDeque<(u64, TrialSchedule)>,
     is_open: bool,
     /// When a call was last refused, or blocked by the circuit.
@@ -101,7 +101,7 @@ impl RefusalStreak {
     }
 
     /// Whether the call may be made now. An urgent message, such as a login code, always gets its first call: anyone
-    /// can request codes for bad addresses, and that must not delay other people's.
+    /// can request codes for bad addresses, and that must not delay other people's codes.
     pub fn admit(&mut self, call: StreakCall, now: Duration) -> bool {
         if !self.is_open || call.is_urgent {
             return true;
@@ -133,7 +133,7 @@ impl RefusalStreak {
     }
 
     /// Closes the circuit without an acceptance, and returns whether it was open. The refusals still count, so if
-    /// nothing was fixed, the next one reopens it without failing its message.
+    /// nothing was fixed, the next refusal reopens the circuit without failing its message.
     pub fn close(&mut self) -> bool {
         std::mem::take(&mut self.is_open)
     }
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn only_refused_traffic_waits() {
+    fn an_open_circuit_blocks_only_groups_that_were_refused() {
         let mut streak = open_streak();
         assert!(!streak.admit(call(20, NEWSLETTER), at(0)));
         assert!(streak.admit(call(21, RECEIPTS), at(0)));
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_streak_is_idle_once_it_holds_nothing() {
+    fn a_streak_is_idle_ten_minutes_after_it_last_blocked_a_call() {
         let mut streak = open_streak();
         streak.admit(call(20, NEWSLETTER), at(500));
         streak.admit(call(21, RECEIPTS), at(900));
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reload_that_fixes_nothing_fails_no_further_message() {
+    fn a_refusal_after_close_reopens_the_circuit_without_failing_its_message() {
         let mut streak = open_streak();
         assert!(streak.close() && streak.admit(call(20, NEWSLETTER), at(0)));
         assert_eq!(streak.record_refusal(call(20, NEWSLETTER), &refusal("554 no"), at(0)), StreakVerdict::Opened);

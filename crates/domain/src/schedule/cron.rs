@@ -200,7 +200,7 @@ fn parse_step(text: &str, max_step: u32) -> Result<u32, String> {
 
 fn parse_value(field: CronField, text: &str) -> Result<u32, String> {
     let (min, max) = field.bounds();
-    let name_index = field.value_names().iter().position(|name_index| name_index.eq_ignore_ascii_case(text));
+    let name_index = field.value_names().iter().position(|value_name| value_name.eq_ignore_ascii_case(text));
     let value =
         name_index.and_then(|index| u32::try_from(index).ok()).map(|index| index + min).or_else(|| parse_digits(text));
     if let Some(value) = value.filter(|value| (min..=max).contains(value)) {

@@ -32,7 +32,7 @@ pub const MAX_LOOKBACK: Duration = Duration::from_secs(7 * 24 * 3600);
 pub enum MissedSlotPolicy {
     /// Skip them. Of several due slots only the latest is sent, and only within [`GRACE_PERIOD`].
     Skip,
-    /// Send the latest `most` due slots, oldest first; none older than [`MAX_LOOKBACK`].
+    /// Send the latest `max_slots` due slots, oldest first; none older than [`MAX_LOOKBACK`].
     CatchUp {
         #[serde(rename = "most")]
         max_slots: u16,
@@ -65,7 +65,7 @@ pub struct DueRuns {
     pub to_send: Vec<UnixMs>,
     /// Number of skipped slots within [`MAX_LOOKBACK`].
     pub missed_count: u32,
-    /// Whether more slots may have been missed before that.
+    /// Whether slots older than [`MAX_LOOKBACK`] may have been missed too.
     pub has_older_missed: bool,
     /// The first slot after now.
     pub next_slot: Option<UnixMs>,
@@ -115,7 +115,7 @@ impl Recurrence {
         let mut local = self.zone.to_datetime(at)?;
         loop {
             local = self.cron.next_after(local)?;
-            // In a repeated hour, these resolve to their first occurrence, which has passed.
+            // In a repeated hour, a local time resolves to its first occurrence, which may have passed.
             let instant = self.zone.first_instant(local)?;
             if instant > at {
                 return Some(instant);

@@ -103,8 +103,8 @@ impl RunState {
 }
 
 /// Advances `run` through the steps that need no I/O, and returns what the caller must do next. The caller first
-/// records the progress of earlier sends if [`Workflow::reads_progress`], and cancels the run if a cancellation covers
-/// it.
+/// records the progress of earlier sends if [`Workflow::reads_progress`], and cancels the run if a cancellation applies
+/// to it.
 #[must_use]
 pub fn next_action<'w>(
     workflow: &'w Workflow,
@@ -127,7 +127,7 @@ pub fn next_action<'w>(
         };
         if run.status == RunStatus::Ready {
             let stop_if = if let StepKind::StopIf(condition) = &step.kind { Some(condition) } else { None };
-            must_save |= step.condition.iter().chain(stop_if).any(|condition| can_change(condition));
+            must_save |= step.condition.iter().chain(stop_if).any(|condition| depends_on_mutable_data(condition));
         }
         match start_step(workflow, step, run, facts, now) {
             Ok(Some(_)) if must_save => return NextAction::Save,
@@ -139,7 +139,7 @@ pub fn next_action<'w>(
 }
 
 /// Whether a condition's result can differ between two evaluations for the same run.
-pub(super) fn can_change(condition: &str) -> bool {
+pub(super) fn depends_on_mutable_data(condition: &str) -> bool {
     mentions(condition, "steps") || mentions(condition, "recipient")
 }
 

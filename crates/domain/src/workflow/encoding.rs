@@ -60,7 +60,7 @@ impl Writer {
     }
 
     /// Writes a time as an offset from `origin`. The offset is zigzag-encoded because it can be negative: clocks
-    /// differ, and a time from the data may be in the past.
+    /// differ, and a time from the trigger's data may be in the past.
     fn time(&mut self, time: UnixMs) {
         let offset = time.0.wrapping_sub(self.origin.0);
         self.number(((offset << 1) ^ (offset >> 63)) as u64);

@@ -185,7 +185,7 @@ impl Explainer<'_> {
             let name = &self.workflow.step(step)?.name;
             Some(match (fact, self.seen_location(step)) {
                 (SendFact::Failed, _) => format!("{name} failed at {at}"),
-                (SendFact::Seen, place) if !place.is_empty() => format!("seen{place} at {at}"),
+                (SendFact::Seen, location) if !location.is_empty() => format!("seen{location} at {at}"),
                 _ => format!("{name} was {} at {at}", fact.name()),
             })
         });

@@ -1,8 +1,8 @@
 //! Workflows: a list of steps that runs once for each recipient of a trigger.
 //!
-//! A [`Definition`] is what the user wrote, and a [`Workflow`] is a valid one. [`next_action`] says what a run does
-//! next, the caller does it, and [`RunState::apply`] records the result. Every action is idempotent by a derived id, so
-//! a crash between the two only repeats an action that has no further effect.
+//! A [`Definition`] is what the user wrote, and a [`Workflow`] is a validated definition. [`next_action`] says what a
+//! run does next, the caller does it, and [`RunState::apply`] records the result. Derived ids make every action
+//! idempotent, so it is safe to repeat after a crash before its result was recorded.
 
 mod advance;
 mod batch;

@@ -65,7 +65,7 @@ named_enum!(
         InvalidValue = "invalid_value",
         /// An expression takes too many operations.
         TooExpensive = "too_expensive",
-        /// A delay's time is not a time, or is too far ahead.
+        /// A delay's end time cannot be parsed, or is too far ahead.
         InvalidTime = "invalid_time",
         UnknownTemplate = "unknown_template",
         RenderFailed = "render_failed",
@@ -313,9 +313,9 @@ impl RunState {
     pub fn record_progress(&mut self, index: u8, progress: SendProgress) -> bool {
         let record =
             index.checked_sub(self.first_step).and_then(|position| self.records.get_mut(usize::from(position)));
-        let Some(StepRecord { outcome: StepOutcome::Accepted(known), .. }) = record else { return false };
-        let merged = known.merged_with(progress);
-        std::mem::replace(known, merged) != merged
+        let Some(StepRecord { outcome: StepOutcome::Accepted(stored_progress), .. }) = record else { return false };
+        let merged = stored_progress.merged_with(progress);
+        std::mem::replace(stored_progress, merged) != merged
     }
 
     /// Cancels the run unless it has ended, and returns whether it did. A failed run is cancelled too, so that a

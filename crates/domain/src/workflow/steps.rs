@@ -96,7 +96,7 @@ impl Workflow {
         self.steps.iter().flat_map(Step::conditions).any(|condition| mentions(condition, "steps"))
     }
 
-    /// Returns the zone with this name, or the workflow's if there is none.
+    /// Returns the recipient's time zone, or the workflow's if the recipient's is missing or unknown.
     #[must_use]
     pub fn zone_for(&self, recipient_zone: Option<&str>) -> Zone {
         recipient_zone.and_then(|name| name.parse().ok()).unwrap_or_else(|| self.fallback_zone.clone())

@@ -41,7 +41,7 @@ pub enum Window {
 }
 
 impl Delay {
-    /// Returns the end of a delay that starts at `now`. A time from the data may be in the past.
+    /// Returns the end of a delay that starts at `now`. A time taken from the trigger's data may be in the past.
     pub(super) fn ends_at(
         &self,
         zone: &Zone,

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::advance::can_change;
+use super::advance::depends_on_mutable_data;
 use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key};
 use super::run::RunState;
 use super::steps::{SendStep, Step, StepKind, Workflow, mentions};
@@ -35,7 +35,7 @@ pub struct PossibleSend<'w> {
 }
 
 /// Evaluates every key, time and condition that does not depend on the recipient or on a batch's items, and returns the
-/// sends whose templates must render with this data. Steps that the data skips are not checked.
+/// sends whose templates must render with this data. Steps whose `if` is false for this data are not checked.
 ///
 /// # Errors
 /// The first expression that fails.
@@ -102,7 +102,7 @@ impl TriggerCheck<'_> {
         }
         let (is_true, _) = evaluate(condition, self.workflow, &self.run, self.evaluator)?;
         // After a batch step the result is unknown, because it may depend on the data of a later item.
-        Ok((!can_change(condition) && !self.follows_batch).then_some(is_true))
+        Ok((!depends_on_mutable_data(condition) && !self.follows_batch).then_some(is_true))
     }
 }
 

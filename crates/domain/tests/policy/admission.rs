@@ -183,7 +183,7 @@ fn suppression_kinds_block_the_expected_classes() {
             (blocks_optional.then_some(kind), blocks_required.then_some(kind))
         );
     }
-    // The stronger reason wins, regardless of order.
+    // The higher-ranking suppression kind is reported, whatever the order of the entries.
     let pair = [suppression(SuppressionKind::Complaint), suppression(SuppressionKind::Manual)];
     for entries in [[pair[0].clone(), pair[1].clone()], [pair[1].clone(), pair[0].clone()]] {
         assert_eq!(

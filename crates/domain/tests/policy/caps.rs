@@ -48,7 +48,7 @@ fn a_cap_counts_matching_deliveries_per_its_dimension() {
     let sms =
         CallSubject { channel: ChannelKind::Sms, phone_number: Some("+46701234567"), address_hash: "77", ..email };
     let ledger_key = |dimension, subject: &CallSubject| hourly_cap(dimension).ledger_key(subject);
-    // One recipient on two channels; two addresses; one order; a range of phone numbers.
+    // Ledgers are shared per recipient (across channels), per address, per scope and per phone number prefix.
     assert_eq!(ledger_key(CapDimension::Recipient, &email), ledger_key(CapDimension::Recipient, &sms));
     assert_ne!(ledger_key(CapDimension::Address, &email), ledger_key(CapDimension::Address, &sms));
     assert_eq!(ledger_key(CapDimension::Scope, &email), ledger_key(CapDimension::Scope, &sms));
@@ -155,7 +155,7 @@ fn the_next_claim_finds_the_reservation_of_a_worker_that_died_before_the_call() 
             expected.into_iter().collect::<Vec<_>>(),
             "{order:?}"
         );
-        // The reservation is irrelevant to a later send.
+        // A later send does not see the earlier send's orphaned reservation.
         assert_eq!(orphaned_reservations(&Delivery { send: 2, ..after_lease_expiry }).count(), 0);
     }
 }
@@ -269,7 +269,7 @@ fn operations() -> impl Strategy<Value = Vec<CapOperation>> {
     prop::collection::vec(operation, 1..60)
 }
 
-/// A call in the reference model, which never forgets any.
+/// A call in the reference model. The model keeps every call, however old.
 #[derive(Debug)]
 struct ModelCall {
     cap_mask: u8,

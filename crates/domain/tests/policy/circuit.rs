@@ -20,7 +20,7 @@ fn a_delivery_blocked_only_by_the_circuit_reports_that_reason() {
         (State::Deferred { until: later, reason: DeferReason::Breaker }, later, true),
         (State::Deferred { until: NOW, reason: DeferReason::Retry }, NOW, true),
         (State::Scheduled { until: NOW }, NOW, true),
-        // These would not be sent now even with a closed circuit.
+        // These deliveries would not be sent now even with a closed circuit.
         (State::Deferred { until: later, reason: DeferReason::Retry }, later, false),
         (State::Scheduled { until: later }, later, false),
         (State::Sending { fence: 1 }, ACCEPTED_AT, false),

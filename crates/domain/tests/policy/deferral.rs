@@ -58,7 +58,7 @@ fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
     }
 }
 
-/// A configuration reload may have raised the limit or removed the quiet hours.
+/// The early recheck notices a configuration reload that raised the cap's limit or removed the quiet hours.
 #[test]
 fn a_wait_that_a_reload_could_shorten_is_rechecked_early_but_shows_its_full_length() {
     let class = Class { expiry: Duration::from_secs(7_200), ..class(SendOrder::SendThenRecord) };

@@ -78,7 +78,7 @@ fn escalation_waits_for_a_queued_stage_unless_its_provider_is_down() {
 }
 
 #[test]
-fn a_code_escalates_without_waiting_for_a_retry_and_ignores_an_accepted_bcc_copy() {
+fn a_login_code_escalates_without_waiting_for_a_retry_and_ignores_an_accepted_bcc_copy() {
     let stage = EscalationStage {
         number: 1,
         delay: Duration::from_secs(100),

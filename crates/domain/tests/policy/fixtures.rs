@@ -21,7 +21,7 @@ use belfry_domain::{
 };
 
 pub(crate) const ACCEPTED_AT: UnixMs = UnixMs(1_700_000_000_000);
-/// The time at which the events in the table occur.
+/// The time at which the events in the transition table occur.
 pub(crate) const NOW: UnixMs = UnixMs(ACCEPTED_AT.0 + 60_000);
 pub(crate) const FENCE: u64 = 7;
 

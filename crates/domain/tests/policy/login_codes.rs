@@ -97,7 +97,7 @@ fn a_code_sent_to_one_address_does_not_verify_another() {
 }
 
 #[test]
-fn a_code_that_a_provider_quotes_is_hidden_and_its_status_is_not() {
+fn a_login_code_in_a_provider_response_is_redacted_but_the_status_code_is_not() {
     let mut outcome = Outcome::Refused {
         reason: Reason::with_detail(ReasonCode::PolicyRefused, "550 5.7.1 '482913 is your code' 21610"),
     };

@@ -73,7 +73,7 @@ struct DeliveryModel {
     effect_count: u32,
     /// Calls that count towards the attempt limit since the last operator action.
     call_count: u32,
-    /// Unknown outcomes recorded since the last operator action. Each one justifies one more effect.
+    /// Unknown outcomes recorded since the last operator action. Each one allows one more copy of the message.
     recorded_unknown_count: u32,
     /// Whether a message was accepted, had a receipt or was resolved as delivered, or an earlier send's outcome stayed
     /// unknown.

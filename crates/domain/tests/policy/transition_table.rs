@@ -1,5 +1,5 @@
-//! The transition table: every state × every event, for both orders, with and without receipts. It is a golden file, so
-//! any policy change shows up in its diff.
+//! The transition table: every state × every event, for at-least-once and at-most-once classes, with and without
+//! receipts. It is a golden file, so any policy change shows up in its diff.
 
 use std::fmt::Write;
 

@@ -31,7 +31,7 @@ fn a_broadcast_goes_from_draft_to_done() {
         (BroadcastState::Done, Some(UnixMs(NOW.0 + 5)), None)
     );
     assert_eq!(done.counts, BroadcastCounts { processed: 20, accepted: 20, ..BroadcastCounts::default() });
-    // Addresses are not stored longer than they are needed.
+    // The finished broadcast's audience is marked for deletion, because it holds addresses.
     assert_eq!(
         (done.audience, done.obsolete_chunks.clone()),
         (None, vec![ObsoleteChunks { upload_number: 1, chunk_count: 2 }])
@@ -111,7 +111,7 @@ fn a_canary_pauses_automatically_and_continues_on_resume() {
     assert_eq!(broadcast.apply_step(mostly_suppressed, NOW).rows_until_canary(), Some(2));
     let resumed = canary_sent.resume(NOW).unwrap();
     assert_eq!((resumed.state, resumed.rows_until_canary()), (BroadcastState::Running, None));
-    // A canary that is paused manually before it completes is still a canary after the resume.
+    // Pausing and resuming manually before the canary rows are sent does not skip the canary pause.
     let resumed_early = after_first_step.pause(NOW).unwrap().resume(NOW).unwrap();
     assert_eq!(resumed_early.rows_until_canary(), Some(1));
     // A canary that covers the whole audience finishes the broadcast.

@@ -46,7 +46,7 @@ fn invalid_combinations_of_steps_are_rejected() {
 }
 
 #[test]
-fn a_trigger_is_checked_against_the_steps_that_its_data_reaches() {
+fn trigger_data_is_validated_only_against_steps_that_can_run() {
     let throttle =
         |condition: &str| json!({"name": "once", "if": condition, "throttle": {"window": "1m", "key": "{{}}"}});
     let check = |steps: &[Value]| {
