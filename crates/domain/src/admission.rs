@@ -101,7 +101,7 @@ impl AdmissionContext<'_> {
     }
 }
 
-/// Runs all admission checks except the rate limit and caps. See [`check_still_wanted`] for the meaning of
+/// Runs all admission checks except the rate limit and caps. See [`check_expiry_and_stop_requests`] for the meaning of
 /// `own_version` and `newest_version`.
 #[must_use]
 pub fn check_admission(
@@ -110,7 +110,7 @@ pub fn check_admission(
     context: &AdmissionContext,
     now: UnixMs,
 ) -> AdmissionVerdict {
-    match check_still_wanted(delivery, own_version, newest_version, now) {
+    match check_expiry_and_stop_requests(delivery, own_version, newest_version, now) {
         AdmissionVerdict::Call => {}
         verdict => return verdict,
     }
@@ -126,7 +126,7 @@ pub fn check_admission(
 /// delivery's own. A delivery whose earlier call may have arrived is not superseded: the outcome of that call must be
 /// resolved first. An item that may already be part of a digest skips these checks; no call is made for it.
 #[must_use]
-pub fn check_still_wanted(
+pub fn check_expiry_and_stop_requests(
     delivery: &Delivery,
     own_version: Option<i64>,
     newest_version: Option<i64>,

@@ -120,7 +120,7 @@ impl Delivery {
     /// Whether the delivery failed over after an unknown outcome, so that its current provider can neither look up nor
     /// deduplicate the earlier call.
     #[must_use]
-    pub fn is_unknown_at_other_provider(&self) -> bool {
+    pub fn failed_over_after_unknown_outcome(&self) -> bool {
         self.failovers().any(|(_, cause, _)| cause == FailoverCause::AfterUnknown)
     }
 

@@ -96,7 +96,7 @@ impl Delivery {
         let newest_first = self.timeline.entries.iter().rev().map(|entry| &entry.event);
         let mut since_report = newest_first.take_while(|event| !is_this_report(event));
         since_report.any(|event| matches!(event, TimelineEvent::Redriven { .. }))
-            || self.is_unknown_at_other_provider() && self.provider_ref.as_ref() != Some(&report.provider_ref)
+            || self.failed_over_after_unknown_outcome() && self.provider_ref.as_ref() != Some(&report.provider_ref)
     }
 
     /// Whether the next call is safe only if the provider deduplicates it against an earlier call with an unknown
@@ -108,7 +108,7 @@ impl Delivery {
         self.maybe_sent
             && self.unknown_outcomes + self.expired_leases > 0
             && !duplicate_allowed
-            && !self.is_unknown_at_other_provider()
+            && !self.failed_over_after_unknown_outcome()
     }
 
     /// Returns a lower bound on the start time of the current send's calls with an unknown outcome.

@@ -61,7 +61,7 @@ pub enum DeliveryEvent {
     Undeliverable(UndeliverableReason),
     /// The device token was not at fault, so the failed delivery is requeued. The provider was rejecting most tokens,
     /// which points to a misconfiguration.
-    TokenExonerated,
+    TokenRejectionReverted,
     /// The device's token has changed since the last write. The new token is recorded before it is used.
     TokenChanged {
         hash: String,
@@ -245,7 +245,7 @@ impl TransitionBuilder<'_> {
             DeliveryEvent::Escalation(decision) => self.on_escalation(decision)?,
             DeliveryEvent::BuildFailed(reason) => self.on_build_failed(reason)?,
             DeliveryEvent::Undeliverable(reason) => self.on_undeliverable(reason)?,
-            DeliveryEvent::TokenExonerated => self.on_token_exonerated()?,
+            DeliveryEvent::TokenRejectionReverted => self.on_token_rejection_reverted()?,
             DeliveryEvent::TokenChanged { hash, mask } => self.on_token_changed(hash, mask)?,
             DeliveryEvent::JoinedDigestSlot(slot) => self.on_joined_digest_slot(slot)?,
             DeliveryEvent::MergeStarted { digest_id } => self.on_merge_started(digest_id)?,
@@ -706,7 +706,7 @@ impl TransitionBuilder<'_> {
     fn provider_deduplicates(&self) -> bool {
         match self.context.duplicate_protection {
             DuplicateProtection::IdempotencyKey(window) => {
-                !self.next.is_unknown_at_other_provider()
+                !self.next.failed_over_after_unknown_outcome()
                     && self
                         .next
                         .first_unknown_at
@@ -1027,7 +1027,7 @@ impl TransitionBuilder<'_> {
     }
 
     /// Requeues a delivery whose token was wrongly rejected, keeping its original expiry.
-    fn on_token_exonerated(&mut self) -> Result<(), StepError> {
+    fn on_token_rejection_reverted(&mut self) -> Result<(), StepError> {
         // A stop request also prevents this automatic requeue.
         if !self.may_requeue_after_token_rejection() || self.next.stop_request.is_some() {
             return Err(self.invalid_state());

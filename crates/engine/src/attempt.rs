@@ -13,7 +13,7 @@ use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
 use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, Owner, WriteResult};
 use belfry_core::ports::provider::{CallContext, UpstreamService};
-use belfry_domain::admission::{AdmissionVerdict, check_still_wanted};
+use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::{DeferReason, ParkReason, State};
 use belfry_domain::timeline::ClaimRef;
@@ -170,7 +170,7 @@ async fn record_outcome(
 
 fn still_wanted_verdict(claim: &Claim, now: UnixMs) -> AdmissionVerdict {
     let (version, newest_version) = claim.collapse_versions();
-    check_still_wanted(&claim.delivery, version, newest_version, now)
+    check_expiry_and_stop_requests(&claim.delivery, version, newest_version, now)
 }
 
 impl EngineState {

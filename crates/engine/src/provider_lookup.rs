@@ -19,7 +19,7 @@ impl<'a> Attempt<'a> {
     /// one that arrives after a minute of lookups.
     pub(super) fn should_look_up(&self, delivery: &Delivery) -> bool {
         delivery.maybe_sent
-            && !delivery.is_unknown_at_other_provider()
+            && !delivery.failed_over_after_unknown_outcome()
             && self.provider.adapter.duplicate_protection() == DuplicateProtection::Lookup
             && delivery.lane.priority != Priority::High
     }

@@ -125,7 +125,7 @@ impl EngineState {
         match self
             .apply_with_retry(
                 dead_token.delivery,
-                DeliveryEvent::TokenExonerated,
+                DeliveryEvent::TokenRejectionReverted,
                 |delivery| self.class_of(delivery),
                 None,
             )

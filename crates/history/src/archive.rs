@@ -84,8 +84,8 @@ impl RetentionStore for ArchiveView {
         Ok(purge)
     }
 
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
-        self.store.live.tombstone_unused_ids(batch).await
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.store.live.insert_tombstones_if_absent(batch).await
     }
 
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>> {

@@ -300,7 +300,7 @@ fn in_redis_with_client(client: RedisClient, shard_count: u16, url: Option<&str>
             names,
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         ),
         clock,
         backend: url.map_or(BackendAccess::Unavailable, |url| BackendAccess::Redis { url: url.to_owned(), prefix }),

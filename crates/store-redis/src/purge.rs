@@ -25,7 +25,7 @@ impl RetentionStore for RedisStore {
         self.purge_all_shards(request, Some(lease)).await
     }
 
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         let to_rebuilt = |tombstone| RebuiltTombstone { tombstone, moved_revision: None, position: 0 };
         self.write_tombstones("unused", batch.into_iter().map(to_rebuilt).collect()).await.map(drop)
     }

@@ -54,7 +54,7 @@ impl RetentionStore for SqliteStore {
             .await
     }
 
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> StoreResult<()> {
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> StoreResult<()> {
         self.executor
             .write(OnDisk, move |db, now| batch.iter().try_for_each(|tombstone| db.tombstone_if_unused(tombstone, now)))
             .await

@@ -168,7 +168,7 @@ impl TestCluster {
                 names,
                 clocks,
                 Arc::new(NoopHealthListener),
-                belfry_test_support::redis::unique_node_marker(),
+                belfry_test_support::redis::unique_instance_id(),
             );
             store.prepare().await.unwrap();
             stores.push(store);

@@ -97,7 +97,7 @@ impl SkewedClocks {
             KeyNames::new("belfry".into(), 2),
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         );
         (Self { harness: Harness::with_store(store, &node_clock), server_clock }, redis)
     }

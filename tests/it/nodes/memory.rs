@@ -97,7 +97,7 @@ async fn under_steady_load_the_store_size_levels_off() {
         key_names,
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     let harness = Harness::with_store(store, &clock);
     let mut hourly_sizes = Vec::new();

@@ -47,5 +47,5 @@ pub trait RetentionStore: Send + Sync + 'static {
     /// Writes each of up to [`MAX_BATCH_ITEMS`](super::deliveries::MAX_BATCH_ITEMS) tombstones whose id has neither a
     /// record nor a tombstone, so that no notification can be accepted under that id until it expires. Skips one that
     /// has already expired. Durable on return.
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<(), StoreError>;
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<(), StoreError>;
 }

@@ -99,7 +99,7 @@ impl SenderCircuit {
     }
 
     /// Makes the tenant's high-priority messages wait too, after one of them was reported as refused.
-    pub fn hold_high_priority(&mut self, tenant: &str) {
+    pub fn block_high_priority(&mut self, tenant: &str) {
         if self.blocked_tenants.len() < MAX_BLOCKED_TENANTS {
             self.blocked_tenants.insert(tenant.to_owned());
         }
@@ -184,7 +184,7 @@ mod tests {
     fn a_reported_refusal_blocks_high_priority_messages_only_for_the_refused_tenant() {
         let mut circuit = SenderCircuit::after_report(at(0));
         assert_eq!(circuit.admit_high_priority("shop", true, at(1)), SenderAdmission::Trial);
-        circuit.hold_high_priority("shop");
+        circuit.block_high_priority("shop");
         assert_eq!(circuit.admit_high_priority("shop", true, at(2)), SenderAdmission::Wait);
         assert_eq!(circuit.admit_high_priority("bank", false, at(2)), SenderAdmission::Trial);
     }

@@ -125,7 +125,8 @@ fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
     for code in [ReasonCode::BadToken, ReasonCode::WrongApp] {
         let failed_delivery = failed_with(code);
         assert_eq!(failed_delivery.state, State::Failed);
-        let requeued_delivery = step(&failed_delivery, class, DeliveryEvent::TokenExonerated, context).unwrap().next;
+        let requeued_delivery =
+            step(&failed_delivery, class, DeliveryEvent::TokenRejectionReverted, context).unwrap().next;
         assert_eq!(
             (requeued_delivery.state, requeued_delivery.send, requeued_delivery.expires_at),
             (State::Queued, failed_delivery.send, failed_delivery.expires_at)
@@ -135,7 +136,7 @@ fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
             (0, None, None)
         );
         assert!(
-            step(&requeued_delivery, class, DeliveryEvent::TokenExonerated, context).is_err(),
+            step(&requeued_delivery, class, DeliveryEvent::TokenRejectionReverted, context).is_err(),
             "a second exoneration must be rejected"
         );
         // Requeued only once per send: a second refusal means that the token really is bad.
@@ -146,7 +147,7 @@ fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
         let retried_delivery = step(&retried_delivery, class, call_event, context).unwrap().next;
         assert!(
             retried_delivery.state == State::Failed
-                && step(&retried_delivery, class, DeliveryEvent::TokenExonerated, context).is_err()
+                && step(&retried_delivery, class, DeliveryEvent::TokenRejectionReverted, context).is_err()
         );
         // A stop request, made during the call or after the failure, also prevents the requeue.
         let cancel_event = DeliveryEvent::StopRequested(StopRequest::Cancel {
@@ -155,9 +156,9 @@ fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
         });
         let stopped_delivery = step(&failed_delivery, class, cancel_event, context).unwrap().next;
         assert_eq!(stopped_delivery.state, State::Failed);
-        assert!(step(&stopped_delivery, class, DeliveryEvent::TokenExonerated, context).is_err());
+        assert!(step(&stopped_delivery, class, DeliveryEvent::TokenRejectionReverted, context).is_err());
     }
     for code in [ReasonCode::TokenMalformed, ReasonCode::TooLarge] {
-        assert!(step(&failed_with(code), class, DeliveryEvent::TokenExonerated, context).is_err(), "{code}");
+        assert!(step(&failed_with(code), class, DeliveryEvent::TokenRejectionReverted, context).is_err(), "{code}");
     }
 }

@@ -294,7 +294,7 @@ pub(crate) fn events() -> Vec<(String, DeliveryEvent)> {
         ("merged into digest".into(), DeliveryEvent::Merged { digest_id: digest_id() }),
         ("content changed".into(), DeliveryEvent::ContentChanged),
         ("device dead".into(), DeliveryEvent::Undeliverable(UndeliverableReason::Dead)),
-        ("token rejection reversed".into(), DeliveryEvent::TokenExonerated),
+        ("token rejection reversed".into(), DeliveryEvent::TokenRejectionReverted),
         ("token changed".into(), DeliveryEvent::TokenChanged { hash: "ab".into(), mask: "…1234".into() }),
     ];
     let duration = Duration::from_millis(5);

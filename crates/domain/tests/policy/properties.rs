@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use belfry_domain::admission::{AdmissionVerdict, check_still_wanted};
+use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::delivery::{DeferReason, State, StateName, StopRequest};
 use belfry_domain::outcome::{DuplicateProtection, ProviderLookup};
 use belfry_domain::step::StepTelemetry;
@@ -157,7 +157,7 @@ impl DeliveryModel {
         self.fence += 1;
         self.delivery.state = State::Sending { fence: self.fence };
         self.delivery.rev += 1;
-        match check_still_wanted(&self.delivery, None, None, self.now) {
+        match check_expiry_and_stop_requests(&self.delivery, None, None, self.now) {
             AdmissionVerdict::Call => {}
             verdict => self.step(DeliveryEvent::Admitted(verdict)),
         }

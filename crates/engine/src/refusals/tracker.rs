@@ -105,7 +105,7 @@ impl RefusalTracker {
             }
         }
         if let (Some(circuit), Some(tenant)) = (state.senders.get_mut(&sender), &refusal.high_priority_tenant) {
-            circuit.hold_high_priority(tenant);
+            circuit.block_high_priority(tenant);
         }
     }
 

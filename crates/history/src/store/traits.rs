@@ -199,8 +199,8 @@ impl RetentionStore for CombinedStore {
         self.erase_records(batch).await
     }
 
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
-        self.live.tombstone_unused_ids(batch).await
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.live.insert_tombstones_if_absent(batch).await
     }
 }
 

@@ -21,7 +21,7 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::postgres::PostgresServer;
-use belfry_test_support::redis::{shared, unique_node_marker};
+use belfry_test_support::redis::{shared, unique_instance_id};
 use futures::FutureExt as _;
 
 use super::{deliveries, journal, retention, support, with_every_record_moved};
@@ -72,7 +72,7 @@ async fn the_suites_pass_on_redis_with_history_in_postgres() {
             KeyNames::new(format!("moved{index}"), shard_count),
             Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) },
             Arc::new(NoopHealthListener),
-            unique_node_marker(),
+            unique_instance_id(),
         );
         if AssertUnwindSafe(run(Harness::with_history(live, history.clone(), &clock))).catch_unwind().await.is_err() {
             failed_names.push(name);

@@ -27,7 +27,7 @@ fn node_with_clock_offset(server: &RedisServer, offset_ms: i64) -> Arc<RedisStor
         KeyNames::new("belfry".into(), 4),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     )
 }
 

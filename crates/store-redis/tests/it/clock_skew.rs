@@ -76,7 +76,7 @@ impl Node {
                 names,
                 clocks,
                 Arc::new(SkewListener(sender)),
-                belfry_test_support::redis::unique_node_marker(),
+                belfry_test_support::redis::unique_instance_id(),
             ),
             clock,
             skew_events,

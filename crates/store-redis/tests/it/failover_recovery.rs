@@ -62,7 +62,7 @@ impl RollbackFixture {
             KeyNames::new("belfry".into(), 1),
             clocks,
             listener.clone(),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         );
         (Harness::with_store(store, &self.clock), listener)
     }
@@ -285,7 +285,7 @@ async fn clock_stepping_back_does_not_extend_the_grace_period() {
             names,
             clocks,
             Arc::new(EventRecorder::default()),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         ),
         &fixture.clock,
     );

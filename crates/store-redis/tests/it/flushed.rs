@@ -31,7 +31,7 @@ fn new_store(server: &RedisServer) -> Arc<RedisStore> {
         KeyNames::new("belfry".into(), 4),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     )
 }
 

@@ -102,7 +102,7 @@ fn store_behind_proxy(server: &RedisServer) -> (Harness, Arc<RedisStore>, ReplyD
         KeyNames::new("belfry".into(), 1),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     (Harness::with_store(store.clone(), &clock), store, proxy)
 }

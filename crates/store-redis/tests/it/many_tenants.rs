@@ -14,12 +14,12 @@ use belfry_store_contract::samples::api_key;
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
-use belfry_test_support::redis::{RedisServer, unique_node_marker};
+use belfry_test_support::redis::{RedisServer, unique_instance_id};
 
 fn open_store(server: &RedisServer, clock: &Arc<ManualClock>) -> Arc<RedisStore> {
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     let (client, names) = (RedisClient::from_url(&server.url()).unwrap(), KeyNames::new("belfry".into(), 1));
-    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), unique_node_marker())
+    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), unique_instance_id())
 }
 
 fn start_node(server: &RedisServer) -> Harness {

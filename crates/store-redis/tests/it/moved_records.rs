@@ -21,7 +21,7 @@ fn new_harness(server: &RedisServer) -> Harness {
     let clock = ManualClock::new();
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     let client = RedisClient::from_url(&server.url()).unwrap();
-    let (names, marker) = (KeyNames::new("belfry".into(), 1), belfry_test_support::redis::unique_node_marker());
+    let (names, marker) = (KeyNames::new("belfry".into(), 1), belfry_test_support::redis::unique_instance_id());
     Harness::with_store(RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), marker), &clock)
 }
 

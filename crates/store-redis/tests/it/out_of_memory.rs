@@ -26,7 +26,7 @@ async fn deliveries_in_progress_are_settled_and_purged_when_memory_is_full() {
         names,
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     let harness = Harness::with_store(store, &clock);
     for n in 0..8 {

@@ -44,7 +44,7 @@ fn harness_for(cluster: &Cluster) -> Harness {
         key_names(),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     Harness::with_store(store, &clock)
 }
@@ -240,7 +240,7 @@ async fn claims_granted_by_a_frozen_server_when_it_resumes_are_recovered() {
             key_names(),
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         ),
         &clock,
     );
@@ -293,7 +293,7 @@ async fn claim_returns_despite_continuous_scheduling() {
         key_names(),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     let harness = Arc::new(Harness::with_store(store, &clock));
     harness.create(intent(&harness, "due")).await;

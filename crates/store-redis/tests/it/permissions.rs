@@ -47,7 +47,7 @@ fn create_documented_user(server: &RedisServer, acl_changes: &[&str]) -> String 
 async fn open_store(url: &str, durability: Durability, clock: &Arc<ManualClock>) -> Arc<RedisStore> {
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Server };
     let client = RedisClient::open(client_settings(url, durability)).await.unwrap();
-    let (names, marker) = (KeyNames::new("belfry".into(), 2), belfry_test_support::redis::unique_node_marker());
+    let (names, marker) = (KeyNames::new("belfry".into(), 2), belfry_test_support::redis::unique_instance_id());
     RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), marker)
 }
 
@@ -252,7 +252,7 @@ async fn a_node_that_leaves_stops_sending_heartbeats() {
             KeyNames::new("belfry".into(), 2),
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         )
     };
     let (leaving_node, staying_node) = (new_node(), new_node());

@@ -22,7 +22,7 @@ fn open_store(url: &str, shard_count: u16, clock: &Arc<ManualClock>) -> Arc<Redi
         KeyNames::new("belfry".into(), shard_count),
         clocks,
         Arc::new(NoopHealthListener),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     )
 }
 

@@ -39,7 +39,7 @@ fn open_store(server: &RedisServer, shard_count: u16) -> Harness {
             names,
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         ),
         &clock,
     )

@@ -31,7 +31,7 @@ fn new_harness(server: &RedisServer) -> Harness {
             names,
             clocks,
             Arc::new(NoopHealthListener),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         ),
         &clock,
     )

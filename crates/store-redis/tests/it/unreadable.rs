@@ -47,7 +47,7 @@ impl RedisFixture {
             names.clone(),
             clocks,
             unreadable_recorder.clone(),
-            belfry_test_support::redis::unique_node_marker(),
+            belfry_test_support::redis::unique_instance_id(),
         );
         let harness = Harness::with_store(store, &clock);
         for key in keys {
@@ -206,7 +206,7 @@ async fn a_purge_by_a_node_with_a_fast_clock_deletes_nothing() {
         names,
         clocks,
         Arc::new(UnreadableRecorder::default()),
-        belfry_test_support::redis::unique_node_marker(),
+        belfry_test_support::redis::unique_instance_id(),
     );
     let harness = Harness::with_store(store, &fast_clock);
     harness.create(intent(&harness, "k")).await;

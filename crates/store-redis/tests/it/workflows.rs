@@ -15,7 +15,7 @@ use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::server::REDIS_TIMEOUT;
-use belfry_test_support::redis::{RedisServer, unique_node_marker};
+use belfry_test_support::redis::{RedisServer, unique_instance_id};
 
 use crate::script_client::retry_until_ok;
 
@@ -25,7 +25,7 @@ fn single_shard_store(server: &RedisServer) -> Arc<RedisStore> {
     let clock = ManualClock::new();
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock) };
     let (client, names) = (RedisClient::from_url(&server.url()).unwrap(), KeyNames::new("belfry".into(), 1));
-    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), unique_node_marker())
+    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), unique_instance_id())
 }
 
 fn transaction(write: RecordWrite) -> Transaction {

@@ -10,7 +10,7 @@ pub use server::RedisServer;
 pub use shared::{shared, shared_cluster, shared_valkey};
 
 /// Returns an `instance_id` for `RedisStore::new` that is unique within this process.
-pub fn unique_node_marker() -> u64 {
+pub fn unique_instance_id() -> u64 {
     static NEXT: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
 }

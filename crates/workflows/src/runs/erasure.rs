@@ -57,7 +57,7 @@ impl WorkflowService {
         let (runs, now) = (self.attach_triggers(records).await?, self.now());
         let tombstones: Vec<Tombstone> = runs.iter().flat_map(|run| run.tombstones_of_unsent_steps(now)).collect();
         for batch in tombstones.chunks(MAX_BATCH_ITEMS) {
-            retention.tombstone_unused_ids(batch.to_vec()).await?;
+            retention.insert_tombstones_if_absent(batch.to_vec()).await?;
         }
         let deletions: Vec<Change> = runs.iter().map(ActiveRun::deletion).collect();
         if !self.records.commit_all(deletions).await? || page.next_cursor.is_some() {

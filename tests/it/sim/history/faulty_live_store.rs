@@ -77,8 +77,8 @@ impl RetentionStore for FaultyStore {
         self.with_faults(self.inner.tombstone_records(batch)).await
     }
 
-    async fn tombstone_unused_ids(&self, batch: Vec<Tombstone>) -> Result<()> {
-        self.with_faults(self.inner.tombstone_unused_ids(batch)).await
+    async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
+        self.with_faults(self.inner.insert_tombstones_if_absent(batch)).await
     }
 }
 

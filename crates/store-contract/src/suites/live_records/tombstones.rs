@@ -73,7 +73,7 @@ async fn only_unused_ids_are_tombstoned_and_the_tombstone_blocks_accepts(h: Harn
     batch.extend(skipped_cases.map(|(key, lifetime_ms)| tombstone_for(&h, key, lifetime_ms)));
     // The second call simulates a retry after a lost reply.
     for _ in 0..2 {
-        h.store.tombstone_unused_ids(batch.clone()).await.unwrap();
+        h.store.insert_tombstones_if_absent(batch.clone()).await.unwrap();
     }
     assert_eq!(state_of(&h, "moved").await, LiveState::Moved(tombstone_of(&whole_record)));
     assert!(matches!(state_of(&h, "live").await, LiveState::Record(_)));
