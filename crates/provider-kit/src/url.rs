@@ -3,6 +3,16 @@
 use std::net::IpAddr;
 
 use http::Uri;
+use http::uri::Authority;
+
+/// Whether the authority names a port that is not a number from 1 to 65535. [`Authority::port`] returns `None` for most
+/// of those, as if no port were named.
+#[must_use]
+pub fn has_invalid_port(authority: &Authority) -> bool {
+    let host_and_port = authority.as_str().rsplit('@').next().unwrap_or_default();
+    let names_port = host_and_port.trim_end_matches(':') != authority.host();
+    authority.port_u16().map_or(names_port, |port| port == 0)
+}
 
 /// Validates an origin and returns it without a trailing slash. The error completes the sentence "must …".
 pub fn parse_origin(url: &str) -> Result<String, String> {

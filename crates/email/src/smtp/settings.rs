@@ -309,9 +309,17 @@ mod tests {
                 "{url}"
             );
         }
-        for invalid_url in
-            ["", "mail.example.com", "http://x", "smtp://", "smtp://u:p@x", "smtp://x:0", "smtp://x:y", "smtp://x/y"]
-        {
+        for invalid_url in [
+            "",
+            "mail.example.com",
+            "http://x",
+            "smtp://",
+            "smtp://u:p@x",
+            "smtp://x:0",
+            "smtp://x:65536",
+            "smtp://x:y",
+            "smtp://x/y",
+        ] {
             assert!(MailServerUrl::parse(invalid_url).is_err(), "{invalid_url}");
         }
     }

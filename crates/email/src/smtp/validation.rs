@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_provider_kit::setting::{ConfigError, config_error};
+use belfry_provider_kit::url::has_invalid_port;
 use http::uri::Authority;
 
 use super::SmtpProvider;
@@ -96,9 +97,7 @@ impl SmtpUrlInfo {
             None => (false, rest),
         };
         let authority: Authority = host.trim_end_matches('/').parse().map_err(|_| EXPECTED_FORMAT)?;
-        if authority.host().is_empty()
-            || (authority.port().is_some() && authority.port_u16().is_none_or(|port| port == 0))
-        {
+        if authority.host().is_empty() || has_invalid_port(&authority) {
             return Err(EXPECTED_FORMAT);
         }
         let host_name = authority.host().trim_matches(['[', ']']);

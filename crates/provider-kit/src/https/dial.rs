@@ -43,11 +43,10 @@ impl OriginKey {
         if !is_https && !allows_plain_http {
             return Err(invalid_uri("plain http is allowed only for localhost"));
         }
-        let port = match authority.port() {
-            Some(_) => authority.port_u16().filter(|port| *port != 0).ok_or_else(|| invalid_uri("invalid port"))?,
-            None if is_https => 443,
-            None => 80,
-        };
+        if crate::url::has_invalid_port(authority) {
+            return Err(invalid_uri("invalid port"));
+        }
+        let port = authority.port_u16().unwrap_or(if is_https { 443 } else { 80 });
         Ok(Self { is_https, host, port })
     }
 }
@@ -175,6 +174,8 @@ mod tests {
             "ftp://127.0.0.1/",
             "https://u:p@example.com/",
             "https://example.com:0/",
+            "https://example.com:65536/",
+            "https://[2001:db8::1]:99999/",
             "example.com:443",
         ] {
             assert_eq!(parse_origin(invalid_uri), None, "{invalid_uri}");

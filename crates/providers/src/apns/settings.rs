@@ -5,6 +5,7 @@ use belfry_provider_kit::https::{ClientIdentity, HttpProtocol, HttpsClient, Http
 use belfry_provider_kit::setting::{
     CA_SETTING, ConfigError, SettingKeys, SettingValue, config_error, zero_value_errors,
 };
+use belfry_provider_kit::url::has_invalid_port;
 use http::Uri;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -117,7 +118,7 @@ fn parse_url(config: &ApnsConfig) -> Result<(String, String), ConfigError> {
     let authority =
         uri.authority().filter(|authority| !authority.host().is_empty() && !authority.as_str().contains('@'));
     let authority = authority.ok_or_else(|| url_error("include a host and no credentials"))?;
-    if authority.port().is_some() && authority.port_u16().is_none_or(|port| port == 0) {
+    if has_invalid_port(authority) {
         return Err(url_error("have a port from 1 to 65535, or no port"));
     }
     if uri.path() != "/" || uri.query().is_some() {

@@ -52,7 +52,15 @@ fn every_invalid_key_is_reported() {
     for topic in ["", "com..shop", ".shop", "com.shop.", "com.sh op", "com.é", &"a".repeat(156)] {
         assert_eq!(invalid_keys(&ApnsConfig { topic: topic.into(), ..valid_config() }), ["topic"], "{topic}");
     }
-    for url in ["http://127.0.0.1", "api.push.apple.com", "https://u@x", "https://x/y", "https://x?y", "https://x:0"] {
+    for url in [
+        "http://127.0.0.1",
+        "api.push.apple.com",
+        "https://u@x",
+        "https://x/y",
+        "https://x?y",
+        "https://x:0",
+        "https://x:65536",
+    ] {
         assert_eq!(invalid_keys(&ApnsConfig { url: Some(url.into()), ..valid_config() }), ["url"], "{url}");
     }
     for id in ["", "TEAM00001", "TEAM0000012", "team000001", "TEAM-00001", "TEAM00000É"] {
