@@ -123,6 +123,10 @@ fn a_waiting_node_is_live_and_reports_why_it_is_not_ready() {
         assert!(response.starts_with("HTTP/1.1 503 ") && response.contains("retry-after: 1\r\n"), "{response}");
         assert!(response.contains("application/problem+json") && response.contains("store_unavailable"), "{response}");
     }
+    for request_line in ["GET /u/private", "GET /v1/recipients/private"] {
+        let response = send_request(&mut stream, request_line);
+        assert!(response.starts_with("HTTP/1.1 503 ") && !response.contains("private"), "{response}");
+    }
 
     // `belfry doctor` reports the same reason, without a long wait.
     let started_at = Instant::now();

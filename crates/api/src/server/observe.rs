@@ -186,21 +186,14 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     response
 }
 
-/// Path prefixes that are followed by a caller-chosen recipient id.
-const RECIPIENT_PATH_PREFIXES: [&str; 3] = ["/v1/recipients/", "/v1/inbox/", "/v1/preferences/"];
+/// Path prefixes that are followed by a link token or a caller-chosen recipient id.
+const SENSITIVE_PATH_PREFIXES: [&str; 4] = ["/u/", "/v1/recipients/", "/v1/inbox/", "/v1/preferences/"];
 
 /// Returns the path to show in a problem, with sensitive parts hidden. The link to a recipient's page is a credential,
 /// and recipient ids may be addresses.
-fn redact_path<'a>(path: &'a str, route: Option<&'a str>) -> &'a str {
-    match route {
-        Some(route)
-            if route.contains("{token}") || RECIPIENT_PATH_PREFIXES.iter().any(|prefix| route.starts_with(prefix)) =>
-        {
-            route
-        }
-        _ if path.starts_with("/u/") => "/u/",
-        _ => path,
-    }
+pub(super) fn redact_path<'a>(path: &'a str, route: Option<&'a str>) -> &'a str {
+    let prefix = SENSITIVE_PATH_PREFIXES.into_iter().find(|prefix| path.starts_with(prefix));
+    prefix.map_or(path, |prefix| route.unwrap_or(prefix))
 }
 
 async fn run_catching_panics(api: &SharedApi, request: Request, next: Next) -> Response {
@@ -337,6 +330,7 @@ mod tests {
         let recipient_route = Some("/v1/recipients/{id}");
         assert_eq!(redact_path("/v1/recipients/ann@example.com", recipient_route), "/v1/recipients/{id}");
         assert_eq!(redact_path("/v1/notifications/ntf_1", Some("/v1/notifications/{id}")), "/v1/notifications/ntf_1");
+        assert_eq!(redact_path("/v1/inbox/ann@example.com/no-such-route", None), "/v1/inbox/");
         assert_eq!(redact_path("/v2", None), "/v2");
     }
 }

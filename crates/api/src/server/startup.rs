@@ -15,7 +15,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_domain::UnixMs;
 use belfry_service::request::instant::rfc3339;
 
-use super::observe::{method_name, with_problem_body};
+use super::observe::{method_name, redact_path, with_problem_body};
 use crate::health::{self, Check, Readiness};
 use crate::problem::{Code, Problem};
 
@@ -84,7 +84,8 @@ async fn observe_request(State(deps): State<Arc<StartupDeps>>, request: Request,
     let method = method_name(request.method());
     let mut response = next.run(request).await;
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-        response = with_problem_body(&problem, &format!("{}/docs/problems", deps.public_url), &path, response);
+        let problems_url = format!("{}/docs/problems", deps.public_url);
+        response = with_problem_body(&problem, &problems_url, redact_path(&path, None), response);
     }
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     let elapsed = deps.clock.monotonic().saturating_sub(started_at);
