@@ -157,6 +157,7 @@ fn editors_and_keys_may_write_and_every_write_is_audited() {
         ("PUT", "/v1/brands/acme", Some(json!({"name": "Acme"}))),
         ("DELETE", "/v1/brands/acme", None),
     ];
+    assert_eq!(server.call("PUT", "/v1/brands/new", None, Some(&json!({"name": "New"}))).0, 201);
     for (method, path, body) in &writes {
         assert_eq!(support.call(method, path, body.as_ref()).0, 403, "{method} {path}");
         let (status, response) = editor.call(method, path, body.as_ref());
@@ -166,6 +167,8 @@ fn editors_and_keys_may_write_and_every_write_is_audited() {
     assert_eq!(support.call("GET", "/v1/templates/note/versions", None).1["publications"][0]["author"], "editor");
     let key_id = server.get("/v1/templates/note/versions")["data"][0]["author"].clone();
     let (_, log) = admin.call("GET", "/admin/api/audit", None);
+    let is_creation = |entry: &&Value| entry["what"].as_str().unwrap().starts_with("PUT /v1/brands/new");
+    assert_eq!(log["data"].as_array().unwrap().iter().find(is_creation).unwrap()["status"], 201);
     for (method, path, _) in &writes {
         for author in [&json!("editor"), &key_id] {
             let is_write = |entry: &Value| {

@@ -45,7 +45,7 @@ impl KeyAudit {
     }
 
     /// Writes an audit entry, performs the action, then adds the resulting status to the entry. An action that cannot
-    /// be audited is not performed. `success_status` is recorded if the action succeeds.
+    /// be audited is not performed. `success_status` gives the status to record if the action succeeds.
     ///
     /// # Errors
     /// The action's problem, or 503.
@@ -53,15 +53,16 @@ impl KeyAudit {
         &self,
         api: &Api,
         key: &ApiKey,
-        (summary, success_status): (&str, StatusCode),
+        summary: &str,
         action: impl Future<Output = Result<T, Problem>> + Send,
+        success_status: impl FnOnce(&T) -> StatusCode + Send,
     ) -> Result<T, Problem> {
         let Some(admin) = &self.admin else { return action.await };
         let description = format!("{} in {}/{} {summary}", self.action, key.tenant, key.environment);
         let mut entry = admin.new_log_line(&key.id, description.trim_end(), key.name.as_deref().unwrap_or("API key"));
         api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await?;
         let result = action.await;
-        entry.status = Some(result.as_ref().map_or_else(|problem| problem.code.status(), |_| success_status).as_u16());
+        entry.status = Some(result.as_ref().map_or_else(|problem| problem.code.status(), success_status).as_u16());
         // If this write fails, the entry stays without a status, as it would after a crash.
         api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await.ok();
         result

@@ -95,7 +95,7 @@ async fn put(
             }
         }
     };
-    let status = audit.run(&api, &auth.key, ("", StatusCode::OK), store_brand).await?;
+    let status = audit.run(&api, &auth.key, "", store_brand, |status| *status).await?;
     Ok((status, Json(brand.into())))
 }
 
@@ -165,6 +165,6 @@ async fn remove(
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
     let remove_brand = api.call_store("brand", api.deps.intake.brands().remove(&owner, &id));
-    audit.run(&api, &auth.key, ("", StatusCode::NO_CONTENT), remove_brand).await?;
+    audit.run(&api, &auth.key, "", remove_brand, |_| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -163,7 +163,7 @@ pub async fn put(
             .await?
             .map_err(write_problem)
     };
-    audit.run(&api, &auth.key, (&format!("version={}", version.version), StatusCode::OK), save).await?;
+    audit.run(&api, &auth.key, &format!("version={}", version.version), save, |_| StatusCode::OK).await?;
     Ok(Json(SavedTemplate { name, version: version.version, lint: lint_view(version.lint) }))
 }
 
@@ -209,7 +209,7 @@ pub async fn publish(
             .await?
             .map_err(write_problem)
     };
-    let previous = audit.run(&api, &auth.key, (&format!("version={version}"), StatusCode::OK), publish).await?;
+    let previous = audit.run(&api, &auth.key, &format!("version={version}"), publish, |_| StatusCode::OK).await?;
     Ok(Json(PublishedTemplate { name, version, previous, warnings }))
 }
 
@@ -288,6 +288,6 @@ pub async fn remove(
         }
     };
     let summary = format!("purge={purge}");
-    audit.run(&api, &auth.key, (&summary, StatusCode::NO_CONTENT), api.call_store("write_template", delete)).await?;
+    audit.run(&api, &auth.key, &summary, api.call_store("write_template", delete), |_| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -197,7 +197,7 @@ pub async fn send_test(
     let body = format!("{{\"data\":{},{}", data.as_deref().map_or("{}", RawValue::get), &fields.to_string()[1..]);
     let summary = format!("version={}", draft.version.version);
     let accept = accept_test(&api, &auth.caller, (&name, &draft), brand, (key, &body));
-    let id = audit.run(&api, &auth.key, (&summary, StatusCode::ACCEPTED), accept).await?;
+    let id = audit.run(&api, &auth.key, &summary, accept, |_| StatusCode::ACCEPTED).await?;
     Ok((StatusCode::ACCEPTED, Json(TemplateTest { id })))
 }
 

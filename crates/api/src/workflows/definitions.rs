@@ -131,7 +131,7 @@ async fn put(
         }
     };
     let (status, current): (StatusCode, CurrentWorkflow) =
-        audit.run(&api, &auth.key, (summary.as_str(), StatusCode::OK), save).await?;
+        audit.run(&api, &auth.key, summary.as_str(), save, |(status, _)| *status).await?;
     Ok((status, Json(WorkflowView::from_current(current))))
 }
 
@@ -224,5 +224,5 @@ async fn remove(
             )),
         }
     };
-    audit.run(&api, &auth.key, ("", StatusCode::NO_CONTENT), delete).await
+    audit.run(&api, &auth.key, "", delete, |_| StatusCode::NO_CONTENT).await
 }
