@@ -1,7 +1,6 @@
 //! Runs a real event broker (`broker.sh`) on free ports in its own directory. The broker exits with the process that
 //! started it, however that process ends.
 
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
@@ -9,6 +8,8 @@ use belfry_brokers::{SinkConnector, TransportConfig};
 use belfry_core::ports::clock::Rng;
 use belfry_core::ports::events::{Connector, OutboundEvent, TransportError};
 use belfry_core::system::{SystemClock, SystemRng};
+
+use crate::ports::free_ports;
 
 pub struct Broker {
     /// The scheme of the broker's URL.
@@ -19,19 +20,13 @@ pub struct Broker {
     process: Option<Child>,
 }
 
-/// Picks a port below the ephemeral range, so that the system does not assign it elsewhere while its server is starting
-/// or down.
-fn free_port() -> u16 {
-    let mut candidates = (0..1_000).map(|_| 10_000 + (SystemRng.next_u64() % 22_000) as u16);
-    candidates.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).expect("no free port found")
-}
-
 impl Broker {
     /// Starts the broker. `client_port` receives the broker's port and returns the port that clients should connect to.
     pub fn start(kind: &'static str, client_port: impl FnOnce(u16) -> u16) -> Self {
-        let (port, folder) = (free_port(), tempfile::tempdir().expect("failed to create a temporary directory"));
+        let [port, epmd_port, distribution_port] = free_ports();
+        let folder = tempfile::tempdir().expect("failed to create a temporary directory");
         let mut broker =
-            Self { kind, ports: [port, client_port(port), free_port(), free_port()], folder, process: None };
+            Self { kind, ports: [port, client_port(port), epmd_port, distribution_port], folder, process: None };
         broker.restart();
         broker
     }
