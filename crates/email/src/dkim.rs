@@ -48,7 +48,7 @@ pub struct DkimSigner {
 
 impl std::fmt::Debug for DkimSigner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Signer({}._domainkey.{})", self.selector, self.domain)
+        write!(f, "DkimSigner({}._domainkey.{})", self.selector, self.domain)
     }
 }
 

@@ -286,6 +286,6 @@ impl Provider for SmtpProvider {
 
 impl std::fmt::Debug for SmtpProvider {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "SmtpChannel({}:{})", self.settings.host, self.settings.port)
+        write!(f, "SmtpProvider({}:{})", self.settings.host, self.settings.port)
     }
 }

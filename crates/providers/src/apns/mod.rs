@@ -206,6 +206,6 @@ impl ApnsRequestError {
 
 impl std::fmt::Debug for ApnsProvider {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "ApnsChannel({} for {})", self.display_target, self.topic)
+        write!(f, "ApnsProvider({} for {})", self.display_target, self.topic)
     }
 }

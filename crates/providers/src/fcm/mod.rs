@@ -211,6 +211,6 @@ impl Provider for FcmProvider {
 
 impl std::fmt::Debug for FcmProvider {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "FcmChannel({})", self.display_target)
+        write!(f, "FcmProvider({})", self.display_target)
     }
 }

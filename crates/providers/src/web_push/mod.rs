@@ -215,7 +215,7 @@ fn classify_transport_error(error: &HttpsError, service: PushServiceKind) -> Out
 
 impl std::fmt::Debug for WebPushProvider {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("WebPushChannel(…)")
+        f.write_str("WebPushProvider(…)")
     }
 }
 

@@ -213,7 +213,7 @@ async fn the_provider_reports_its_host_and_capabilities() {
     let fixture = FcmFixture::new().await;
     let host = fixture.sim.url().trim_start_matches("https://").to_owned();
     assert_eq!(fixture.provider.display_target(), format!("{host} (project {PROJECT})"));
-    assert_eq!(format!("{:?}", fixture.provider), format!("FcmChannel({host} (project {PROJECT}))"));
+    assert_eq!(format!("{:?}", fixture.provider), format!("FcmProvider({host} (project {PROJECT}))"));
     assert_eq!(
         (fixture.provider.duplicate_protection(), fixture.provider.sends_receipts()),
         (DuplicateProtection::Collapse, false)
