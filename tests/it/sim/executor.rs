@@ -3,7 +3,7 @@
 //! Tasks belong to nodes. A crash drops all tasks of a node right before its n-th poll, whatever state they are in,
 //! like a power failure.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -41,8 +41,8 @@ struct ExecutorState {
     /// Tasks spawned since the last poll.
     spawned_tasks: Vec<(u64, NodeId, BoxFuture)>,
     timers: BTreeMap<(MonotonicTime, u64), Waker>,
-    poll_counts: HashMap<NodeId, u64>,
-    crash_before_poll: HashMap<NodeId, u64>,
+    poll_counts: BTreeMap<NodeId, u64>,
+    crash_before_poll: BTreeMap<NodeId, u64>,
     crashed_nodes: Vec<NodeId>,
     down_nodes: BTreeSet<NodeId>,
 }
@@ -62,8 +62,8 @@ impl Sim {
             next_id: 0,
             spawned_tasks: Vec::new(),
             timers: BTreeMap::new(),
-            poll_counts: HashMap::new(),
-            crash_before_poll: HashMap::new(),
+            poll_counts: BTreeMap::new(),
+            crash_before_poll: BTreeMap::new(),
             crashed_nodes: Vec::new(),
             down_nodes: BTreeSet::new(),
         };
@@ -153,16 +153,15 @@ impl Sim {
             }
             let index = usize::try_from(self.random_below(ready_task_ids.len() as u64)).unwrap();
             let id = ready_task_ids.swap_remove(index);
-            let Some((node, _)) = tasks.get(&id) else { continue };
+            let Some((node, task)) = tasks.get_mut(&id) else { continue };
             let node = *node;
             if self.count_poll_and_check_crash(node) {
                 self.crash(node, &mut tasks);
                 continue;
             }
             let waker = Waker::from(Arc::new(TaskWaker { task_id: id, wake_queue: self.wake_queue.clone() }));
-            let (_, mut task) = tasks.remove(&id).unwrap();
-            if Pin::new(&mut task).poll(&mut Context::from_waker(&waker)).is_pending() {
-                tasks.insert(id, (node, task));
+            if task.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
+                tasks.remove(&id);
             }
         }
     }
@@ -218,10 +217,13 @@ impl Sim {
                 return false;
             }
             state.now = state.now.max(next_due);
-            let later_timers = state.timers.split_off(&(next_due + Duration::from_nanos(1), 0));
-            std::mem::replace(&mut state.timers, later_timers)
+            let mut wakers = Vec::new();
+            while let Some(timer) = state.timers.first_entry().filter(|timer| timer.key().0 == next_due) {
+                wakers.push(timer.remove());
+            }
+            wakers
         };
-        for waker in expired_timers.into_values() {
+        for waker in expired_timers {
             waker.wake();
         }
         true
