@@ -51,8 +51,9 @@ impl Routes {
 
     /// Returns `base` with every operation and the schemas that they use.
     pub(crate) fn into_document(self, base: OpenApi) -> OpenApi {
-        let add = |document: OpenApiRouter<SharedApi>, describe: DescribeOperationFn| document.routes(describe());
-        self.operations.into_iter().fold(OpenApiRouter::with_openapi(base), add).into_openapi()
+        let add_operation =
+            |document: OpenApiRouter<SharedApi>, describe: DescribeOperationFn| document.routes(describe());
+        self.operations.into_iter().fold(OpenApiRouter::with_openapi(base), add_operation).into_openapi()
     }
 }
 

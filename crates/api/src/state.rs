@@ -41,7 +41,7 @@ use crate::request::rate_limit::{ApiRateLimiter, CurrentRateLimit, RateLimitErro
 use crate::restore::HoldCache;
 use crate::server::drain::Drain;
 
-/// Counts the active workers when several nodes share the work. Yields `None` if a single node does all of it.
+/// Counts the active workers in a multi-node deployment. Yields `None` in a single-node deployment.
 pub type WorkerCounter = Arc<dyn Fn() -> BoxFuture<'static, Result<Option<usize>, StoreError>> + Send + Sync>;
 
 /// The API's dependencies.
@@ -81,6 +81,7 @@ pub struct Deps {
     pub render_metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// This node's open circuits.
     pub circuits: OpenCircuitsFn,
+    /// Returns the status of each event source and sink.
     pub flows: FlowStatusesFn,
     /// An admin key from an environment variable. It is never stored; its `hash` is computed like any other key's.
     pub bootstrap_key: Option<ApiKey>,

@@ -54,7 +54,8 @@ pub async fn problems_page() -> Response {
          an <code>application/problem+json</code> whose <code>code</code> is one of these.</p>",
     );
     for code in Code::ALL {
-        let (name, title, description) = (code.name(), to_html(code.title()), to_html(code.description()));
+        let (name, title, description) =
+            (code.name(), markdown_code_to_html(code.title()), markdown_code_to_html(code.description()));
         let status = code.status().as_u16();
         // Writing to a String cannot fail.
         write!(html, "<h2 id=\"{name}\"><code>{name}</code> ({status})</h2><p>{title}.</p><p>{description}</p>")
@@ -64,7 +65,7 @@ pub async fn problems_page() -> Response {
 }
 
 /// Escapes text as HTML and turns backtick spans into `<code>` elements.
-fn to_html(text: &str) -> String {
+fn markdown_code_to_html(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let parts = text.split('`').enumerate();
     parts.map(|(index, part)| if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }).collect()

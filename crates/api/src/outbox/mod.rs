@@ -356,11 +356,11 @@ pub async fn set_simulated_failures(
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
+    let json = parse_json(&body.bytes)?;
     let mut problems = Problems::default();
     let mut requested_failures = Vec::new();
     let field_names = SimulatedFailure::ALL.map(field_name);
-    if let Some(object) = ObjectReader::open(&node, "", &field_names, &mut problems) {
+    if let Some(object) = ObjectReader::open(&json, "", &field_names, &mut problems) {
         for failure in SimulatedFailure::ALL {
             let Some(call_count) = object.integer(field_name(failure), &mut problems) else { continue };
             match u32::try_from(call_count).ok().filter(|call_count| *call_count <= 1000) {

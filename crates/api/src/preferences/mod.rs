@@ -280,12 +280,12 @@ async fn update(
     Ok(Json(view))
 }
 
-/// Merges the current and the requested preferences with `combine` and stores the result. Also returns whether the
-/// recipient had no stored preferences before.
+/// Merges the current and the requested preferences with `combine` and stores the result. Returns `(is_new, view)`,
+/// where `is_new` means that the recipient had no stored preferences before.
 async fn save(
     api: &Api,
     auth: &KeyOrToken<CanSend, OwnPreferences>,
-    id: String,
+    recipient_id: String,
     request: Request,
     combine: fn(Settings, &Settings) -> Settings,
 ) -> Result<(bool, PreferencesView), Problem> {
@@ -294,9 +294,10 @@ async fn save(
     let service = &api.deps.preferences;
     let requested = service.parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let changed_by = auth.key_id.as_deref().unwrap_or(SET_WITH_RECIPIENT_TOKEN);
-    let change_future = service.change((&auth.owner, &id), changed_by, |current| combine(current, &requested));
+    let change_future =
+        service.change((&auth.owner, &recipient_id), changed_by, |current| combine(current, &requested));
     let saved = api.call_store("preferences", change_future).await?;
-    Ok((saved.is_new, PreferencesView::for_caller(api, (auth, &headers), id, Some(saved.value)).await?))
+    Ok((saved.is_new, PreferencesView::for_caller(api, (auth, &headers), recipient_id, Some(saved.value)).await?))
 }
 
 /// Get a recipient's preferences

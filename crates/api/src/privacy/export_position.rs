@@ -27,8 +27,8 @@ impl ExportPosition {
     /// `!POSITION` if runs or triggers remain. Returns `None` if nothing remains.
     pub(super) fn to_cursor(&self) -> Option<String> {
         let mut cursor = String::new();
-        if let Some(ExportCursor(index, after)) = self.records {
-            cursor = format!("{index}.{}", after.map(encode_cursor).unwrap_or_default());
+        if let Some(ExportCursor(query_index, after)) = self.records {
+            cursor = format!("{query_index}.{}", after.map(encode_cursor).unwrap_or_default());
         }
         if let Some(topic) = &self.topics_after {
             cursor = format!("{cursor}~{}", encode_name_cursor(topic));
@@ -52,14 +52,14 @@ impl ExportPosition {
             Some((records, topic)) => (records, Some(decode_name_cursor(topic)?)),
             None => (rest, None),
         };
-        let records = if records.is_empty() { None } else { Some(parse_records(records)?) };
+        let records = if records.is_empty() { None } else { Some(parse_records_cursor(records)?) };
         (!cursor.is_empty()).then_some(Self { records, topics_after, workflows })
     }
 }
 
-fn parse_records(text: &str) -> Option<ExportCursor> {
-    let (index, after) = text.split_once('.')?;
-    Some(ExportCursor(index.parse().ok()?, if after.is_empty() { None } else { Some(decode_cursor(after)?) }))
+fn parse_records_cursor(text: &str) -> Option<ExportCursor> {
+    let (query_index, after) = text.split_once('.')?;
+    Some(ExportCursor(query_index.parse().ok()?, if after.is_empty() { None } else { Some(decode_cursor(after)?) }))
 }
 
 #[cfg(test)]

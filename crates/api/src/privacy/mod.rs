@@ -255,7 +255,7 @@ async fn export(
     let (subject, position) = api.parse_fields(request, &["recipient", "addresses", "cursor"], parse).await?;
     let (owner, view_context) = (auth.caller.owner(), wait_context(&api).await);
     let privacy = &api.deps.privacy;
-    let page = match position.records {
+    let records_page = match position.records {
         Some(cursor) => api.call_store("export", privacy.export(&owner, &subject, cursor)).await?,
         None => SubjectExport::default(),
     };
@@ -264,18 +264,21 @@ async fn export(
         None => TopicPage::default(),
     };
     let workflows = match subject.recipient.as_deref().zip(position.workflows) {
-        Some((person, at)) => api.call_store("export", api.deps.workflows.export_person(&owner, person, at)).await?,
+        Some((person, cursor)) => {
+            api.call_store("export", api.deps.workflows.export_person(&owner, person, cursor)).await?
+        }
         None => WorkflowExport::default(),
     };
     let next_cursor =
-        ExportPosition { records: page.next, topics_after: topics.next_cursor, workflows: workflows.next }.to_cursor();
+        ExportPosition { records: records_page.next, topics_after: topics.next_cursor, workflows: workflows.next }
+            .to_cursor();
     let to_view = |ExportedRecord { record, content }| ExportedNotification {
         notification: NotificationView::new(&record, DetailLevel::Full, &view_context),
         to: content.as_ref().and_then(|(to, _)| to_raw_value(to).ok()),
         content: content.as_ref().and_then(|(_, source)| to_raw_value(source).ok()),
     };
     Ok(Json(ExportPage {
-        recipient: subject.recipient.zip(page.recipient).map(|(name, stored)| RecipientView {
+        recipient: subject.recipient.zip(records_page.recipient).map(|(name, stored)| RecipientView {
             email: stored.profile.email.as_ref().map(|mailbox| match &mailbox.name {
                 Some(name) => format!("{name} <{}>", mailbox.email.0),
                 None => mailbox.email.0.clone(),
@@ -283,17 +286,17 @@ async fn export(
             phone: stored.profile.phone.clone().map(|phone| phone.0),
             ..RecipientView::new(name, &stored)
         }),
-        preferences: page.preferences.map(|stored| json!(stored.preferences)),
-        inbox: page.inbox.into_iter().map(Into::into).collect(),
+        preferences: records_page.preferences.map(|stored| json!(stored.preferences)),
+        inbox: records_page.inbox.into_iter().map(Into::into).collect(),
         topics: topics.items.into_iter().map(Into::into).collect(),
         runs: workflows.runs.into_iter().map(Into::into).collect(),
         triggers: workflows.triggers.into_iter().map(Into::into).collect(),
-        suppressions: page
+        suppressions: records_page
             .suppressions
             .into_iter()
             .map(|suppression| SuppressionView::new(&owner, suppression))
             .collect(),
-        notifications: page.notifications.into_iter().map(to_view).collect(),
+        notifications: records_page.notifications.into_iter().map(to_view).collect(),
         has_more: next_cursor.is_some(),
         next_cursor,
     }))

@@ -56,6 +56,7 @@ impl From<ExportedTrigger> for ExportedWorkflowTrigger {
     }
 }
 
+/// Encodes the position for an export cursor: `r` (runs) or `t` (triggers), then the cursor within that list.
 pub(super) fn encode_position(position: ExportPosition) -> String {
     match position {
         ExportPosition::Runs(after) => format!("r{}", after.map(|cursor| cursor.to_string()).unwrap_or_default()),

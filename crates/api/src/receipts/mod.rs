@@ -15,12 +15,12 @@ use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum body size in bytes. It is small because the body is read before its signature is verified. A callback with
-/// the longest SMS reply uses a quarter of it.
+/// the longest SMS reply uses a quarter of this limit.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Maximum body size in bytes for email providers: SendGrid's batches are up to 768 KiB.
 const MAX_EMAIL_BODY_BYTES: usize = 1024 * 1024;
 /// Maximum number of events processed concurrently.
-const MAX_CONCURRENCY: usize = 32;
+const MAX_CONCURRENT_EVENTS: usize = 32;
 
 pub(super) fn routes() -> Routes {
     routes![receive]
@@ -67,11 +67,11 @@ pub async fn receive(
         CallbackEvent::Report(report) => {
             api.call_store("apply", service.record_provider_report(&provider, report)).await?
         }
-        CallbackEvent::Stop { phone_number: number, senders } => {
-            handle_sms_reply(&api, &number, &senders, SmsKeyword::Stop).await?
+        CallbackEvent::Stop { phone_number, senders } => {
+            handle_sms_reply(&api, &phone_number, &senders, SmsKeyword::Stop).await?
         }
-        CallbackEvent::Start { phone_number: number, senders } => {
-            handle_sms_reply(&api, &number, &senders, SmsKeyword::Start).await?
+        CallbackEvent::Start { phone_number, senders } => {
+            handle_sms_reply(&api, &phone_number, &senders, SmsKeyword::Start).await?
         }
         CallbackEvent::Ignored => {}
     }
@@ -122,7 +122,7 @@ async fn handle_email_callback(
             let apply_receipt = |receipt: MailReceipt| async move {
                 api.call_store("apply", service.record_mail_receipt(provider, &receipt)).await.map(drop)
             };
-            stream::iter(events).map(Ok).try_for_each_concurrent(MAX_CONCURRENCY, apply_receipt).await?;
+            stream::iter(events).map(Ok).try_for_each_concurrent(MAX_CONCURRENT_EVENTS, apply_receipt).await?;
         }
     }
     Ok(())

@@ -37,14 +37,16 @@ impl KeyCache {
         Self { keys: Mutex::new(HashMap::new()), ttl }
     }
 
-    fn get(&self, hash: &str, now: MonotonicTime) -> Option<ApiKey> {
+    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<ApiKey> {
         let keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        keys.get(hash).filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl).map(|(key, _)| key.clone())
+        keys.get(key_hash)
+            .filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl)
+            .map(|(key, _)| key.clone())
     }
 
     /// Evicts a key that was revoked on this node, so that its next use is checked against the store.
-    pub fn evict(&self, hash: &str) {
-        self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(hash);
+    pub fn evict(&self, key_hash: &str) {
+        self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(key_hash);
     }
 
     fn put(&self, key: &ApiKey, now: MonotonicTime) {
@@ -82,8 +84,8 @@ impl Api {
     /// # Errors
     /// 401 for an invalid key, or 503 if the store is unavailable.
     pub async fn authenticate_token(&self, token: &str) -> Result<ApiKey, Problem> {
-        let hash = secret::hash(token);
-        if let Some(bootstrap_key) = self.deps.bootstrap_key.as_ref().filter(|key| key.hash == hash) {
+        let key_hash = secret::hash(token);
+        if let Some(bootstrap_key) = self.deps.bootstrap_key.as_ref().filter(|key| key.hash == key_hash) {
             return Ok(bootstrap_key.clone());
         }
         if is_recipient_token(token) {
@@ -93,10 +95,10 @@ impl Api {
             return Err(unauthenticated_problem("The API key is malformed or contains a typo."));
         }
         let now = self.deps.clock.monotonic();
-        if let Some(key) = self.key_cache.get(&hash, now) {
+        if let Some(key) = self.key_cache.get(&key_hash, now) {
             return Ok(key);
         }
-        let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(&hash)).await?;
+        let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(&key_hash)).await?;
         let key = stored_key.filter(|key| key.revoked_at.is_none());
         let key = key.ok_or_else(|| unauthenticated_problem("The API key is unknown or revoked."))?;
         self.key_cache.put(&key, now);
@@ -121,8 +123,9 @@ fn unauthenticated_problem(detail: &str) -> Problem {
 pub trait Permission: Send + Sync + 'static {
     /// The key needs at least one of these permissions.
     const ANY_OF: &'static [KeyPermission];
+    /// The permission's name in the 403 error message.
     const NAME: &'static str;
-    /// Number of calls charged to the rate limit. 0 if the cost depends on the body, so the handler charges it.
+    /// Number of calls charged to the rate limit. 0 if the handler charges a cost that depends on the body.
     const COST: u32 = 1;
     /// Whether an operator key has the permission without listing it.
     const IS_IMPLIED_FOR_OPERATORS: bool = false;

@@ -78,9 +78,9 @@ impl Api {
         convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
     ) -> Result<T, Problem> {
         let body = self.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
-        let node = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
+        let json = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
         let mut problems = Problems::default();
-        let parsed = ObjectReader::open(&node, "", known_members, &mut problems)
+        let parsed = ObjectReader::open(&json, "", known_members, &mut problems)
             .and_then(|object| convert(&object, &mut problems));
         parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
     }

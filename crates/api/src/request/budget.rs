@@ -20,11 +20,11 @@ const COST_PER_BYTE: usize = 8;
 /// Memory per element (JSON value or header line) of a body, for the value, header or error that may be built from it.
 const COST_PER_ELEMENT: usize = 512;
 /// Maximum processing cost, in bytes, of a body that uses the pool for small bodies.
-const MAX_SMALL_COST: usize = 2 * 1024 * 1024;
+const MAX_SMALL_BODY_COST: usize = 2 * 1024 * 1024;
 /// Bytes per semaphore permit.
 const PERMIT_BYTES: usize = 1024;
 
-/// Who sends a body. Each sender may use only part of the budget.
+/// The client that a body is charged to. Each sender may use only part of the budget.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub enum BodySender {
     /// Everyone without an API key: providers' callbacks, recipients' browsers and the dashboard's login.
@@ -76,6 +76,7 @@ pub struct BodyBudget(Arc<Pools>);
 
 #[derive(Debug)]
 struct Pools {
+    /// Maximum total bytes of the bodies that are arriving or waiting to be processed.
     receive_capacity: usize,
     received: Mutex<ReceivedBytes>,
     /// Processing memory is split into three pools, so that small bodies never queue behind large ones, and callers
@@ -145,7 +146,7 @@ impl BodyBudget {
     ) -> Result<ProcessingReservation, OverBudget> {
         let pool = match sender {
             BodySender::Anonymous => &self.0.anonymous,
-            BodySender::Key(_) if cost <= MAX_SMALL_COST => &self.0.small,
+            BodySender::Key(_) if cost <= MAX_SMALL_BODY_COST => &self.0.small,
             BodySender::Key(_) => &self.0.large,
         };
         let acquire = Arc::clone(&pool.semaphore).acquire_many_owned(to_permits(cost).min(pool.total_permits));

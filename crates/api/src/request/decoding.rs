@@ -13,7 +13,7 @@ use tokio_util::io::ReaderStream;
 /// Size of the chunks that a decoder yields.
 const CHUNK_BYTES: usize = 16 * 1024;
 /// The first byte of a Brotli stream that uses the large-window extension. The low six bits of the next byte are the
-/// logarithm of its window, which can be 1 GiB.
+/// base-2 logarithm of the stream's window size, which can be up to 1 GiB.
 const BROTLI_LARGE_WINDOW: u8 = 0x11;
 /// Base-2 logarithm of the largest window that is allocated, which is also the largest in standard Brotli.
 const MAX_WINDOW_BITS: u8 = 24;
@@ -38,7 +38,7 @@ impl Compression {
             .map(|(_, compression)| compression)
     }
 
-    /// The most memory that the decoder uses, in bytes: its window and its tables.
+    /// Maximum memory that the decoder uses, in bytes: its window and its tables.
     pub(crate) const fn decoder_bytes(self) -> usize {
         match self {
             Self::Gzip => 128 * 1024,
@@ -141,7 +141,7 @@ mod tests {
     }
 
     /// Returns `text` as one uncompressed block, in a stream that declares a window of 1 GiB.
-    fn with_large_window(text: &[u8]) -> Vec<u8> {
+    fn large_window_stream(text: &[u8]) -> Vec<u8> {
         let (nibbles, header_bytes): (u64, usize) = if text.len() > 1 << 20 { (6, 6) } else { (4, 5) };
         let length = text.len() as u64 - 1;
         let header: u64 = 0x11 | (30 << 8) | ((nibbles - 4) << 15) | (length << 17) | (1 << (17 + 4 * nibbles));
@@ -151,9 +151,9 @@ mod tests {
     #[tokio::test]
     async fn an_oversized_brotli_window_fails_only_when_the_output_exceeds_the_window_limit() {
         let members =
-            [with_large_window(b"one "), compress_brotli(b"two ").await, with_large_window(b"three")].concat();
+            [large_window_stream(b"one "), compress_brotli(b"two ").await, large_window_stream(b"three")].concat();
         assert_eq!(decompress(&members).await.unwrap(), b"one two three");
-        let too_long = [compress_brotli(b"first").await, with_large_window(&vec![0; MAX_WINDOW_BYTES + 1])].concat();
+        let too_long = [compress_brotli(b"first").await, large_window_stream(&vec![0; MAX_WINDOW_BYTES + 1])].concat();
         assert_eq!(decompress(&too_long).await.err().map(|error| error.kind()), Some(io::ErrorKind::OutOfMemory));
     }
 }

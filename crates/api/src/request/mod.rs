@@ -1,4 +1,4 @@
-//! What every handler does with a request: authentication, rate limits, headers, query and body.
+//! Request processing that all handlers share: authentication, rate limits, headers, query and body.
 
 pub mod auth;
 pub mod body;

@@ -70,6 +70,8 @@ impl QueryParams {
         parsed
     }
 
+    /// Ends parsing and reports the recorded errors.
+    ///
     /// # Errors
     /// Returns 400, listing every invalid parameter.
     pub fn finish(self) -> Result<(), Problem> {

@@ -53,7 +53,7 @@ struct LimiterState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RateLimitStatus {
     burst: u32,
-    /// Seconds that it takes to refill the whole burst.
+    /// Seconds needed to refill the whole burst.
     window_secs: u64,
     remaining: u32,
     /// Maximum seconds until one more call is available.
@@ -81,7 +81,7 @@ impl ApiRateLimiter {
     /// See [`RateLimitError`].
     pub fn consume(&self, key: &str, cost: u32) -> Result<Option<RateLimitStatus>, RateLimitError> {
         let (Some(state), Some(cost)) = (self.current_state(), NonZeroU32::new(cost)) else { return Ok(None) };
-        state.evict_idle_keys();
+        state.evict_idle_keys_periodically();
         let result = state.buckets.check_key_n(&key.to_owned(), cost);
         match result {
             Ok(Ok(snapshot)) => Ok(Some(state.status(snapshot.remaining_burst_capacity(), state.refill_interval()))),
@@ -116,28 +116,28 @@ impl LimiterState {
         refill_interval(&self.limit)
     }
 
-    fn evict_idle_keys(&self) {
+    fn evict_idle_keys_periodically(&self) {
         if self.call_count.fetch_add(1, Ordering::Relaxed) % CALLS_PER_EVICTION == CALLS_PER_EVICTION - 1 {
             self.buckets.retain_recent();
         }
     }
 
-    fn status(&self, remaining: u32, reset: Duration) -> RateLimitStatus {
+    fn status(&self, remaining: u32, until_next_refill: Duration) -> RateLimitStatus {
         let burst = self.limit.burst();
         RateLimitStatus {
             burst,
             window_secs: ceil_seconds(self.refill_interval() * burst),
             remaining,
-            reset_secs: ceil_seconds(reset),
+            reset_secs: ceil_seconds(until_next_refill),
         }
     }
 
     /// Builds the error for a throttled call. `wait` is the time until `cost` is available.
     fn throttled_error(&self, cost: u32, wait: Duration) -> RateLimitError {
-        let period = self.refill_interval();
-        let shortfall = wait.as_nanos().div_ceil(period.as_nanos()).max(1);
+        let interval = self.refill_interval();
+        let shortfall = wait.as_nanos().div_ceil(interval.as_nanos()).max(1);
         let shortfall = u32::try_from(shortfall).unwrap_or(u32::MAX);
-        let until_next_refill = wait.saturating_sub(period * (shortfall - 1));
+        let until_next_refill = wait.saturating_sub(interval * (shortfall - 1));
         RateLimitError::Throttled {
             status: self.status(cost.saturating_sub(shortfall), until_next_refill),
             retry_after: ceil_seconds(wait),
@@ -151,8 +151,8 @@ fn refill_interval(limit: &Pace) -> Duration {
 }
 
 /// Converts to whole seconds, rounding up so that a client never retries too early.
-fn ceil_seconds(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos().div_ceil(1_000_000_000)).unwrap_or(u64::MAX).max(1)
+fn ceil_seconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos().div_ceil(1_000_000_000)).unwrap_or(u64::MAX).max(1)
 }
 
 impl RateLimitStatus {
@@ -221,7 +221,7 @@ mod tests {
     }
 
     impl Fixture {
-        fn at_ms(&self, ms: u64) -> &Self {
+        fn set_time_ms(&self, ms: u64) -> &Self {
             *self.clock.0.lock().unwrap() = Duration::from_millis(ms);
             self
         }
@@ -255,8 +255,8 @@ mod tests {
             (40_000, 3, (0, 10, None)),
             (999_000, 1, (2, 10, None)),
         ];
-        for (at, cost, outcome) in cases {
-            assert_eq!(fixture.at_ms(at).consume("a", cost), outcome, "{cost} at {at}");
+        for (now_ms, cost, expected) in cases {
+            assert_eq!(fixture.set_time_ms(now_ms).consume("a", cost), expected, "{cost} at {now_ms}");
         }
     }
 
@@ -287,7 +287,7 @@ mod tests {
         }
         let state = fixture.limiter.current_state().unwrap();
         assert_eq!(state.buckets.len(), 1023);
-        fixture.at_ms(5_000).consume("last", 1);
+        fixture.set_time_ms(5_000).consume("last", 1);
         assert_eq!(state.buckets.len(), 1, "only the most recently used key remains");
     }
 

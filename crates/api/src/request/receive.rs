@@ -16,7 +16,7 @@ use crate::problem::{Code, Problem};
 use crate::state::Api;
 
 /// How long to read and discard the rest of a body that is over budget. Most clients read the response only after they
-/// have sent everything, and would otherwise see a reset connection instead of Retry-After.
+/// have sent the whole body, and would otherwise see a reset connection instead of Retry-After.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The decompressed bytes of a body. The memory stays reserved until they are dropped, even if a blocking task still
@@ -64,35 +64,35 @@ impl Api {
         let compression = Compression::from_headers(request.headers());
         let mut receive_reservation = budget.start_receiving(sender.clone());
         // Compression can make incompressible data slightly larger, so allow a margin.
-        let max_sent_bytes = if compression.is_some() { max_bytes + max_bytes / 4 } else { max_bytes };
-        let collect_future = collect_body(request.into_body(), max_sent_bytes, &mut receive_reservation);
+        let max_raw_bytes = if compression.is_some() { max_bytes + max_bytes / 4 } else { max_bytes };
+        let collect_future = collect_body(request.into_body(), max_raw_bytes, &mut receive_reservation);
         let timeout_problem = |_| {
             let detail = format!("The body was not fully received within {} s.", deadline.as_secs());
             Problem::new(Code::RequestTimeout, detail)
         };
-        let sent_bytes = tokio::time::timeout(deadline, collect_future).await.map_err(timeout_problem)??;
-        let sent_bytes = sent_bytes.ok_or_else(|| match compression {
+        let raw_body = tokio::time::timeout(deadline, collect_future).await.map_err(timeout_problem)??;
+        let raw_body = raw_body.ok_or_else(|| match compression {
             Some(_) => {
-                Problem::new(Code::BodyTooLarge, format!("The compressed body must be at most {max_sent_bytes} bytes."))
+                Problem::new(Code::BodyTooLarge, format!("The compressed body must be at most {max_raw_bytes} bytes."))
             }
             None => too_large_problem(max_bytes),
         })?;
-        let Some(compression) = compression.filter(|_| !sent_bytes.is_empty()) else {
+        let Some(compression) = compression.filter(|_| !raw_body.is_empty()) else {
             let reservation =
-                budget.reserve_processing(&sender, BodySize::measure(&sent_bytes).processing_cost(), deadline).await?;
-            return Ok(BodyBytes { bytes: sent_bytes, _reservation: reservation });
+                budget.reserve_processing(&sender, BodySize::measure(&raw_body).processing_cost(), deadline).await?;
+            return Ok(BodyBytes { bytes: raw_body, _reservation: reservation });
         };
         // Decompress only after the whole body has arrived, so that a sender cannot hold megabytes by sending kilobytes
         // and stalling. The first pass only measures the size, so an oversized body is never buffered.
-        let mut size = BodySize::default();
+        let mut decompressed_size = BodySize::default();
         let decoder_reservation = budget.reserve_processing(&sender, compression.decoder_bytes(), deadline).await?;
-        decompress(compression, &sent_bytes, max_bytes, |chunk| size.add_chunk(chunk)).await?;
+        decompress(compression, &raw_body, max_bytes, |chunk| decompressed_size.add_chunk(chunk)).await?;
         drop(decoder_reservation);
-        receive_reservation.grow_to(size.bytes)?;
-        let cost = size.processing_cost();
+        receive_reservation.grow_to(decompressed_size.bytes)?;
+        let cost = decompressed_size.processing_cost();
         let mut reservation = budget.reserve_processing(&sender, cost + compression.decoder_bytes(), deadline).await?;
-        let mut bytes = Vec::with_capacity(size.bytes);
-        decompress(compression, &sent_bytes, max_bytes, |chunk| bytes.extend_from_slice(chunk)).await?;
+        let mut bytes = Vec::with_capacity(decompressed_size.bytes);
+        decompress(compression, &raw_body, max_bytes, |chunk| bytes.extend_from_slice(chunk)).await?;
         reservation.shrink_to(cost);
         Ok(BodyBytes { bytes, _reservation: reservation })
     }

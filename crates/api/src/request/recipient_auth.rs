@@ -42,8 +42,8 @@ pub struct KeyOrToken<P, S> {
     pub owner: Owner,
     /// The public id of the API key, or `None` for a recipient's token.
     pub key_id: Option<String>,
-    /// When an open event stream must be closed. Also applies to API keys, because a key may have been revoked
-    /// meanwhile.
+    /// When an open event stream must be closed. Streams opened with an API key expire too, because the key may have
+    /// been revoked since.
     pub expires_at: UnixMs,
     requirements: PhantomData<(P, S)>,
 }

@@ -84,16 +84,16 @@ impl Api {
             return Ok(());
         }
         let after_prefix = RECIPIENT_ROUTES.iter().find_map(|prefix| parts.uri.path().strip_prefix(prefix));
-        let home = match after_prefix.and_then(|rest| rest.split('/').next()) {
+        let other_region = match after_prefix.and_then(|rest| rest.split('/').next()) {
             Some(id) => regions.intent_home(&key.tenant, Some(&percent_decode_str(id).decode_utf8_lossy())),
             None => regions.tenant_home(&key.tenant),
         };
-        home.map_or(Ok(()), |home| Err(Problem::misdirected(home)))
+        other_region.map_or(Ok(()), |other_region| Err(Problem::misdirected(other_region)))
     }
 
     /// Checks that a recipient named in a request body belongs to this region.
     pub(crate) fn check_recipient_region(&self, caller: &Caller, recipient: &str) -> Result<(), Problem> {
-        let home = (self.deps.policy)().regions.intent_home(&caller.tenant, Some(recipient));
-        home.map_or(Ok(()), |home| Err(Problem::misdirected(home)))
+        let other_region = (self.deps.policy)().regions.intent_home(&caller.tenant, Some(recipient));
+        other_region.map_or(Ok(()), |other_region| Err(Problem::misdirected(other_region)))
     }
 }

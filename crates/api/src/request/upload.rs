@@ -16,7 +16,7 @@ use crate::problem::{Code, Problem};
 use crate::state::Api;
 
 /// Memory for the rows that an upload has parsed and not yet stored.
-const WORKING_BYTES: usize = 4 * 1024 * 1024;
+const ROW_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 /// A decompressed body of any length, with its share of the body budget.
 pub struct StreamedBody {
@@ -24,6 +24,7 @@ pub struct StreamedBody {
     /// Bytes that have been peeked at and not yet returned.
     peeked: Vec<u8>,
     idle_timeout: Duration,
+    /// Memory reserved for the whole upload, for parsed rows and the decoder.
     base_bytes: usize,
     reservation: ReceiveReservation,
 }
@@ -36,7 +37,7 @@ impl Api {
     pub fn streamed_body(&self, request: Request) -> Result<StreamedBody, Problem> {
         let sender = request.extensions().get::<BodySender>().cloned().unwrap_or_default();
         let compression = Compression::from_headers(request.headers()).filter(|_| !request.body().is_end_stream());
-        let base_bytes = WORKING_BYTES + compression.map_or(0, Compression::decoder_bytes);
+        let base_bytes = ROW_BUFFER_BYTES + compression.map_or(0, Compression::decoder_bytes);
         let mut reservation = self.deps.limits.body_budget.start_receiving(sender);
         reservation.grow_to(base_bytes)?;
         let raw_chunks = request.into_body().into_data_stream().map_err(io::Error::other);

@@ -149,7 +149,7 @@ impl ReleasedView {
     /// Returns 409 if a different hold is in effect.
     pub fn new(restored_at: UnixMs, release_result: ReleaseResult) -> Result<Self, Problem> {
         match release_result {
-            ReleaseResult::OtherHold(current_hold) => Err(hold_changed_problem(current_hold)),
+            ReleaseResult::OtherHold(current_restored_at) => Err(hold_changed_problem(current_restored_at)),
             ReleaseResult::Done | ReleaseResult::AlreadyReleased => {
                 Ok(Self { restored_at: rfc3339(restored_at), released: true })
             }
@@ -162,7 +162,7 @@ impl CancelledView {
     /// Returns 409 if a different hold is in effect.
     pub fn new(outcome: CancelHeldResult) -> Result<Self, Problem> {
         match outcome.other_hold {
-            Some(current_hold) => Err(hold_changed_problem(current_hold)),
+            Some(current_restored_at) => Err(hold_changed_problem(current_restored_at)),
             None => Ok(Self {
                 cancelled: outcome.cancelled_count,
                 left: outcome.still_held_count,
@@ -173,9 +173,11 @@ impl CancelledView {
     }
 }
 
-fn hold_changed_problem(current_hold: UnixMs) -> Problem {
-    let detail =
-        format!("A different hold, from {}, is in effect. Fetch it again before deciding.", rfc3339(current_hold));
+fn hold_changed_problem(current_restored_at: UnixMs) -> Problem {
+    let detail = format!(
+        "A different hold, from {}, is in effect. Fetch it again before deciding.",
+        rfc3339(current_restored_at)
+    );
     Problem::new(Code::RestoreHoldConflict, detail)
 }
 
@@ -210,17 +212,17 @@ pub async fn wait_context(api: &Api) -> WaitContext {
 pub(crate) async fn current_hold_time(api: &Api) -> Option<UnixMs> {
     let now = api.deps.clock.monotonic();
     let cached = api.hold_cache.get();
-    if let Some((read_at, hold)) = cached
+    if let Some((read_at, restored_at)) = cached
         && now.saturating_sub(read_at) < HOLD_CACHE_TTL
     {
-        return hold;
+        return restored_at;
     }
     match api.call_store("standing", api.deps.restore_holds.active_hold()).await {
-        Ok(hold) => {
-            api.hold_cache.set(Some((now, hold)));
-            hold
+        Ok(restored_at) => {
+            api.hold_cache.set(Some((now, restored_at)));
+            restored_at
         }
-        Err(_) => cached.and_then(|(_, hold)| hold),
+        Err(_) => cached.and_then(|(_, restored_at)| restored_at),
     }
 }
 
@@ -279,7 +281,7 @@ pub async fn release(
 ) -> Result<Response, Problem> {
     require_operator(&auth)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let (hold_request, _, _) = parse_request(auth.caller.key_id, &parse_json(&body.bytes)?, &["restored_at"])?;
+    let (hold_request, _, _) = parse_hold_request(auth.caller.key_id, &parse_json(&body.bytes)?, &["restored_at"])?;
     let release_result = api.call_store("release", api.deps.restore_holds.release(&hold_request)).await?;
     api.hold_cache.set(None);
     let mut response = Json(ReleasedView::new(hold_request.restored_at, release_result)?).into_response();
@@ -314,7 +316,8 @@ pub async fn cancel(
     require_operator(&auth)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let known_fields = ["restored_at", "classes", "why", "cursor"];
-    let (hold_request, classes, after) = parse_request(auth.caller.key_id, &parse_json(&body.bytes)?, &known_fields)?;
+    let (hold_request, classes, after) =
+        parse_hold_request(auth.caller.key_id, &parse_json(&body.bytes)?, &known_fields)?;
     let outcome = api.call_store("apply", api.deps.restore_holds.cancel(&hold_request, &classes, after)).await?;
     Ok(Json(CancelledView::new(outcome)?))
 }
@@ -328,7 +331,8 @@ fn require_operator(auth: &Authorized<CanAdmin>) -> Result<(), Problem> {
     Err(Problem::new(Code::Forbidden, detail))
 }
 
-fn parse_request(
+/// Parses a release or cancel body into `(request, class filter, cursor)`.
+fn parse_hold_request(
     requester: String,
     node: &Node<'_>,
     known_fields: &[&str],

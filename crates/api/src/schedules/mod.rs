@@ -49,6 +49,7 @@ impl FromRequestParts<SharedApi> for ScheduleName {
     }
 }
 
+/// Parses a schedule, and validates it against the stored recipient, brand, template or workflow that it refers to.
 async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Request) -> Result<ScheduleSpec, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let recipient_names =

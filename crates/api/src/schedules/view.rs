@@ -246,11 +246,11 @@ impl ScheduledSummary {
 }
 
 impl LastRun {
-    fn new(ScheduleRun { slot, at, outcome }: ScheduleRun, scheduled: Option<&ScheduledTrigger>) -> Self {
-        let notification =
+    fn new(ScheduleRun { slot, at, outcome }: ScheduleRun, scheduled_trigger: Option<&ScheduledTrigger>) -> Self {
+        let to_notification =
             |id: NotificationId| RunNotification { url: format!("/v1/notifications/{id}"), id: id.to_string() };
         let to_error_body = |(pointer, detail): (String, String)| ErrorBody {
-            pointer: scheduled
+            pointer: scheduled_trigger
                 .map_or_else(|| format!("/notification{pointer}"), |trigger| trigger.definition_pointer(&pointer)),
             detail,
             file: None,
@@ -264,7 +264,7 @@ impl LastRun {
         let (outcome, notification, errors) = match outcome {
             ScheduleRunOutcome::Triggered { .. } => (RunOutcome::Accepted, None, Vec::new()),
             ScheduleRunOutcome::Accepted { notification: id } => {
-                (RunOutcome::Accepted, Some(notification(id)), Vec::new())
+                (RunOutcome::Accepted, Some(to_notification(id)), Vec::new())
             }
             ScheduleRunOutcome::Refused { errors } => {
                 (RunOutcome::Refused, None, errors.into_iter().map(to_error_body).collect())

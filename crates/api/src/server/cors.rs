@@ -7,13 +7,14 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use crate::inbox::{LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE};
 use crate::state::Api;
 
-/// A request from an allowed origin.
+/// The CORS response headers for a request from an allowed origin.
 pub(super) struct Cors {
     origin: HeaderValue,
     methods: &'static str,
 }
 
 impl Cors {
+    /// Returns `None` unless the request has an origin that is allowed on this route.
     pub fn from_request(api: &Api, route: &str, request: &Request) -> Option<Self> {
         let origin = request.headers().get(header::ORIGIN)?;
         let is_inbox_route = [LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE].contains(&route);

@@ -46,9 +46,11 @@ impl Drop for InFlightGuard {
     }
 }
 
+/// A stream with timeouts for reading a request head and for writing a response.
 pub struct GuardedIo<S> {
     stream: S,
     tracker: Arc<RequestTracker>,
+    /// The tracker's `started_count` at the previous read. A change means that a request head is complete.
     last_started_count: u64,
     /// Runs while a request head is being received.
     head_timer: Option<Pin<Box<Sleep>>>,

@@ -101,8 +101,8 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long a request's head may take to finish arriving once shutdown has begun.
 const SHUTDOWN_HEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Size of a connection's read buffer, which the body budget does not count. hyper's default of 400 KiB, times the
-/// number of connections, would be more than the budget.
+/// Size of a connection's read buffer, which the memory budget for request bodies does not count. hyper's default of
+/// 400 KiB, times the number of connections, would exceed that budget.
 const CONNECTION_BUFFER_BYTES: usize = 32 * 1024;
 
 impl Server {
@@ -120,13 +120,13 @@ impl Server {
             tokio::select! {
                 biased;
                 () = self.drain.begun() => break,
-                Some(result) = connections.join_next() => self.report_panic(&result),
+                Some(result) = connections.join_next() => self.report_if_panicked(&result),
                 accept_result = listener.accept(), if has_capacity => match accept_result {
                     Ok((stream, peer)) => {
                         let (peer, drain) = (PeerAddress(peer.ip()), self.drain.clone());
                         connections.spawn(serve_connection(stream, peer, router.clone(), self.limits, drain));
                     }
-                    Err(error) if is_connection_error(&error) => {}
+                    Err(error) if is_single_connection_error(&error) => {}
                     Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
                 },
             }
@@ -134,7 +134,7 @@ impl Server {
         drop(listener);
         let join_all = async {
             while let Some(result) = connections.join_next().await {
-                self.report_panic(&result);
+                self.report_if_panicked(&result);
             }
         };
         // After a timeout, the remaining connections are aborted when the `JoinSet` is dropped.
@@ -142,14 +142,14 @@ impl Server {
         ShutdownReport { aborted_connections: if finished_in_time { 0 } else { connections.len() } }
     }
 
-    fn report_panic(&self, result: &Result<(), JoinError>) {
+    fn report_if_panicked(&self, result: &Result<(), JoinError>) {
         if result.as_ref().is_err_and(JoinError::is_panic) {
             self.telemetry.record(&TelemetryEvent::TaskPanicked { task: "connection" });
         }
     }
 }
 
-fn is_connection_error(error: &io::Error) -> bool {
+fn is_single_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
 }
@@ -190,12 +190,12 @@ async fn serve_connection(
         .max_buf_size(CONNECTION_BUFFER_BYTES.max(limits.max_header_bytes))
         .serve_connection(TokioIo::new(io), service);
     let mut connection_future = pin!(connection_future);
-    let result = tokio::select! {
+    let result_before_shutdown = tokio::select! {
         biased;
         result = connection_future.as_mut() => Some(result),
         () = drain.begun() => None,
     };
-    if result.is_none() {
+    if result_before_shutdown.is_none() {
         connection_future.as_mut().graceful_shutdown();
         // Connection errors concern only the client and are ignored. A request that is being handled gets the whole
         // grace period; a head that is still arriving gets only a short timeout.

@@ -149,11 +149,11 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     let route = ROUTES.iter().find(|route| Some(**route) == matched_route).copied().unwrap_or("other");
     let method = method_name(request.method());
     let uri = request.uri().clone();
-    let is_api = uri.path().starts_with("/v1/");
+    let is_api_path = uri.path().starts_with("/v1/");
     let limit_headers = RateLimitHeaders::default();
     request.extensions_mut().insert(limit_headers.clone());
     let cors = Cors::from_request(&api, route, &request);
-    let mut response = match check_headers(&request, is_api && route != inbox::STREAM_ROUTE)
+    let mut response = match check_headers(&request, is_api_path && route != inbox::STREAM_ROUTE)
         .or_else(|| check_query_parameters(&request, route))
     {
         _ if cors.is_some() && request.method() == Method::OPTIONS => {
@@ -173,7 +173,7 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     if let Some(limit_status) = limit_headers.get() {
         limit_status.write_headers(headers);
     }
-    if is_api {
+    if is_api_path {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
     let elapsed = api.deps.clock.monotonic().saturating_sub(started_at);
@@ -191,9 +191,9 @@ const SENSITIVE_PATH_PREFIXES: [&str; 4] = ["/u/", "/v1/recipients/", "/v1/inbox
 
 /// Returns the path to show in a problem, with sensitive parts hidden. The link to a recipient's page is a credential,
 /// and recipient ids may be addresses.
-pub(super) fn redact_path<'a>(path: &'a str, route: Option<&'a str>) -> &'a str {
+pub(super) fn redact_path<'a>(path: &'a str, matched_route: Option<&'a str>) -> &'a str {
     let prefix = SENSITIVE_PATH_PREFIXES.into_iter().find(|prefix| path.starts_with(prefix));
-    prefix.map_or(path, |prefix| route.unwrap_or(prefix))
+    prefix.map_or(path, |prefix| matched_route.unwrap_or(prefix))
 }
 
 async fn run_catching_panics(api: &SharedApi, request: Request, next: Next) -> Response {

@@ -49,8 +49,8 @@ pub fn router(deps: StartupDeps) -> Router {
         .route("/livez", get(health::livez))
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
-        .fallback(store_unavailable)
-        .method_not_allowed_fallback(store_unavailable)
+        .fallback(store_unavailable_problem)
+        .method_not_allowed_fallback(store_unavailable_problem)
         .layer(middleware::from_fn_with_state(Arc::clone(&deps), observe_request))
         .with_state(deps)
 }
@@ -70,7 +70,7 @@ async fn metrics(State(deps): State<Arc<StartupDeps>>) -> Response {
     health::metrics_response((deps.metrics)())
 }
 
-async fn store_unavailable() -> Problem {
+async fn store_unavailable_problem() -> Problem {
     let detail =
         "The server is starting and is waiting for its store. Retry the same request with the same idempotency key.";
     Problem::new(Code::StoreUnavailable, detail)

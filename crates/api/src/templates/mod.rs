@@ -66,13 +66,13 @@ pub async fn list(
     });
     params.finish()?;
     let (templates, owner) = (&api.deps.templates, auth.caller.owner());
-    let (entries, next) =
+    let (entries, next_page_start) =
         api.call_store("template", templates.list(&owner, cursor.as_ref(), limit.unwrap_or(100))).await?;
     let folder = templates.folder();
     Ok(Json(TemplateList {
         data: entries.iter().map(|entry| TemplateSummary::new(&entry.name, entry.record.as_ref(), &folder)).collect(),
-        has_more: next.is_some(),
-        next_cursor: next.map(|cursor| cursor.to_string()),
+        has_more: next_page_start.is_some(),
+        next_cursor: next_page_start.map(|cursor| cursor.to_string()),
     }))
 }
 
@@ -147,23 +147,23 @@ pub async fn put(
     TemplateName(name): TemplateName,
     request: Request,
 ) -> Result<Json<SavedTemplate>, Problem> {
-    let (files, expected) = request::parse_body(&api, request, &["files", "expected"], |object, problems| {
+    let (files, expected_version) = request::parse_body(&api, request, &["files", "expected"], |object, problems| {
         if !object.has("files") {
             problems.add("/files", "is required");
         }
-        let expected = ExpectedVersion::read(object, problems);
-        Some((request::read_files(object, problems)?, expected))
+        let expected_version = ExpectedVersion::read(object, problems);
+        Some((request::read_files(object, problems)?, expected_version))
     })
     .await?;
     let owner = auth.caller.owner();
     let version = request::compile(&api, &owner, &name, files).await?.version;
-    let change = Change { author: audit.author(&auth.key), expected: expected.as_condition() };
-    let save = async {
+    let change = Change { author: audit.author(&auth.key), expected: expected_version.as_condition() };
+    let save_future = async {
         api.call_store("write_template", api.deps.templates.save(&owner, &name, &version, change))
             .await?
             .map_err(write_problem)
     };
-    audit.run(&api, &auth.key, &format!("version={}", version.version), save, |_| StatusCode::OK).await?;
+    audit.run(&api, &auth.key, &format!("version={}", version.version), save_future, |_| StatusCode::OK).await?;
     Ok(Json(SavedTemplate { name, version: version.version, lint: lint_view(version.lint) }))
 }
 
@@ -198,7 +198,7 @@ pub async fn publish(
         .await?;
     let owner = auth.caller.owner();
     let record = read_record(&api, &owner, &name).await?.ok_or_else(Problem::not_found)?;
-    let warnings = find_warnings(&api, &owner, &record, &version).await?;
+    let warnings = load_publish_warnings(&api, &owner, &record, &version).await?;
     if dry_run {
         let previous = record.live_version().map(str::to_owned);
         return Ok(Json(PublishedTemplate { name, version, previous, warnings }));
@@ -214,7 +214,7 @@ pub async fn publish(
 }
 
 /// Returns warnings from comparing a saved version with the template that is currently sent.
-async fn find_warnings(
+async fn load_publish_warnings(
     api: &Api,
     owner: &Owner,
     record: &TemplateRecord,
@@ -280,14 +280,18 @@ pub async fn remove(
     let purge = params.parsed("purge", "must be true or false", |text| text.parse().ok()).unwrap_or(false);
     params.finish()?;
     let (templates, owner) = (&api.deps.templates, auth.caller.owner());
-    let delete = async {
+    let delete_future = async {
         if purge {
             templates.purge(&owner, &name).await
         } else {
             templates.unpublish(&owner, &name, audit.author(&auth.key)).await
         }
     };
-    let summary = format!("purge={purge}");
-    audit.run(&api, &auth.key, &summary, api.call_store("write_template", delete), |_| StatusCode::NO_CONTENT).await?;
+    let audit_summary = format!("purge={purge}");
+    audit
+        .run(&api, &auth.key, &audit_summary, api.call_store("write_template", delete_future), |_| {
+            StatusCode::NO_CONTENT
+        })
+        .await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -73,7 +73,7 @@ impl BrandChoice {
     }
 }
 
-fn read_options(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> PreviewOptions {
+fn read_preview_options(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> PreviewOptions {
     let locale = object
         .parse_text("locale", problems, |tag| is_language_tag(tag).then(|| tag.to_owned()).ok_or(INVALID_TAG_MESSAGE));
     let time_zone = object.parse_text("time_zone", problems, |zone| {
@@ -87,7 +87,7 @@ fn read_options(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Previ
 }
 
 /// If the request has no data, uses the version's sample data for the locale that will be rendered.
-fn with_sample(options: PreviewOptions, draft: &Draft, name: &str) -> PreviewOptions {
+fn with_sample_data(options: PreviewOptions, draft: &Draft, name: &str) -> PreviewOptions {
     let sample = || {
         let locale = draft.catalog.freeze(name, options.locale.as_deref()).ok()?.locale;
         RawValue::from_string(draft.version.sample(&locale).unwrap_or("{}").to_owned()).ok()
@@ -123,7 +123,7 @@ pub async fn preview(
         });
         Some((
             Source::read(object, problems),
-            read_options(object, problems),
+            read_preview_options(object, problems),
             channel,
             BrandChoice::read(object, problems)?,
         ))
@@ -135,7 +135,7 @@ pub async fn preview(
     let owner = auth.caller.owner();
     let brand = brand.load(&api, &owner).await?;
     let draft = source.load(&api, &owner, &name).await?;
-    let options = with_sample(options, &draft, &name);
+    let options = with_sample_data(options, &draft, &name);
     let render = move || {
         let (template, messages) = render_channels(&draft.catalog, &name, &options, channel, brand).ok()?;
         Some(TemplatePreview {
@@ -182,11 +182,11 @@ pub async fn send_test(
         }
         let to = audit.user.clone().or_else(|| object.required_text("to", single_line(320), problems));
         let brand = object.parse_text("brand", problems, brand::parse_id);
-        Some((Source::read(object, problems), read_options(object, problems), brand, to?))
+        Some((Source::read(object, problems), read_preview_options(object, problems), brand, to?))
     })
     .await?;
     let draft = source.load(&api, &auth.caller.owner(), &name).await?;
-    let PreviewOptions { locale, data, .. } = with_sample(options, &draft, &name);
+    let PreviewOptions { locale, data, .. } = with_sample_data(options, &draft, &name);
     let policy = (api.deps.policy)();
     let class = draft.version.class.as_deref().filter(|class| policy.classes.contains_key(*class));
     // Include the version in the metadata, so that reusing an idempotency key for another draft is a conflict.
@@ -195,14 +195,14 @@ pub async fn send_test(
         "to": {"email": to, "locale": locale}, "metadata": {"test_of": draft.version.version},
     });
     let body = format!("{{\"data\":{},{}", data.as_deref().map_or("{}", RawValue::get), &fields.to_string()[1..]);
-    let summary = format!("version={}", draft.version.version);
-    let accept = accept_test(&api, &auth.caller, (&name, &draft), brand, (key, &body));
-    let id = audit.run(&api, &auth.key, &summary, accept, |_| StatusCode::ACCEPTED).await?;
+    let audit_summary = format!("version={}", draft.version.version);
+    let accept_future = accept_test_notification(&api, &auth.caller, (&name, &draft), brand, (key, &body));
+    let id = audit.run(&api, &auth.key, &audit_summary, accept_future, |_| StatusCode::ACCEPTED).await?;
     Ok((StatusCode::ACCEPTED, Json(TemplateTest { id })))
 }
 
 /// Accepts a notification with the given version instead of the live one, and returns its id.
-async fn accept_test(
+async fn accept_test_notification(
     api: &Api,
     caller: &Caller,
     (name, draft): (&str, &Draft),

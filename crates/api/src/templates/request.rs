@@ -38,10 +38,10 @@ pub(super) async fn parse_body<T>(
     convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
 ) -> Result<T, Problem> {
     let body = api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?;
-    let node = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
+    let json = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
     let mut problems = Problems::default();
     let parsed =
-        ObjectReader::open(&node, "", known_members, &mut problems).and_then(|object| convert(&object, &mut problems));
+        ObjectReader::open(&json, "", known_members, &mut problems).and_then(|object| convert(&object, &mut problems));
     parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
 }
 
@@ -60,20 +60,20 @@ pub(super) fn read_files(object: &ObjectReader<'_, '_>, problems: &mut Problems)
 /// The `expected` member: the version that the caller believes is current, for optimistic locking. `null` means that
 /// the caller expects no version to exist.
 pub(super) enum ExpectedVersion {
-    Anything,
+    Any,
     Version(Option<String>),
 }
 
 impl ExpectedVersion {
     pub fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
         let is_present = object.members_with_nulls().any(|(name, _)| name == "expected");
-        if is_present { Self::Version(object.text("expected", single_line(64), problems)) } else { Self::Anything }
+        if is_present { Self::Version(object.text("expected", single_line(64), problems)) } else { Self::Any }
     }
 
     /// Returns `None` if any version is acceptable, and `Some(None)` if no version may exist.
     pub fn as_condition(&self) -> Option<Option<&str>> {
         match self {
-            Self::Anything => None,
+            Self::Any => None,
             Self::Version(version) => Some(version.as_deref()),
         }
     }
@@ -143,6 +143,7 @@ pub(super) async fn compile(api: &Api, owner: &Owner, name: &str, files: FilesBy
     api.deps.templates.compile(owner, name, files, unsubscribe_by_class(api)).await.map_err(authoring_problem)
 }
 
+/// Returns, for each class, whether its messages offer an unsubscribe link.
 fn unsubscribe_by_class(api: &Api) -> UnsubscribeByClass {
     (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect()
 }

@@ -321,7 +321,7 @@ pub struct TemplateRenderError {
 }
 
 impl PreviewedMessage {
-    pub(super) fn new(name: &str, (channel, rendered): ChannelPreview) -> Self {
+    pub(super) fn new(template_name: &str, (channel, rendered): ChannelPreview) -> Self {
         match rendered {
             Ok(message) => {
                 let segments = if let RenderedContent::Sms { text, .. } = &message {
@@ -332,7 +332,8 @@ impl PreviewedMessage {
                 Self { channel, message: Some(message.into()), segments, error: None }
             }
             Err(error) => {
-                let file = error.file.strip_prefix(name).map_or(&*error.file, |path| path.trim_start_matches('/'));
+                let file =
+                    error.file.strip_prefix(template_name).map_or(&*error.file, |path| path.trim_start_matches('/'));
                 let file = file.to_owned();
                 let error =
                     TemplateRenderError { message: error.message, file, line: error.line, pointer: error.pointer };

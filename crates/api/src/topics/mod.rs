@@ -91,8 +91,8 @@ async fn list_topics(
     uri: Uri,
 ) -> Result<Json<TopicList>, Problem> {
     let (owner, PageRequest { after, limit }) = (auth.caller.owner(), PageRequest::from_uri(&uri)?);
-    let call = api.deps.topics.list_topics(&owner, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_topics", call).await?);
+    let list_future = api.deps.topics.list_topics(&owner, after.as_deref(), limit);
+    let (data, next_cursor) = split_page(api.call_store("list_topics", list_future).await?);
     Ok(Json(TopicList { data, has_more: next_cursor.is_some(), next_cursor }))
 }
 
@@ -173,8 +173,8 @@ async fn list_subscribers(
     uri: Uri,
 ) -> Result<Json<SubscriberList>, Problem> {
     let (owner, PageRequest { after, limit }) = (auth.caller.owner(), PageRequest::from_uri(&uri)?);
-    let call = api.deps.topics.list_subscribers(&owner, &topic, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_subscribers", call).await?);
+    let list_future = api.deps.topics.list_subscribers(&owner, &topic, after.as_deref(), limit);
+    let (data, next_cursor) = split_page(api.call_store("list_subscribers", list_future).await?);
     Ok(Json(SubscriberList { data, has_more: next_cursor.is_some(), next_cursor }))
 }
 
@@ -204,12 +204,12 @@ async fn list_subscribers(
 async fn list_recipient_topics(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnTopics>,
-    RecipientPath(id): RecipientPath,
+    RecipientPath(recipient_id): RecipientPath,
     uri: Uri,
 ) -> Result<Json<RecipientTopicList>, Problem> {
     let (owner, PageRequest { after, limit }) = (auth.owner, PageRequest::from_uri(&uri)?);
-    let call = api.deps.topics.list_recipient_topics(&owner, &id, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_recipient_topics", call).await?);
+    let list_future = api.deps.topics.list_recipient_topics(&owner, &recipient_id, after.as_deref(), limit);
+    let (data, next_cursor) = split_page(api.call_store("list_recipient_topics", list_future).await?);
     Ok(Json(RecipientTopicList { data, has_more: next_cursor.is_some(), next_cursor }))
 }
 

@@ -47,9 +47,9 @@ fn parse_signing_key(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> 
         _ => Err("must be hmac or ed25519"),
     });
     let provided_secret = object.parse_text("secret", problems, |text| {
-        let matches_kind = key_prefix.is_none_or(|prefix| text.starts_with(prefix));
+        let matches_algorithm = key_prefix.is_none_or(|prefix| text.starts_with(prefix));
         text.parse::<SigningKey>()
-            .and(matches_kind.then(|| text.to_owned()).ok_or("must match the algorithm given in `signing`"))
+            .and(matches_algorithm.then(|| text.to_owned()).ok_or("must match the algorithm given in `signing`"))
     });
     provided_secret
         .map(SigningKeySpec::Provided)
@@ -57,6 +57,7 @@ fn parse_signing_key(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> 
         .unwrap_or(SigningKeySpec::Any)
 }
 
+/// Loads the endpoint, or fails with 404.
 async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<Endpoint, Problem> {
     api.call_store("endpoint", api.services.webhook_endpoints.get_endpoint(&caller.owner(), id))
         .await?
@@ -172,10 +173,14 @@ async fn list(
     let mut params = QueryParams::from_uri(&uri, PAGING_PARAMETERS);
     let after = params.parsed("cursor", INVALID_CURSOR, |text| text.parse().ok());
     params.finish()?;
-    let (endpoints, next) =
+    let (endpoints, next_page_start) =
         api.call_store("endpoint", api.services.webhook_endpoints.list(&auth.caller.owner(), after, 100)).await?;
     let data = endpoints.iter().map(|endpoint| EndpointView::new(endpoint, api.deps.clock.now())).collect();
-    Ok(Json(EndpointPage { data, has_more: next.is_some(), next_cursor: next.map(|key| key.to_string()) }))
+    Ok(Json(EndpointPage {
+        data,
+        has_more: next_page_start.is_some(),
+        next_cursor: next_page_start.map(|key| key.to_string()),
+    }))
 }
 
 /// Remove an endpoint
@@ -356,7 +361,7 @@ async fn replay(
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<Json<Replayed>, Problem> {
-    let key = idempotency_key(request.headers())?;
+    let request_key = idempotency_key(request.headers())?;
     let after = api
         .parse_fields(request, PAGING_PARAMETERS, |object, problems| {
             Some(object.parse_text("cursor", problems, |text| query::decode_cursor(text).ok_or(INVALID_CURSOR)))
@@ -366,8 +371,9 @@ async fn replay(
     if endpoint.health.disabled.is_some() {
         return Err(Problem::new(Code::InvalidState, "The endpoint is disabled: enable it first."));
     }
-    let result =
-        api.call_store("apply", api.services.webhook_endpoints.replay(&auth.caller, &endpoint, &key, after)).await?;
+    let result = api
+        .call_store("apply", api.services.webhook_endpoints.replay(&auth.caller, &endpoint, &request_key, after))
+        .await?;
     Ok(Json(Replayed {
         replayed: result.delivery_count,
         has_more: result.next_cursor.is_some(),

@@ -54,18 +54,23 @@ impl FromRequestParts<SharedApi> for WorkflowName {
     }
 }
 
-async fn read_workflow(api: &Api, caller: &Caller, name: &str, request: Request) -> Result<Workflow, Problem> {
+async fn parse_and_validate_workflow(
+    api: &Api,
+    caller: &Caller,
+    name: &str,
+    request: Request,
+) -> Result<Workflow, Problem> {
     let body = api.json_body(request, MAX_DEFINITION_BYTES).await?;
     let document: serde_json::Value = serde_json::from_str(parse_json(&body.bytes)?.source().as_str())
         .map_err(|_| Problem::new(Code::InvalidJson, "The body contains a number or an escape that cannot be read."))?;
     let workflow = parse_workflow(name, &document).map_err(Problem::invalid)?;
     let policy = (api.deps.policy)();
     let mut problems = check_classes(&workflow, &policy.classes.keys().map(String::as_str).collect::<Vec<_>>());
-    let names = workflow.sends().map(|(_, send)| send.template.clone()).collect();
-    let templates = api.call_store("template", api.deps.intake.load_templates(&caller.owner(), names)).await?;
-    let folder = &*api.deps.intake.deps().content_check;
+    let template_names = workflow.sends().map(|(_, send)| send.template.clone()).collect();
+    let templates = api.call_store("template", api.deps.intake.load_templates(&caller.owner(), template_names)).await?;
+    let folder_content_check = &*api.deps.intake.deps().content_check;
     let template_problem = |send: &SendStep| {
-        let content_check = templates.content_check(Some(&send.template), folder);
+        let content_check = templates.content_check(Some(&send.template), folder_content_check);
         if let Err(problem) = content_check.pin_template(&send.template, None) {
             return Some(problem.detail);
         }
@@ -114,12 +119,12 @@ async fn put(
     let mut params = QueryParams::from_uri(&uri, PUT_PARAMS);
     let dry_run = params.parsed("dry_run", "must be true or false", |text| text.parse().ok()).unwrap_or(false);
     params.finish()?;
-    let workflow = read_workflow(&api, &auth.caller, &name, request).await?;
+    let workflow = parse_and_validate_workflow(&api, &auth.caller, &name, request).await?;
     if dry_run {
         return Ok((StatusCode::OK, Json(WorkflowView::new(&workflow, WorkflowOrigin::DryRun))));
     }
-    let (owner, summary) = (auth.caller.owner(), format!("version={}", workflow.version));
-    let save = async {
+    let (owner, audit_summary) = (auth.caller.owner(), format!("version={}", workflow.version));
+    let save_and_get_status = async {
         let save_future = api.deps.workflow_definitions.save(&owner, workflow, audit.author(&auth.key));
         match api.call_store("write_workflow", save_future).await? {
             SaveResult::Created(current) => Ok((StatusCode::CREATED, current)),
@@ -131,7 +136,7 @@ async fn put(
         }
     };
     let (status, current): (StatusCode, CurrentWorkflow) =
-        audit.run(&api, &auth.key, summary.as_str(), save, |(status, _)| *status).await?;
+        audit.run(&api, &auth.key, audit_summary.as_str(), save_and_get_status, |(status, _)| *status).await?;
     Ok((status, Json(WorkflowView::from_current(current))))
 }
 
@@ -214,7 +219,7 @@ async fn remove(
     WorkflowName(name): WorkflowName,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    let delete = async {
+    let delete_future = async {
         match api.call_store("write_workflow", api.deps.workflow_definitions.delete(&owner, &name)).await? {
             DeleteResult::Deleted | DeleteResult::NotFound => Ok(StatusCode::NO_CONTENT),
             DeleteResult::InFolder => Err(Problem::new(
@@ -224,5 +229,5 @@ async fn remove(
             )),
         }
     };
-    audit.run(&api, &auth.key, "", delete, |_| StatusCode::NO_CONTENT).await
+    audit.run(&api, &auth.key, "", delete_future, |_| StatusCode::NO_CONTENT).await
 }

@@ -128,9 +128,9 @@ impl PartialSchema for NewTopicNotification {
             (RefOr::T(Schema::Object(mut object)), RefOr::T(Schema::Object(trigger))) => {
                 object.properties.retain(|name, _| !SINGLE_INTENT_MEMBERS.contains(&name.as_str()));
                 object.required.retain(|name| !SINGLE_INTENT_MEMBERS.contains(&name.as_str()));
-                let exclusions =
+                let exclusion_properties =
                     trigger.properties.into_iter().filter(|(name, _)| matches!(name.as_str(), "actor" | "exclude"));
-                object.properties.extend(exclusions);
+                object.properties.extend(exclusion_properties);
                 object.description = Some(TOPIC_NOTIFICATION_DESCRIPTION.into());
                 RefOr::T(Schema::Object(object))
             }

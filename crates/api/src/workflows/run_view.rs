@@ -137,11 +137,13 @@ pub struct StepCountsList {
     pub data: Vec<StepCountsView>,
 }
 
-/// Formats a time to the minute. Without a `zone`, uses UTC and appends " UTC".
+/// Formats a time for a step's `sentence`, without seconds. Without a `zone`, uses UTC and appends " UTC".
 fn format_sentence_time(at: UnixMs, zone: Option<&Zone>) -> String {
-    let local = zone.cloned().unwrap_or(Zone::UTC).to_local_time(at).map(|local| local.to_string());
-    match local.as_deref().and_then(|local| local.rsplit_once(':')) {
-        Some((minute, _)) => format!("{}{}", minute.replace('T', " "), if zone.is_some() { "" } else { " UTC" }),
+    let local_time = zone.cloned().unwrap_or(Zone::UTC).to_local_time(at).map(|local_time| local_time.to_string());
+    match local_time.as_deref().and_then(|local_time| local_time.rsplit_once(':')) {
+        Some((without_seconds, _)) => {
+            format!("{}{}", without_seconds.replace('T', " "), if zone.is_some() { "" } else { " UTC" })
+        }
         None => rfc3339(at),
     }
 }

@@ -65,8 +65,8 @@ async fn list_for_trigger(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let call = api.deps.workflows.list_trigger_runs(&owner, id, options.after, options.limit);
-    let page = api.call_store("list_runs", call).await?.ok_or_else(Problem::not_found)?;
+    let list_future = api.deps.workflows.list_trigger_runs(&owner, id, options.after, options.limit);
+    let page = api.call_store("list_runs", list_future).await?.ok_or_else(Problem::not_found)?;
     Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
 }
 
@@ -93,8 +93,8 @@ pub async fn list_for_recipient(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let call = api.deps.workflows.list_recipient_runs(&owner, &recipient, options.after, options.limit);
-    let page = api.call_store("list_runs", call).await?;
+    let list_future = api.deps.workflows.list_recipient_runs(&owner, &recipient, options.after, options.limit);
+    let page = api.call_store("list_runs", list_future).await?;
     Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
 }
 
@@ -146,8 +146,8 @@ async fn list_failed(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let call = api.deps.workflows.list_failed_runs(&owner, options.after, options.limit);
-    let page = api.call_store("list_runs", call).await?;
+    let list_future = api.deps.workflows.list_failed_runs(&owner, options.after, options.limit);
+    let page = api.call_store("list_runs", list_future).await?;
     Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
 }
 
@@ -170,7 +170,7 @@ async fn redrive(
     Id(id): Id<RunId>,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    to_status(api.call_store("redrive_run", api.deps.workflows.redrive_run(&owner, id)).await?)
+    outcome_to_status(api.call_store("redrive_run", api.deps.workflows.redrive_run(&owner, id)).await?)
 }
 
 /// Discard a failed run
@@ -193,11 +193,11 @@ async fn discard(
     let owner = auth.caller.owner();
     match api.call_store("discard_run", api.deps.workflows.discard_run(&owner, id)).await? {
         FailedRunOutcome::NotFailed("discarded") => Ok(StatusCode::NO_CONTENT),
-        outcome => to_status(outcome),
+        outcome => outcome_to_status(outcome),
     }
 }
 
-fn to_status(outcome: FailedRunOutcome) -> Result<StatusCode, Problem> {
+fn outcome_to_status(outcome: FailedRunOutcome) -> Result<StatusCode, Problem> {
     match outcome {
         FailedRunOutcome::Done => Ok(StatusCode::NO_CONTENT),
         FailedRunOutcome::NotFound => Err(Problem::not_found()),

@@ -64,7 +64,7 @@ async fn trigger(
     WorkflowName(name): WorkflowName,
     request: Request,
 ) -> Result<Response, Problem> {
-    accept(&api, &auth.caller, TriggerTarget::Workflow(&name), request).await
+    accept_trigger(&api, &auth.caller, TriggerTarget::Workflow(&name), request).await
 }
 
 /// Notify a topic's subscribers
@@ -97,29 +97,34 @@ async fn notify_topic(
     TopicPath(topic): TopicPath,
     request: Request,
 ) -> Result<Response, Problem> {
-    accept(&api, &auth.caller, TriggerTarget::Topic(&topic), request).await
+    accept_trigger(&api, &auth.caller, TriggerTarget::Topic(&topic), request).await
 }
 
-async fn accept(api: &Api, caller: &Caller, target: TriggerTarget<'_>, request: Request) -> Result<Response, Problem> {
+async fn accept_trigger(
+    api: &Api,
+    caller: &Caller,
+    target: TriggerTarget<'_>,
+    request: Request,
+) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
     let id = TriggerId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, &key);
     check_region(api, caller, id).await?;
     let arrival = TriggerArrival { id, target, traceparent: traceparent(request.headers()) };
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let outcome = api.call_store("trigger", api.deps.workflows.trigger(caller, &arrival, &node)).await?;
-    into_response(outcome)
+    let json = parse_json(&body.bytes)?;
+    let outcome = api.call_store("trigger", api.deps.workflows.trigger(caller, &arrival, &json)).await?;
+    outcome_to_response(outcome)
 }
 
 /// Returns 421 if the tenant belongs to another region, unless the trigger is already stored here: a retry of a trigger
 /// that was accepted before its tenant changed region must still be recognised as a duplicate.
 async fn check_region(api: &Api, caller: &Caller, id: TriggerId) -> Result<(), Problem> {
     let Some(home) = (api.deps.policy)().regions.tenant_home(&caller.tenant) else { return Ok(()) };
-    let stored = api.call_store("get_trigger", api.deps.workflows.trigger_status(&caller.owner(), id)).await?;
-    stored.map(drop).ok_or_else(|| Problem::misdirected(home))
+    let stored_trigger = api.call_store("get_trigger", api.deps.workflows.trigger_status(&caller.owner(), id)).await?;
+    stored_trigger.map(drop).ok_or_else(|| Problem::misdirected(home))
 }
 
-fn into_response(outcome: TriggerOutcome) -> Result<Response, Problem> {
+fn outcome_to_response(outcome: TriggerOutcome) -> Result<Response, Problem> {
     match outcome {
         TriggerOutcome::Created(receipt) => Ok(accepted_response(receipt)),
         TriggerOutcome::Duplicate(receipt) => {
@@ -206,8 +211,8 @@ async fn list(
     uri: Uri,
 ) -> Result<Json<TriggerList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, TRIGGER_LIST_PARAMETERS)?);
-    let call = api.deps.workflows.list_triggers(&owner, &name, options.after, options.limit);
-    Ok(Json(api.call_store("list_triggers", call).await?.into()))
+    let list_future = api.deps.workflows.list_triggers(&owner, &name, options.after, options.limit);
+    Ok(Json(api.call_store("list_triggers", list_future).await?.into()))
 }
 
 /// Get a trigger

@@ -28,7 +28,7 @@ async fn list_key_names(app: &TestApp, key: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_key_is_shown_once_and_works_at_once() {
+async fn a_new_key_works_immediately_and_its_secret_is_not_listed() {
     let app = TestApp::new().await;
     let response = create_key(&app, &app.api_key, json!({ "name": "night shift", "can": ["read"] })).await;
     assert_eq!(response.status, 201, "{}", response.text);
@@ -163,7 +163,7 @@ async fn a_key_stored_by_an_older_version_is_still_readable() {
 }
 
 #[tokio::test]
-async fn every_key_is_listed_whole_or_in_pages_beyond_a_thousand_tenants() {
+async fn key_list_is_complete_and_pageable_with_over_a_thousand_tenants() {
     let operator_key = &secret::build_key("live", [0xee; secret::RANDOM_BYTES]);
     let app = TestApp::new().await;
     app.store

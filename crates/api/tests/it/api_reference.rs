@@ -10,21 +10,21 @@ async fn the_viewer_is_compressed_only_for_clients_that_accept_gzip() {
         ("gzip;q=0", false, b"/*! @scalar/api-reference"),
         ("identity", false, b"/*! @scalar/api-reference"),
     ];
-    for (accepted, is_compressed, start) in cases {
+    for (accept_encoding, is_compressed, expected_prefix) in cases {
         let request = app.client.get(format!("http://{}/docs/scalar.js", app.addr));
-        let mut response = request.header("accept-encoding", accepted).send().await.unwrap();
+        let mut response = request.header("accept-encoding", accept_encoding).send().await.unwrap();
         assert_eq!(response.headers()["vary"], "Accept-Encoding");
-        assert_eq!(response.headers().contains_key("content-encoding"), is_compressed, "{accepted}");
+        assert_eq!(response.headers().contains_key("content-encoding"), is_compressed, "{accept_encoding}");
         let mut body = Vec::new();
-        while body.len() < start.len() {
+        while body.len() < expected_prefix.len() {
             body.extend_from_slice(&response.chunk().await.unwrap().unwrap());
         }
-        assert!(body.starts_with(start), "{accepted}");
+        assert!(body.starts_with(expected_prefix), "{accept_encoding}");
     }
 }
 
 #[tokio::test]
-async fn the_page_may_run_only_this_servers_scripts_and_reach_no_other_host() {
+async fn content_security_policy_allows_only_same_origin_scripts_and_connections() {
     let response = TestApp::new().await.get("/docs").await;
     let policy = response.header("content-security-policy").unwrap();
     for directive in ["default-src 'none'", "script-src 'self'", "connect-src 'self'", "frame-ancestors 'none'"] {

@@ -31,7 +31,7 @@ async fn run_and_count_rows(app: &TestApp, path: &str) -> Value {
 }
 
 #[tokio::test]
-async fn the_same_people_without_ids_are_sent_once_whatever_the_format() {
+async fn rows_without_ids_are_deduplicated_across_file_formats() {
     let app = TestApp::new().await;
     let path = create_broadcast(&app, "k", &broadcast_request()).await;
     let url = format!("{path}/audience");

@@ -78,7 +78,7 @@ async fn a_stalled_sender_uses_up_only_its_own_share() {
 }
 
 #[tokio::test]
-async fn a_stalled_compressed_body_holds_only_the_bytes_that_were_sent() {
+async fn a_stalled_compressed_body_is_charged_only_for_its_compressed_size() {
     let (app, budget) = app_with_small_budget().await;
     let compressed = include_bytes!("two_mebibytes.json.gz").repeat(10);
     let _stalled_connection = start_stalled_request(&app, "gzip", &compressed).await;

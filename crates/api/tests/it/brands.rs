@@ -33,10 +33,10 @@ async fn every_invalid_field_is_reported_and_nothing_is_stored() {
         "logo_url": "javascript:alert(1)", "color": "red;background:url(x)", "footer": "a\u{202e}b", "data": [1]});
     let pointers = ["/color", "/data", "/footer", "/from", "/logo_url", "/name", "/reply_to", "/sms_from"];
     assert_eq!(put_brand(&app, "a", &brand).await.error_pointers(), pointers);
-    let not_allowed = json!({"name": "A", "from": "a@a.example", "sms_from": "Bank"});
-    assert_eq!(put_brand(&app, "a", &not_allowed).await.error_pointers(), ["/from", "/sms_from"]);
-    let too_large = json!({"name": "A", "data": {"text": "x".repeat(4_096)}});
-    assert_eq!(put_brand(&app, "a", &too_large).await.error_pointers(), ["/data"]);
+    let disallowed_senders = json!({"name": "A", "from": "a@a.example", "sms_from": "Bank"});
+    assert_eq!(put_brand(&app, "a", &disallowed_senders).await.error_pointers(), ["/from", "/sms_from"]);
+    let oversized_brand = json!({"name": "A", "data": {"text": "x".repeat(4_096)}});
+    assert_eq!(put_brand(&app, "a", &oversized_brand).await.error_pointers(), ["/data"]);
     assert_eq!(put_brand(&app, "-a", &json!({"name": "A"})).await.error_pointers(), ["/path/id"]);
     assert_eq!(app.get("/v1/brands").await.json()["data"], json!([]));
 }
@@ -113,7 +113,7 @@ async fn batch_items_have_their_own_brands_or_the_default() {
 }
 
 #[tokio::test]
-async fn recipient_pages_show_the_brand_as_text_and_work_without_it() {
+async fn recipient_pages_escape_brand_fields_and_render_without_a_brand() {
     let app = start_app().await;
     let brand = json!({"name": MARKUP, "footer": MARKUP, "color": "#036", "logo_url": "https://cdn.example/a.png?a&b"});
     assert_eq!(put_brand(&app, "default", &brand).await.status, 201);

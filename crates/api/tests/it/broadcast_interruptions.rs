@@ -36,10 +36,10 @@ async fn a_cancellation_pauses_broadcasts_that_would_create_more_matching_notifi
         assert_eq!(response.status, 200, "{}", response.text);
         response.json()["paused_broadcasts"].clone()
     };
-    for non_covering_filter in
+    for non_matching_filter in
         [json!({"group": id, "reference": "1"}), json!({"class": "receipt"}), json!({"template": "receipt"})]
     {
-        assert_eq!(paused_by_cancellation(non_covering_filter, false).await, Value::Null);
+        assert_eq!(paused_by_cancellation(non_matching_filter, false).await, Value::Null);
     }
     assert_eq!(paused_by_cancellation(json!({"group": id}), true).await, json!([id]));
     assert_eq!(get_broadcast(&app, &mistaken_path).await["state"], "running");
@@ -67,7 +67,7 @@ async fn broadcasts_for_tomorrow_do_not_block_one_that_is_due_now() {
 }
 
 #[tokio::test]
-async fn a_gzip_file_of_several_members_is_read_to_its_end() {
+async fn every_member_of_a_multi_member_gzip_upload_is_read() {
     let app = TestApp::new().await;
     let path = format!("{}/audience", create_broadcast(&app, "k", &broadcast_request()).await);
     let upload_with_suffix = |suffix: &[u8]| {

@@ -152,7 +152,7 @@ async fn duplicate_request_returns_the_same_broadcast_and_key_reuse_is_rejected(
     assert_eq!(post_broadcast(&app, "k", &different_request).await.problem(), (422, "key_reused".into()));
     let keyless_response = app.request(Method::POST, BROADCASTS_PATH).json(&broadcast_request()).send().await;
     assert_eq!(keyless_response.problem(), (400, "missing_idempotency_key".into()));
-    // Idempotency keys are scoped to their owner.
+    // Broadcasts and idempotency keys are scoped to their tenant.
     let other_tenant_key = app.create_api_key("other", "live", "main", ALL_PERMISSIONS).await;
     let id = first_response.json()["id"].as_str().unwrap().to_owned();
     let app = TestApp { api_key: other_tenant_key, ..app };

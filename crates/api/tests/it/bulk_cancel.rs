@@ -41,6 +41,7 @@ fn notification_id(response: &TestResponse) -> String {
     response.json()["id"].as_str().unwrap_or_else(|| panic!("{}", response.text)).to_owned()
 }
 
+/// Returns the ids in the array `field_name`, whose entries are ids or objects with an `id`.
 fn ids(page: &Value, field_name: &str) -> Vec<String> {
     let ids = page[field_name].as_array().unwrap().iter();
     ids.map(|entry| entry.as_str().or_else(|| entry["id"].as_str()).unwrap().to_owned()).collect()
@@ -68,7 +69,7 @@ async fn search_and_cancellation_match_the_same_notifications_for_every_filter()
     let notification_a = app.get(&format!("/v1/notifications/{id_a}")).await.json();
     let version = &notification_a["template"]["version"];
     let created_at = |notification: &Value| notification["created_at"].as_str().unwrap().to_owned();
-    let first = created_at(&notification_a);
+    let first_created_at = created_at(&notification_a);
     let second_created_at = created_at(&app.get(&format!("/v1/notifications/{id_b}")).await.json());
     for (filter, expected) in [
         (json!({"template": "login_code"}), vec![&id_b, &id_a]),
@@ -79,7 +80,7 @@ async fn search_and_cancellation_match_the_same_notifications_for_every_filter()
         // `accepted_from` is inclusive, `accepted_until` exclusive.
         (json!({"accepted_from": second_created_at}), vec![&id_e, &id_d, &id_c, &id_b]),
         (json!({"accepted_until": second_created_at}), vec![&id_a]),
-        (json!({"accepted_from": first, "accepted_until": second_created_at}), vec![&id_a]),
+        (json!({"accepted_from": first_created_at, "accepted_until": second_created_at}), vec![&id_a]),
         (json!({"accepted_from": second_created_at, "group": "launch"}), vec![&id_d, &id_c]),
         // Results follow the order of the keys; unknown and duplicate keys add nothing.
         (json!({"keys": ["c", "nobody's", "a", "c"]}), vec![&id_c, &id_a]),
@@ -106,9 +107,9 @@ async fn search_and_cancellation_match_the_same_notifications_for_every_filter()
         }
     }
     // A search by keys is paginated by cursor.
-    let first = search(&app, json!({"keys": ["c", "x", "a", "e"], "limit": 2})).await.json();
-    assert_eq!((ids(&first, "data"), &first["has_more"]), (vec![id_c], &json!(true)));
-    let next_cursor = &first["next_cursor"];
+    let first_page = search(&app, json!({"keys": ["c", "x", "a", "e"], "limit": 2})).await.json();
+    assert_eq!((ids(&first_page, "data"), &first_page["has_more"]), (vec![id_c], &json!(true)));
+    let next_cursor = &first_page["next_cursor"];
     let second_page =
         search(&app, json!({"keys": ["c", "x", "a", "e"], "limit": 2, "cursor": next_cursor})).await.json();
     assert_eq!((ids(&second_page, "data"), &second_page["has_more"]), (vec![id_a.clone(), id_e], &json!(false)));

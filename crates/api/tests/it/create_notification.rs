@@ -298,7 +298,7 @@ async fn a_duplicate_is_answered_from_the_tombstone_after_the_record_is_purged()
 }
 
 #[tokio::test]
-async fn a_duplicate_that_is_no_longer_valid_is_recognised_after_its_record_is_purged() {
+async fn a_duplicate_with_a_past_expiry_is_recognised_after_its_record_is_purged() {
     let app = TestApp::new().await;
     let mut body = email_request();
     body["expires_at"] = json!(rfc3339(app.clock.now().plus(Duration::from_secs(60))));

@@ -9,12 +9,12 @@ use tokio::io::AsyncReadExt;
 
 use crate::test_dashboard::dashboard_app;
 
-const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../dashboard/dist");
+const DIST_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../dashboard/dist");
 
 #[tokio::test]
 async fn hashed_files_are_served_unchanged_and_cached_as_immutable() {
     let app = dashboard_app().await;
-    let files: Vec<_> = fs::read_dir(Path::new(DIST).join("assets")).unwrap().map(Result::unwrap).collect();
+    let files: Vec<_> = fs::read_dir(Path::new(DIST_DIR).join("assets")).unwrap().map(Result::unwrap).collect();
     assert!(!files.is_empty());
     for file in files {
         let path = format!("/admin/assets/{}", file.file_name().to_str().unwrap());
@@ -28,7 +28,7 @@ async fn hashed_files_are_served_unchanged_and_cached_as_immutable() {
 #[tokio::test]
 async fn a_script_is_gzipped_only_for_clients_that_accept_it() {
     let app = dashboard_app().await;
-    let script = fs::read_to_string(Path::new(DIST).join("app.js")).unwrap();
+    let script = fs::read_to_string(Path::new(DIST_DIR).join("app.js")).unwrap();
     let request = |encodings| app.anonymous_request(Method::GET, "/admin/app.js").header("accept-encoding", encodings);
     for encodings in ["identity", "br, gzip;q=0"] {
         let response = request(encodings).send().await;

@@ -11,14 +11,14 @@ use crate::test_dashboard::{User, dashboard_app};
 
 /// Creates a broadcast with an uploaded audience, and returns its id.
 async fn create_with_audience(operator: &User<'_>, row_count: u32) -> String {
-    let create = operator.request(Method::POST, "/v1/broadcasts").idempotency_key("sale");
-    let response = create.json(&broadcast_request()).send().await;
+    let create_request = operator.request(Method::POST, "/v1/broadcasts").idempotency_key("sale");
+    let response = create_request.json(&broadcast_request()).send().await;
     assert_eq!(response.status, 201, "{}", response.text);
     let id = response.json()["id"].as_str().unwrap().to_owned();
-    let mut upload =
+    let mut upload_request =
         operator.request(Method::PUT, &format!("/v1/broadcasts/{id}/audience")).header("content-type", CSV);
-    upload.builder = upload.builder.body(audience_csv(row_count));
-    let response = upload.send().await;
+    upload_request.builder = upload_request.builder.body(audience_csv(row_count));
+    let response = upload_request.send().await;
     assert_eq!(response.json()["broadcast"]["rows"], row_count, "{}", response.text);
     id
 }
@@ -50,8 +50,8 @@ async fn a_pause_counts_and_names_a_broadcasts_unsent_rows() {
     let id = create_with_audience(&operator, 420).await;
     assert_eq!(operator.post(&format!("/v1/broadcasts/{id}/preview"), json!({})).await["sendable"], 420);
     let group_pause = json!({"what": "group", "name": id, "tenant": "acme"});
-    let would_hold = async |pause: &Value| operator.post("/admin/api/would-hold", pause.clone()).await;
-    assert_eq!(would_hold(&group_pause).await["total"], 0, "the broadcast has not been started");
+    let preview_pause = async |pause: &Value| operator.post("/admin/api/would-hold", pause.clone()).await;
+    assert_eq!(preview_pause(&group_pause).await["total"], 0, "the broadcast has not been started");
     operator.post(&format!("/v1/broadcasts/{id}/start"), json!({})).await;
     for (pause, expected_total) in [
         (json!({"what": "all"}), 420),
@@ -61,9 +61,9 @@ async fn a_pause_counts_and_names_a_broadcasts_unsent_rows() {
         (json!({"what": "class", "name": "receipt"}), 0),
         (json!({"what": "all", "tenant": "other"}), 0),
     ] {
-        assert_eq!(would_hold(&pause).await["total"], expected_total, "{pause}");
+        assert_eq!(preview_pause(&pause).await["total"], expected_total, "{pause}");
     }
-    let preview = would_hold(&group_pause).await;
+    let preview = preview_pause(&group_pause).await;
     assert_eq!(
         preview["broadcasts"],
         json!([{"id": id, "name": "spring sale", "state": "running", "unsent_rows": 420}])

@@ -40,7 +40,7 @@ async fn the_overview_lists_every_node_and_every_open_circuit() {
 }
 
 #[tokio::test]
-async fn the_list_of_open_digests_says_when_it_may_be_incomplete() {
+async fn open_digest_list_is_flagged_as_a_sample_when_it_may_be_incomplete() {
     let other_owner = Owner { tenant: "other".into(), ..acme() };
     for (owner, slot_count, is_sample) in
         [(acme(), 25_u8, false), (acme(), 26, true), (other_owner.clone(), 127, false), (other_owner, 128, true)]

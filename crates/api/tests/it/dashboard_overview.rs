@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::test_app::TestApp;
 use crate::test_dashboard::dashboard_app;
 
-async fn accept(app: &TestApp, key: &str, mut request: Value) -> NotificationRecord {
+async fn send_and_read_record(app: &TestApp, key: &str, mut request: Value) -> NotificationRecord {
     request["class"] = "receipt".into();
     request["to"] = json!({"email": "ann@example.com"});
     let id = app.send(key, &request).await.json()["id"].as_str().unwrap().parse().unwrap();
@@ -25,20 +25,23 @@ async fn accept(app: &TestApp, key: &str, mut request: Value) -> NotificationRec
 #[tokio::test]
 async fn receipts_are_counted_by_template_and_estimated_beyond_the_lookup_limit() {
     let app = dashboard_app().await;
-    let templated = accept(&app, "a", json!({"template": "order_shipped", "data": {"order": 7}})).await;
-    let inline = accept(&app, "b", json!({"content": {"subject": "s", "text": "t"}})).await;
+    let templated_record =
+        send_and_read_record(&app, "a", json!({"template": "order_shipped", "data": {"order": 7}})).await;
+    let inline_record = send_and_read_record(&app, "b", json!({"content": {"subject": "s", "text": "t"}})).await;
     let counter = OutcomeCounter::default();
-    let end = |record: &NotificationRecord, state| {
+    let record_final_state = |record: &NotificationRecord, state| {
         counter.record_transition(&record.deliveries[0], &StepTelemetry::Ended { state, since_accept: Duration::ZERO });
     };
     counter.record_sent(
-        &templated.deliveries[0],
-        &templated.notification,
+        &templated_record.deliveries[0],
+        &templated_record.notification,
         app.clock.now().plus(Duration::from_millis(70)),
     );
-    end(&inline, StateName::Bounced);
+    record_final_state(&inline_record, StateName::Bounced);
     for _ in 0..MAX_TEMPLATE_LOOKUPS {
-        [&templated, &templated, &templated, &inline].into_iter().for_each(|record| end(record, StateName::Delivered));
+        [&templated_record, &templated_record, &templated_record, &inline_record]
+            .into_iter()
+            .for_each(|record| record_final_state(record, StateName::Delivered));
     }
     app.admin().add_outcomes(counter.take()).await.unwrap();
     app.clock.advance(Duration::from_secs(60));
@@ -72,7 +75,7 @@ async fn the_first_steps_checklist_tracks_completed_steps() {
     let mut expected = json!({"notification": false, "provider": false, "api_key": true, "template": false,
         "brand": false, "teammate": false});
     assert_eq!(admin.get("/admin/api/first-steps").await, expected);
-    accept(&app, "a", json!({"content": {"subject": "s", "text": "t"}})).await;
+    send_and_read_record(&app, "a", json!({"content": {"subject": "s", "text": "t"}})).await;
     app.sign_in(Role::Viewer).await;
     expected["notification"] = true.into();
     expected["teammate"] = true.into();

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::test_app::TestApp;
 use crate::test_dashboard::dashboard_app;
 
-const RECIPIENTS: &str = "/admin/api/recipients";
+const RECIPIENTS_PATH: &str = "/admin/api/recipients";
 
 async fn store_recipient(app: &TestApp, id: &str, email: &str) {
     let owner = Owner { tenant: "acme".into(), environment: "live".into() };
@@ -29,11 +29,11 @@ fn ids(page: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn only_operators_match_partial_addresses_or_reveal_them_and_this_is_audited() {
+async fn partial_address_search_and_unmasking_are_operator_only_and_audited() {
     let app = dashboard_app().await;
     store_recipient(&app, "user-1", "ann@example.com").await;
     store_recipient(&app, "user-2", "bob@example.org").await;
-    assert_eq!(app.sign_in(Role::Viewer).await.post_status(RECIPIENTS, json!({})).await, 403);
+    assert_eq!(app.sign_in(Role::Viewer).await.post_status(RECIPIENTS_PATH, json!({})).await, 403);
     let (support, operator) = (app.sign_in(Role::Support).await, app.sign_in(Role::Operator).await);
     for (query, expected) in [
         ("", vec!["user-1", "user-2"]),
@@ -41,11 +41,11 @@ async fn only_operators_match_partial_addresses_or_reveal_them_and_this_is_audit
         ("ann@example.com", vec!["user-1"]),
         ("ann@", vec![]),
     ] {
-        let page = support.post(RECIPIENTS, json!({"query": query, "reveal": true})).await;
+        let page = support.post(RECIPIENTS_PATH, json!({"query": query, "reveal": true})).await;
         assert_eq!(ids(&page), expected, "{query}");
         assert!(!page.to_string().contains("ann@") && !page.to_string().contains("Ann Lee"), "{page}");
     }
-    let page = operator.post(RECIPIENTS, json!({"query": "ann@", "reveal": true})).await;
+    let page = operator.post(RECIPIENTS_PATH, json!({"query": "ann@", "reveal": true})).await;
     assert_eq!((ids(&page), &page["data"][0]["email"]), (vec!["user-1"], &json!("ann@example.com")));
     let entries = app.audit_entries().await;
     assert!(entries.iter().any(|entry| entry.starts_with("operator|viewed recipients' addresses in acme/live|")));
@@ -59,18 +59,18 @@ async fn a_search_scans_a_bounded_number_of_recipients_but_finds_exact_matches_a
     }
     send_to(&app, "a", json!({"recipient": "guest", "email": "guest@example.com"})).await;
     let support = app.sign_in(Role::Support).await;
-    assert_eq!(ids(&support.post(RECIPIENTS, json!({})).await).len(), 50);
-    assert_eq!(ids(&support.post(RECIPIENTS, json!({"query": "user-2049"})).await), ["user-2049"]);
-    let page = support.post(RECIPIENTS, json!({"query": "guest@example.com"})).await;
+    assert_eq!(ids(&support.post(RECIPIENTS_PATH, json!({})).await).len(), 50);
+    assert_eq!(ids(&support.post(RECIPIENTS_PATH, json!({"query": "user-2049"})).await), ["user-2049"]);
+    let page = support.post(RECIPIENTS_PATH, json!({"query": "guest@example.com"})).await;
     assert_eq!((ids(&page), &page["data"][0]["stored"]), (vec!["guest"], &json!(false)));
-    let page = support.post(RECIPIENTS, json!({"query": "2049"})).await;
+    let page = support.post(RECIPIENTS_PATH, json!({"query": "2049"})).await;
     assert_eq!(page["data"], json!([]));
-    let page = support.post(RECIPIENTS, json!({"query": "2049", "cursor": page["next_cursor"]})).await;
+    let page = support.post(RECIPIENTS_PATH, json!({"query": "2049", "cursor": page["next_cursor"]})).await;
     assert_eq!((ids(&page), &page["next_cursor"]), (vec!["user-2049"], &Value::Null));
 }
 
 #[tokio::test]
-async fn a_recipient_has_their_topics_and_the_suppressions_of_every_known_address() {
+async fn recipient_details_include_topics_and_suppressions_of_every_known_address() {
     let app = dashboard_app().await;
     send_to(&app, "a", json!({"recipient": "ann", "email": "old@example.org"})).await;
     store_recipient(&app, "ann", "ann@example.com").await;

@@ -12,11 +12,11 @@ use crate::test_dashboard::dashboard_app;
 
 const PASSWORD: &str = "a long enough password";
 
-/// Signs in as `ada` from a new browser at `192.0.2.HOST`, and returns the status.
-async fn sign_in_from(app: &TestApp, host: u8, password: &str) -> u16 {
+/// Signs in as `ada` from a new browser at `192.0.2.{last_octet}`, and returns the status.
+async fn sign_in_from(app: &TestApp, last_octet: u8, password: &str) -> u16 {
     loop {
         let request = app.anonymous_request(Method::POST, "/admin/login");
-        let request = request.header("x-forwarded-for", &format!("198.51.100.1, 192.0.2.{host}"));
+        let request = request.header("x-forwarded-for", &format!("198.51.100.1, 192.0.2.{last_octet}"));
         let status = request.json(&json!({"name": "ada", "password": password})).send().await.status.as_u16();
         // On an overloaded machine, password hashing can time out.
         if status != 503 {
@@ -31,11 +31,11 @@ async fn password_guessing_from_many_ips_is_throttled_without_locking_others_out
     let (role, password) = (Some(Role::Admin), Some(PASSWORD.to_owned()));
     let new_user = UserChange { name: "ada".into(), role, password, only_if_no_admin: false };
     assert_eq!(app.admin().change_user(new_user).await.unwrap(), None);
-    for host in 1..=6 {
+    for last_octet in 1..=6 {
         for _ in 0..5 {
-            assert_eq!(sign_in_from(&app, host, "a guess").await, 403);
+            assert_eq!(sign_in_from(&app, last_octet, "a guess").await, 403);
         }
-        assert_eq!(sign_in_from(&app, host, PASSWORD).await, 429, "a throttled client learns nothing");
+        assert_eq!(sign_in_from(&app, last_octet, PASSWORD).await, 429, "a throttled client learns nothing");
     }
     assert_eq!(sign_in_from(&app, 100, PASSWORD).await, 204);
     // After 30 wrong passwords for a user name, each IP address gets one attempt per 15 minutes.

@@ -30,6 +30,7 @@ async fn post_action(app: &TestApp, delivery_id: &str, action: &str, key: &str, 
         .await
 }
 
+/// Sends an email and returns `(notification id, delivery id)`.
 async fn send_email(app: &TestApp, class: &str) -> (String, String) {
     let response = app.send("k", &email_request(class)).await.json();
     (response["id"].as_str().unwrap().into(), response["deliveries"][0]["id"].as_str().unwrap().into())
@@ -43,8 +44,9 @@ async fn get_first_delivery(app: &TestApp, notification_id: &str) -> Value {
 async fn redrive_or_send_again_of_a_delivery_in_flight_changes_nothing() {
     let app = TestApp::new().await;
     let (notification_id, delivery_id) = send_email(&app, "receipt").await;
-    for (index, verb) in ["redrive", "send-again", "redrive", "send-again", "redrive"].into_iter().enumerate() {
-        let response = post_action(&app, &delivery_id, verb, &format!("press-{index}"), json!({"after_send": 1})).await;
+    for (index, action_name) in ["redrive", "send-again", "redrive", "send-again", "redrive"].into_iter().enumerate() {
+        let response =
+            post_action(&app, &delivery_id, action_name, &format!("press-{index}"), json!({"after_send": 1})).await;
         assert_eq!(response.problem(), (409, "not_in_this_state".into()));
         assert!(response.json()["detail"].as_str().unwrap().contains("already in flight"));
     }
@@ -79,7 +81,7 @@ async fn redrive_requeues_once() {
 }
 
 #[tokio::test]
-async fn send_again_opens_the_next_send_only_if_after_send_is_current() {
+async fn send_again_requires_after_send_to_match_the_current_send_number() {
     let app = TestApp::new().await;
     let (_, delivery_id) = send_email(&app, "receipt").await;
     app.claim_and_settle(provider_call_event(accepted_outcome)).await;
@@ -179,14 +181,14 @@ async fn reusing_a_key_for_a_different_action_is_rejected() {
     let resolve_body = json!({"to": "delivered"});
     assert_eq!(post_action(&app, &delivery_id, "resolve", "k1", resolve_body.clone()).await.status, 200);
     let resolved_delivery = get_first_delivery(&app, &notification_id).await;
-    for (verb, body, pointers) in [
+    for (action_name, body, pointers) in [
         ("resolve", json!({"to": "failed"}), vec!["/to"]),
         ("resolve", json!({"to": "delivered", "why": "She called."}), vec!["/why"]),
         ("send-again", json!({"after_send": 1}), vec![""]),
         ("redrive", json!({"after_send": 1}), vec![""]),
     ] {
-        let response = post_action(&app, &delivery_id, verb, "k1", body).await;
-        assert_eq!(response.problem(), (422, "key_reused".into()), "{verb}");
+        let response = post_action(&app, &delivery_id, action_name, "k1", body).await;
+        assert_eq!(response.problem(), (422, "key_reused".into()), "{action_name}");
         assert_eq!(
             (response.error_pointers(), response.is_replayed()),
             (pointers.iter().map(|&pointer| pointer.to_owned()).collect(), false)

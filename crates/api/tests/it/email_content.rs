@@ -17,7 +17,7 @@ fn email_request(to: &str, content_fields: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_list_in_place_of_one_address_is_rejected_in_every_field() {
+async fn comma_separated_addresses_are_rejected_in_single_address_fields() {
     let app = TestApp::new().await;
     let response =
         app.send("k", &email_request(ADDRESS_LIST, &json!({"from": ADDRESS_LIST, "reply_to": [ADDRESS_LIST]}))).await;

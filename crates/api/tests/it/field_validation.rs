@@ -141,7 +141,7 @@ async fn header_injection_is_refused() {
 }
 
 #[tokio::test]
-async fn attachments_are_checked() {
+async fn invalid_attachment_fields_are_rejected() {
     let app = TestApp::new().await;
     let valid_attachment =
         json!({"filename": "a.pdf", "content_type": "application/pdf", "base64": "AAEC", "cid": "logo@x"});
@@ -178,13 +178,13 @@ async fn attachments_are_checked() {
 async fn limits_are_exact_at_the_boundary() {
     let app = TestApp::new().await;
     let metadata = |bytes: usize| json!({"m": "x".repeat(bytes - r#"{"m":""}"#.len())});
-    let time_in = |delay: Duration| json!(rfc3339(app.clock.now().plus(delay)));
+    let time_from_now = |delay: Duration| json!(rfc3339(app.clock.now().plus(delay)));
     let cc_addresses =
         |count: usize| json!((0..count).map(|index| format!("c{index}@example.com")).collect::<Vec<_>>());
     let minute = Duration::from_secs(60);
     for (pointer, member, valid_value, invalid_value) in [
         ("/metadata", "metadata", metadata(4096), metadata(4097)),
-        ("/send_at", "send_at", time_in(90 * DAY - minute), time_in(90 * DAY + minute)),
+        ("/send_at", "send_at", time_from_now(90 * DAY - minute), time_from_now(90 * DAY + minute)),
         ("/group", "group", json!("é".repeat(255)), json!("é".repeat(256))),
         ("/scope", "scope", json!("s"), json!("")),
         (
@@ -202,7 +202,7 @@ async fn limits_are_exact_at_the_boundary() {
         assert_eq!(error_pointers(&app, &body).await, [pointer], "{member}");
     }
     let mut body = email_request();
-    body["send_at"] = time_in(minute);
+    body["send_at"] = time_from_now(minute);
     body["expires_at"] = body["send_at"].clone();
     assert_eq!(error_pointers(&app, &body).await, ["/expires_at"]);
 }

@@ -1,4 +1,4 @@
-//! JSON as programs and editors really write it: with a byte order mark, in UTF-16, and with `null` for absent members.
+//! JSON variants that clients send: with a byte order mark, in UTF-16, and with `null` for absent members.
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
 use belfry_service::accept::canonical::fingerprint;
@@ -57,7 +57,7 @@ async fn null_counts_as_absent_but_changes_the_request_fingerprint() {
 }
 
 #[tokio::test]
-async fn null_does_not_satisfy_a_requirement_or_hide_a_typo() {
+async fn null_in_a_required_or_unknown_field_is_rejected() {
     let app = TestApp::new().await;
     let mut request = email_request();
     (request["class"], request["sned_at"]) = (Value::Null, Value::Null);
@@ -70,7 +70,7 @@ async fn null_does_not_satisfy_a_requirement_or_hide_a_typo() {
 }
 
 #[tokio::test]
-async fn null_keeps_its_meaning_in_data_and_in_push_overrides() {
+async fn null_is_preserved_in_template_data_and_push_overrides() {
     let app = TestApp::new().await;
     let push = json!({"title": "T", "badge": null, "apns": {"aps": {"sound": null}},
         "actions": [{"id": "a", "title": "A", "link": null}]});
@@ -111,7 +111,7 @@ async fn a_stored_request_with_a_null_webhook_body_is_still_a_duplicate() {
 }
 
 #[tokio::test]
-async fn null_is_absent_on_other_routes() {
+async fn null_counts_as_absent_outside_notification_requests() {
     let app = TestApp::new().await;
     for (method, path, body) in [
         (

@@ -72,9 +72,11 @@ async fn list_filters_are_combined() {
     let mut bob_request = email_request("bob@example.com");
     bob_request["group"] = json!("launch");
     bob_request["class"] = json!("code");
-    let (ann_id, bob_id) = (app.send("a", &ann_request).await, app.send("b", &bob_request).await);
-    let (ann_id, bob_id) =
-        (ann_id.json()["id"].as_str().unwrap().to_owned(), bob_id.json()["id"].as_str().unwrap().to_owned());
+    let (ann_response, bob_response) = (app.send("a", &ann_request).await, app.send("b", &bob_request).await);
+    let (ann_id, bob_id) = (
+        ann_response.json()["id"].as_str().unwrap().to_owned(),
+        bob_response.json()["id"].as_str().unwrap().to_owned(),
+    );
     for (query, expected) in [
         ("reference=crm%207", vec![&ann_id]),
         ("group=launch", vec![&bob_id, &ann_id]),
@@ -134,7 +136,7 @@ async fn accepted_state_reason_names_the_provider() {
 }
 
 #[tokio::test]
-async fn every_notification_ends_once_and_is_listed() {
+async fn every_final_state_is_listed_and_has_one_ended_timeline_entry() {
     let app = TestApp::new().await;
     let unknown_outcome = || Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) };
     let gone_outcome = || Outcome::RecipientGone { since: None, reason: Reason::new(ReasonCode::NoSuchRecipient) };

@@ -167,7 +167,7 @@ async fn open_requests_are_finished_within_the_grace_period() {
 }
 
 #[tokio::test]
-async fn requests_that_outlast_the_grace_period_are_cut_off() {
+async fn requests_that_exceed_the_grace_period_are_aborted() {
     let server = ServerLimits { grace_period: Duration::from_millis(100), ..ServerLimits::default() };
     let app = TestApp::with_options(TestAppOptions { server_limits: server, ..TestAppOptions::default() }).await;
     let mut stream = connect(&app).await;

@@ -102,7 +102,7 @@ fn request_schemas_declare_that_unknown_fields_are_refused() {
     let schemas = &document["components"]["schemas"];
     let permissive_schemas: Vec<&String> = request_schemas
         .iter()
-        // The objects that a union refers to are checked on their own.
+        // `WorkflowDelay` is a union; its object variant is checked as a separate schema.
         .filter(|name| *name != "WorkflowDelay")
         .filter(|name| schemas[name]["enum"].is_null() && schemas[name]["additionalProperties"] != false)
         .collect();
@@ -133,7 +133,7 @@ fn rate_limited_operations_document_the_rate_limit_headers() {
 }
 
 #[test]
-fn every_route_has_its_metric_label_and_every_reference_its_schema() {
+fn every_route_has_a_metric_label_and_every_schema_reference_resolves() {
     let document = serde_json::to_value(document()).unwrap();
     for path in document["paths"].as_object().unwrap().keys() {
         assert!(observe::ROUTES.contains(&path.as_str()), "{path}");

@@ -15,7 +15,7 @@ use belfry_store_contract::harness::in_memory;
 use crate::test_app::*;
 
 const PHONE_NUMBER: &str = "+46701234567";
-/// Longer than any lease.
+/// Longer than the lease under which a node applies replies.
 const MINUTE: Duration = Duration::from_secs(60);
 
 struct TenantsFixture {
@@ -62,7 +62,7 @@ impl TenantsFixture {
 }
 
 #[tokio::test]
-async fn replies_reach_10_000_tenants_although_their_node_dies_after_storing_them() {
+async fn stored_replies_are_applied_across_10_000_tenants_after_a_node_crash() {
     let sender_indexes: Vec<usize> = (0..10_000).filter(|index| index % 50 == 49).collect();
     let tenants = TenantsFixture::new(10_000, &sender_indexes).await;
     assert!(tenants.record_reply(SmsKeyword::Stop).await.is_some());

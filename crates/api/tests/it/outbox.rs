@@ -46,7 +46,7 @@ async fn add_to_outbox(app: &TestApp, tenant: &str, to: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn shows_unsent_messages_only_to_their_owner() {
+async fn outbox_is_listed_filtered_and_cleared_per_owner() {
     let app = TestApp::new().await;
     add_to_outbox(&app, "acme", "ann@example.com").await;
     let second_seq = add_to_outbox(&app, "acme", "bob@example.com").await;
@@ -114,7 +114,7 @@ async fn simulated_failures_are_configured_over_the_api() {
         TestApp::with_options(TestAppOptions { simulated_failures_allowed: false, ..TestAppOptions::default() }).await;
     let response = locked_down_app.request(Method::PUT, path).json(&json!({"fail_next": 1})).send().await;
     assert_eq!(response.problem(), (403, "forbidden".into()));
-    // The response lets the page show in advance what a key is not allowed to do.
+    // The response includes the key's permissions, so that the outbox page can show which actions are unavailable.
     let read_only_app = TestApp {
         api_key: locked_down_app.create_api_key("acme", "live", "main", &[KeyPermission::Read]).await,
         ..locked_down_app

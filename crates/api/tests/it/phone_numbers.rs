@@ -26,7 +26,7 @@ fn sms_request(to: Value) -> Value {
     json!({"class": "receipt", "to": to, "channels": ["sms"], "content": {"sms": "Hello"}})
 }
 
-fn unnormalized_hash(app: &TestApp, number: &str) -> String {
+fn hash_without_normalizing(app: &TestApp, number: &str) -> String {
     address::hash(app.intake.secret(), ChannelKind::Sms, number)
 }
 
@@ -48,7 +48,7 @@ async fn store_legacy_sms(app: &TestApp, key: &str, number: &str) -> Value {
     let id = send_sms(&scratch_app, key, number).await.0;
     let notification_id = id.as_str().unwrap().parse().unwrap();
     let mut record = scratch_app.store.read(&owner(), notification_id).await.unwrap().unwrap();
-    record.deliveries[0].address_hash = unnormalized_hash(app, number);
+    record.deliveries[0].address_hash = hash_without_normalizing(app, number);
     let inputs =
         scratch_app.store.get_inputs(notification_id).await.unwrap().unwrap().replace(NORMALIZED_NUMBER, number);
     let legacy_notification = NewNotification {
@@ -65,7 +65,7 @@ async fn store_legacy_sms(app: &TestApp, key: &str, number: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_suppression_protects_every_spelling() {
+async fn a_suppression_matches_every_format_of_a_phone_number() {
     let app = TestApp::new().await;
     let first_suppression =
         post(&app, "/v1/suppressions", json!({"channel": "sms", "address": "+4407400123999"})).await;
@@ -78,7 +78,7 @@ async fn a_suppression_protects_every_spelling() {
 }
 
 #[tokio::test]
-async fn a_suppression_stored_as_written_matches_and_can_be_removed() {
+async fn a_suppression_of_an_unnormalized_number_matches_and_can_be_removed() {
     check_suppression_stored_as(NUMBER_WITH_MOBILE_PREFIX, NORMALIZED_NUMBER).await;
     check_suppression_stored_as("+54111523456789", "+5491123456789").await;
 }
@@ -87,7 +87,7 @@ async fn check_suppression_stored_as(unnormalized: &str, normalized: &str) {
     let app = TestApp::new().await;
     let entry = SuppressionEntry {
         channel: ChannelKind::Sms,
-        address_hash: unnormalized_hash(&app, unnormalized),
+        address_hash: hash_without_normalizing(&app, unnormalized),
         address_mask: "+52…78".into(),
         kind: SuppressionKind::Manual,
         category: None,
@@ -122,12 +122,12 @@ async fn requests_and_stored_profiles_use_the_normalized_hash_that_caps_are_keye
     for (key, to) in [("a", json!({"phone": NUMBER_WITH_MOBILE_PREFIX})), ("b", json!({"recipient": "old"}))] {
         let id = app.send(key, &sms_request(to)).await.json()["id"].as_str().unwrap().parse().unwrap();
         let record = app.store.read(&owner(), id).await.unwrap().unwrap();
-        assert_eq!(record.deliveries[0].address_hash, unnormalized_hash(&app, NORMALIZED_NUMBER));
+        assert_eq!(record.deliveries[0].address_hash, hash_without_normalizing(&app, NORMALIZED_NUMBER));
     }
 }
 
 #[tokio::test]
-async fn old_and_new_records_are_found_together_and_erased_together() {
+async fn search_and_erasure_cover_normalized_and_unnormalized_records() {
     let app = TestApp::new().await;
     let mut ids = vec![
         store_legacy_sms(&app, "1", NUMBER_WITH_MOBILE_PREFIX).await,
@@ -160,7 +160,7 @@ async fn old_and_new_records_are_found_together_and_erased_together() {
 }
 
 #[tokio::test]
-async fn stop_and_start_apply_whichever_way_the_provider_writes_the_number() {
+async fn stop_and_start_apply_regardless_of_the_providers_number_format() {
     for (sent_to, replied_from) in
         [(NORMALIZED_NUMBER, NUMBER_WITH_MOBILE_PREFIX), (NUMBER_WITH_MOBILE_PREFIX, NORMALIZED_NUMBER)]
     {

@@ -28,6 +28,7 @@ async fn rate_limited_app(burst: u32) -> (TestApp, SharedLimit) {
     (TestApp::with_options(options).await, limit)
 }
 
+/// Returns the status and the `RateLimit-Policy`, `RateLimit` and `Retry-After` headers.
 fn rate_limit_headers(response: &TestResponse) -> (u16, Option<&str>, Option<&str>, Option<&str>) {
     let (policy, remaining) = (response.header("ratelimit-policy"), response.header("ratelimit"));
     (response.status.as_u16(), policy, remaining, response.header("retry-after"))

@@ -15,7 +15,7 @@ async fn suppress(app: &TestApp, suppression: Value) {
     assert!(response.status.is_success(), "{}", response.text);
 }
 
-/// Returns whether mail to the address is queued for each of three classes: two optional ones and a required one.
+/// Sends a `marketing`, a `receipt` and a `code` email, and returns whether each is queued. Only `code` is required.
 async fn queued_by_class(app: &TestApp, key: &str) -> [bool; 3] {
     let mut queued = [false; 3];
     for (index, class) in ["marketing", "receipt", "code"].into_iter().enumerate() {
@@ -166,9 +166,9 @@ async fn a_form_that_is_not_understood_changes_nothing() {
     assert_eq!(app.get("/v1/suppressions").await.json()["data"], json!([]));
 }
 
-/// Resolves `link` against the path `page` (RFC 3986, section 5.2, as far as paths need it).
-fn resolve_link(page: &str, link: &str) -> String {
-    let mut segments: Vec<&str> = if link.starts_with('/') { Vec::new() } else { page.split('/').collect() };
+/// Resolves `link` against the path `page_path` (RFC 3986, section 5.2, as far as paths need it).
+fn resolve_link(page_path: &str, link: &str) -> String {
+    let mut segments: Vec<&str> = if link.starts_with('/') { Vec::new() } else { page_path.split('/').collect() };
     segments.pop();
     for segment in link.trim_start_matches('/').split('/') {
         match segment {
@@ -191,14 +191,14 @@ async fn page_links_resolve_under_any_proxy_prefix() {
     let app = TestApp::new().await;
     let path = unsubscribe_path(&app, "first", ann_addresses()).await;
     let preferences_path = format!("{path}/preferences");
-    let app_link =
+    let api_link_path =
         app.request(Method::POST, "/v1/preferences/ann/link").send().await.json()["url"].as_str().unwrap().to_owned();
-    let app_link = app_link.strip_prefix("https://notify.example.com").unwrap();
+    let api_link_path = api_link_path.strip_prefix("https://notify.example.com").unwrap();
     for (page_path, expected_targets) in [
         (&*path, vec![path.clone(), preferences_path.clone()]),
         (&*preferences_path, vec![preferences_path.clone()]),
-        (app_link, vec![format!("{app_link}/preferences")]),
-        (&*format!("{app_link}/preferences"), vec![format!("{app_link}/preferences")]),
+        (api_link_path, vec![format!("{api_link_path}/preferences")]),
+        (&*format!("{api_link_path}/preferences"), vec![format!("{api_link_path}/preferences")]),
     ] {
         let response = visit(&app, Method::GET, page_path, None).await;
         assert_eq!(response.status, 200);

@@ -28,6 +28,7 @@ async fn stored_inputs(app: &TestApp, notification: &Value) -> Value {
     serde_json::from_str(&app.store.get_inputs(id).await.unwrap().unwrap()).unwrap()
 }
 
+/// Sends a marketing email to `to`, and returns the path of its unsubscribe link.
 pub(super) async fn unsubscribe_path(app: &TestApp, key: &str, to: Value) -> String {
     let response = app.send(key, &marketing_email(to)).await.json();
     let links = stored_inputs(app, &response).await["links"].clone();
@@ -232,7 +233,7 @@ async fn without_a_stored_recipient_choices_apply_to_the_address() {
     assert_eq!(send_and_get_state(&app, "third", &marketing_email(ann_addresses())).await, "suppressed");
 }
 
-/// However the page summarises the stored preferences, saving it unchanged must not modify them.
+/// The page merges several channel settings into one checkbox, but saving it unchanged must not modify them.
 #[tokio::test]
 async fn a_page_that_is_saved_unchanged_changes_nothing() {
     let app = TestApp::new().await;
@@ -295,7 +296,7 @@ async fn at_the_suppression_limit_an_opt_out_is_not_lost() {
     let first_form = "shown=marketing%2Femail&shown=digest%2Femail&shown=receipt%2Femail&on=receipt%2Femail";
     visit(&app, Method::POST, &format!("{path}/preferences"), Some(first_form)).await;
     assert_eq!(send_and_get_state(&app, "second", &marketing_email(ann_addresses())).await, "suppressed");
-    // This also holds when the recipient opts in to one category afterwards.
+    // The opt-out stays in effect when the recipient opts in to one category afterwards.
     let second_form = "shown=marketing%2Femail&shown=receipt%2Femail&on=receipt%2Femail";
     visit(&app, Method::POST, &format!("{path}/preferences"), Some(second_form)).await;
     assert_eq!(send_and_get_state(&app, "third", &marketing_email(ann_addresses())).await, "suppressed");

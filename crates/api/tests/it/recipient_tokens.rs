@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::test_app::*;
 
 const ALL_SCOPES: [&str; 3] = ["inbox", "preferences", "topics"];
-/// Every operation that accepts a token, with its scope.
+/// `(required scope, operation)` for every operation that accepts a recipient token.
 const TOKEN_OPERATIONS: [(&str, &str); 10] = [
     ("inbox", "GET /v1/inbox/{recipient}"),
     ("inbox", "PUT /v1/inbox/{recipient}/state"),
@@ -25,15 +25,15 @@ const TOKEN_OPERATIONS: [(&str, &str); 10] = [
     ("topics", "DELETE /v1/recipients/{id}/topics/{topic}"),
 ];
 
-/// Builds a request such as `GET /v1/topics`, with `value` in place of every path parameter.
-fn build_request(app: &TestApp, bearer: &str, operation: &str, value: &str) -> reqwest::RequestBuilder {
+/// Builds a request such as `GET /v1/topics`, with `path_param` in place of every path parameter.
+fn build_request(app: &TestApp, bearer: &str, operation: &str, path_param: &str) -> reqwest::RequestBuilder {
     let (method, route) = operation.split_once(' ').unwrap();
-    let segments: Vec<_> = route.split('/').map(|part| if part.starts_with('{') { value } else { part }).collect();
+    let segments: Vec<_> = route.split('/').map(|part| if part.starts_with('{') { path_param } else { part }).collect();
     let url = format!("http://{}{}", app.addr, segments.join("/"));
     app.client.request(method.parse().unwrap(), url).bearer_auth(bearer).header("content-type", "application/json")
 }
 
-async fn call(app: &TestApp, bearer: &str, operation: &str, body: Value) -> TestResponse {
+async fn call_operation(app: &TestApp, bearer: &str, operation: &str, body: Value) -> TestResponse {
     let mut request = app.request(Method::GET, "/");
     request.builder = build_request(app, bearer, operation, "ann").body(body.to_string());
     request.send().await
@@ -44,26 +44,27 @@ async fn status_of(app: &TestApp, bearer: &str, operation: &str, recipient: &str
     build_request(app, bearer, operation, recipient).send().await.unwrap().status().as_u16()
 }
 
-async fn read(app: &TestApp, bearer: &str, path: &str) -> Value {
+async fn get_json(app: &TestApp, bearer: &str, path: &str) -> Value {
     build_request(app, bearer, &format!("GET {path}"), "ann").send().await.unwrap().json().await.unwrap()
 }
 
-async fn issue(app: &TestApp, key: &str, can: &[&str]) -> String {
-    let response = call(app, key, "POST /v1/recipients/ann/token", json!({"can": can})).await;
+async fn issue_token(app: &TestApp, key: &str, scopes: &[&str]) -> String {
+    let response = call_operation(app, key, "POST /v1/recipients/ann/token", json!({"can": scopes})).await;
     response.json()["token"].as_str().unwrap().to_owned()
 }
 
 async fn subscribe(app: &TestApp, topic: &str) {
     let operation = format!("POST /v1/topics/{topic}/subscribers");
-    assert_eq!(call(app, &app.api_key, &operation, json!({"add": ["ann", "bob"]})).await.status, 200);
+    assert_eq!(call_operation(app, &app.api_key, &operation, json!({"add": ["ann", "bob"]})).await.status, 200);
 }
 
 #[tokio::test]
 async fn a_token_request_needs_the_send_permission_and_valid_fields() {
     let app = TestApp::new().await;
     let operation = "POST /v1/recipients/ann/token";
-    let issued = call(&app, &app.api_key, operation, json!({"can": ["topics", "inbox", "inbox"]})).await.json();
-    assert_eq!((&issued["recipient"], &issued["can"]), (&json!("ann"), &json!(["inbox", "topics"])));
+    let token_response =
+        call_operation(&app, &app.api_key, operation, json!({"can": ["topics", "inbox", "inbox"]})).await.json();
+    assert_eq!((&token_response["recipient"], &token_response["can"]), (&json!("ann"), &json!(["inbox", "topics"])));
     for (body, pointer) in [
         (json!({}), "/can"),
         (json!({"can": []}), "/can"),
@@ -72,23 +73,27 @@ async fn a_token_request_needs_the_send_permission_and_valid_fields() {
         (json!({"can": ["inbox"], "lasts": "61m"}), "/lasts"),
         (json!({"can": ["inbox"], "tenant": "other"}), "/tenant"),
     ] {
-        assert_eq!(call(&app, &app.api_key, operation, body).await.error_pointers(), [pointer]);
+        assert_eq!(call_operation(&app, &app.api_key, operation, body).await.error_pointers(), [pointer]);
     }
     let key = app.create_api_key("acme", "live", "main", &[KeyPermission::Read, KeyPermission::Admin]).await;
-    assert_eq!(call(&app, &key, operation, json!({"can": ["inbox"]})).await.problem(), (403, "forbidden".into()));
+    assert_eq!(
+        call_operation(&app, &key, operation, json!({"can": ["inbox"]})).await.problem(),
+        (403, "forbidden".into())
+    );
 }
 
 #[tokio::test]
 async fn a_token_works_for_its_scopes_and_its_recipient_until_it_expires() {
     let app = TestApp::with_options(TestAppOptions { frozen_clock: true, ..TestAppOptions::default() }).await;
-    let inbox_token = call(&app, &app.api_key, "POST /v1/inbox/ann/token", json!({})).await.json();
+    let inbox_token = call_operation(&app, &app.api_key, "POST /v1/inbox/ann/token", json!({})).await.json();
     let mut tokens = vec![("inbox", inbox_token["token"].as_str().unwrap().to_owned())];
     for scope in ALL_SCOPES {
-        tokens.push((scope, issue(&app, &app.api_key, &[scope]).await));
+        tokens.push((scope, issue_token(&app, &app.api_key, &[scope]).await));
     }
     app.clock.advance(Duration::from_secs(15 * 60 - 1));
     for (token_scope, token) in &tokens {
-        let other_prefix = format!("{}{}", if token.starts_with("inb_") { "rcp_" } else { "inb_" }, &token[4..]);
+        let token_with_wrong_prefix =
+            format!("{}{}", if token.starts_with("inb_") { "rcp_" } else { "inb_" }, &token[4..]);
         for (scope, operation) in TOKEN_OPERATIONS {
             let status = status_of(&app, token, operation, "ann").await;
             assert!(
@@ -96,7 +101,7 @@ async fn a_token_works_for_its_scopes_and_its_recipient_until_it_expires() {
                 "{token_scope}, {operation}: {status}"
             );
             assert_eq!(status_of(&app, token, operation, "bob").await, 401, "{operation}");
-            assert_eq!(status_of(&app, &other_prefix, operation, "ann").await, 401, "{operation}");
+            assert_eq!(status_of(&app, &token_with_wrong_prefix, operation, "ann").await, 401, "{operation}");
         }
     }
     app.clock.advance(Duration::from_secs(1));
@@ -110,36 +115,36 @@ async fn a_token_works_for_its_scopes_and_its_recipient_until_it_expires() {
 #[tokio::test]
 async fn every_other_operation_refuses_a_token() {
     let app = TestApp::new().await;
-    let token = issue(&app, &app.api_key, &ALL_SCOPES).await;
+    let token = issue_token(&app, &app.api_key, &ALL_SCOPES).await;
     let document = serde_json::to_value(belfry_api::document()).unwrap();
-    let mut refused = Vec::new();
+    let mut refused_operations = Vec::new();
     for (route, methods) in document["paths"].as_object().unwrap() {
         for (method, description) in methods.as_object().unwrap() {
             let operation = format!("{} {route}", method.to_uppercase());
             let needs_key = description["security"][0]["key"].is_array();
             if needs_key && TOKEN_OPERATIONS.iter().all(|(_, allowed)| *allowed != operation) {
                 assert_eq!(status_of(&app, &token, &operation, "ann").await, 401, "{operation}");
-                refused.push(operation);
+                refused_operations.push(operation);
             }
         }
     }
     for operation in ["POST /v1/recipients/{id}/token", "POST /v1/topics/{topic}/subscribers"] {
-        assert!(refused.contains(&operation.to_owned()), "{operation}");
+        assert!(refused_operations.contains(&operation.to_owned()), "{operation}");
     }
-    let problem = call(&app, &token, "POST /v1/recipients/ann/token", json!({"can": ["inbox"]})).await.json();
+    let problem = call_operation(&app, &token, "POST /v1/recipients/ann/token", json!({"can": ["inbox"]})).await.json();
     assert_eq!(problem["detail"], "This request needs an API key, not a recipient's token.");
 }
 
 #[tokio::test]
-async fn a_token_stays_in_the_tenant_and_environment_of_its_key() {
+async fn a_token_is_scoped_to_the_tenant_and_environment_of_its_key() {
     let app = TestApp::new().await;
     subscribe(&app, "doc-7").await;
     for (tenant, environment) in [("other", "live"), ("acme", "test")] {
         let key = app.create_api_key(tenant, environment, "main", &[KeyPermission::Send]).await;
-        let token = issue(&app, &key, &ALL_SCOPES).await;
-        assert_eq!(read(&app, &token, "/v1/recipients/ann/topics").await["data"], json!([]));
-        call(&app, &token, "PATCH /v1/preferences/ann", json!({"every": {"sms": false}})).await;
-        assert_eq!(read(&app, &key, "/v1/preferences/ann").await["every"], json!({"sms": false}));
+        let token = issue_token(&app, &key, &ALL_SCOPES).await;
+        assert_eq!(get_json(&app, &token, "/v1/recipients/ann/topics").await["data"], json!([]));
+        call_operation(&app, &token, "PATCH /v1/preferences/ann", json!({"every": {"sms": false}})).await;
+        assert_eq!(get_json(&app, &key, "/v1/preferences/ann").await["every"], json!({"sms": false}));
     }
     assert_eq!(app.get("/v1/preferences/ann").await.json()["every"], json!({}));
 }
@@ -147,24 +152,33 @@ async fn a_token_stays_in_the_tenant_and_environment_of_its_key() {
 #[tokio::test]
 async fn a_token_changes_single_preferences_but_not_those_of_a_required_class() {
     let app = TestApp::new().await;
-    let token = issue(&app, &app.api_key, &["preferences"]).await;
-    let stored = json!({"every": {"sms": false}, "categories": {"receipt": {"email": false, "expo": true}}});
-    assert!(call(&app, &app.api_key, "PUT /v1/preferences/ann", stored).await.json()["changed_by"].is_string());
-    assert_eq!(read(&app, &token, "/v1/preferences/ann").await.get("changed_by"), None);
+    let token = issue_token(&app, &app.api_key, &["preferences"]).await;
+    let initial_preferences =
+        json!({"every": {"sms": false}, "categories": {"receipt": {"email": false, "expo": true}}});
+    assert!(
+        call_operation(&app, &app.api_key, "PUT /v1/preferences/ann", initial_preferences).await.json()["changed_by"]
+            .is_string()
+    );
+    assert_eq!(get_json(&app, &token, "/v1/preferences/ann").await.get("changed_by"), None);
     let change = json!({"categories": {"marketing": {"email": false}, "receipt": {"push": false}}});
-    let saved = call(&app, &token, "PATCH /v1/preferences/ann", change).await.json();
+    let saved_preferences = call_operation(&app, &token, "PATCH /v1/preferences/ann", change).await.json();
     let receipt = json!({"email": false, "apns": false, "fcm": false, "web_push": false});
-    assert_eq!(saved["categories"], json!({"marketing": {"email": false}, "receipt": receipt}));
-    assert_eq!(saved["every"], json!({"sms": false}));
+    assert_eq!(saved_preferences["categories"], json!({"marketing": {"email": false}, "receipt": receipt}));
+    assert_eq!(saved_preferences["every"], json!({"sms": false}));
     assert_eq!(app.get("/v1/preferences/ann").await.json()["changed_by"], "recipient");
 
     for operation in ["PUT /v1/preferences/ann", "PATCH /v1/preferences/ann"] {
-        let refusal = call(&app, &token, operation, json!({"categories": {"code": {"email": false}}})).await;
-        assert_eq!(refusal.error_pointers(), ["/categories/code"]);
+        let error_response =
+            call_operation(&app, &token, operation, json!({"categories": {"code": {"email": false}}})).await;
+        assert_eq!(error_response.error_pointers(), ["/categories/code"]);
     }
-    let saved = call(&app, &token, "PATCH /v1/preferences/ann", json!({"every": {"all": false}})).await.json();
-    let code = &saved["effective"][0];
-    assert_eq!((&code["category"], &code["channels"]), (&json!("code"), &json!({"email": true, "sms": true})));
+    let saved_preferences =
+        call_operation(&app, &token, "PATCH /v1/preferences/ann", json!({"every": {"all": false}})).await.json();
+    let code_preference = &saved_preferences["effective"][0];
+    assert_eq!(
+        (&code_preference["category"], &code_preference["channels"]),
+        (&json!("code"), &json!({"email": true, "sms": true}))
+    );
 }
 
 #[tokio::test]
@@ -180,7 +194,7 @@ async fn class_titles_follow_the_accept_language_header() {
 #[tokio::test]
 async fn a_token_mutes_and_leaves_topics_but_never_joins_one() {
     let app = TestApp::new().await;
-    let token = issue(&app, &app.api_key, &["topics"]).await;
+    let token = issue_token(&app, &app.api_key, &["topics"]).await;
     for topic in ["a", "doc-1", "doc-10", "doc-7"] {
         subscribe(&app, topic).await;
     }
@@ -201,7 +215,7 @@ async fn a_token_mutes_and_leaves_topics_but_never_joins_one() {
     }
     let topic = |name: &str, subscribed, muted| json!({"topic": name, "subscribed": subscribed, "muted": muted});
     assert_eq!(
-        read(&app, &token, "/v1/recipients/ann/topics").await["data"],
+        get_json(&app, &token, "/v1/recipients/ann/topics").await["data"],
         json!([topic("a", true, false), topic("doc-1", true, false), topic("doc-7", false, true)])
     );
     assert_eq!(app.get("/v1/topics/doc-7").await.json()["subscribers"], 1);
@@ -223,9 +237,9 @@ async fn cors_covers_only_token_routes_and_configured_origins() {
             let allows_method = methods.is_some_and(|methods| methods.to_str().unwrap().contains(method));
             assert_eq!((response.status() == 204, allows_method), (is_allowed, is_allowed), "{origin}: {operation}");
             let request = build_request(&app, "rcp_expired", operation, "ann").header("origin", origin);
-            let refusal = request.send().await.unwrap();
-            let allowed_origin = refusal.headers().get("access-control-allow-origin");
-            assert_eq!(refusal.status(), 401);
+            let error_response = request.send().await.unwrap();
+            let allowed_origin = error_response.headers().get("access-control-allow-origin");
+            assert_eq!(error_response.status(), 401);
             assert_eq!(allowed_origin.map(|value| value.to_str().unwrap()), is_allowed.then_some(origin));
         }
     }

@@ -167,9 +167,9 @@ async fn hold_actions_need_the_operator_key_and_a_valid_restored_at() {
 
 #[tokio::test]
 async fn a_large_hold_is_counted_and_cancelled_page_by_page() {
-    const COUNT: usize = 1_100;
+    const RECEIPT_COUNT: usize = 1_100;
     let app = operator_app().await;
-    let items: Vec<Value> = (0..COUNT)
+    let items: Vec<Value> = (0..RECEIPT_COUNT)
         .map(|index| {
             let mut item = email_request("receipt");
             item["key"] = format!("b{index}").into();
@@ -181,17 +181,17 @@ async fn a_large_hold_is_counted_and_cancelled_page_by_page() {
         assert_eq!(response.status.as_u16(), 200);
     }
     let restored_at = accept_and_hold(&app, 0).await;
-    let (mut held_total, mut cursor_query, mut call_count) = (0, String::new(), 0);
+    let (mut counted_total, mut cursor_query, mut call_count) = (0, String::new(), 0);
     loop {
         let page = app.get(&format!("/v1/restore{cursor_query}")).await.json();
-        assert_eq!(page["held"], COUNT + 1);
-        held_total +=
+        assert_eq!(page["held"], RECEIPT_COUNT + 1);
+        counted_total +=
             page["counted"].as_array().unwrap().iter().map(|count| count["held"].as_u64().unwrap()).sum::<u64>();
         call_count += 1;
         let Some(next_cursor) = page["next_cursor"].as_str() else { break };
         cursor_query = format!("?cursor={next_cursor}");
     }
-    assert_eq!((held_total, call_count), (COUNT as u64 + 1, 2));
+    assert_eq!((counted_total, call_count), (RECEIPT_COUNT as u64 + 1, 2));
     let (mut cancelled_total, mut call_count, mut body) = (0, 0, json!({"restored_at": restored_at}));
     loop {
         let page = post(&app, "/v1/restore/cancel", body.clone()).await.json();
@@ -200,6 +200,6 @@ async fn a_large_hold_is_counted_and_cancelled_page_by_page() {
         let Some(next_cursor) = page["next_cursor"].as_str() else { break };
         body["cursor"] = next_cursor.into();
     }
-    assert_eq!((cancelled_total, call_count), (COUNT as u64 + 1, 3));
+    assert_eq!((cancelled_total, call_count), (RECEIPT_COUNT as u64 + 1, 3));
     assert_eq!(app.get("/v1/restore").await.json()["held"], 0);
 }

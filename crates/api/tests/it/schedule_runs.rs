@@ -152,7 +152,7 @@ async fn a_crash_after_the_accept_does_not_send_the_slot_twice() {
 }
 
 #[tokio::test]
-async fn a_run_is_cancelled_if_its_schedule_is_stopped_while_it_is_accepted() {
+async fn a_run_is_cancelled_if_its_schedule_is_paused_or_removed_during_the_accept() {
     for (interfere, expected_state) in [
         ((|_| Interference::Overwrite(None)) as fn(&Schedule) -> Interference, "cancelled"),
         (
@@ -181,7 +181,7 @@ async fn a_run_is_cancelled_if_its_schedule_is_stopped_while_it_is_accepted() {
 }
 
 #[tokio::test]
-async fn a_refused_run_is_reported_and_blocks_nothing() {
+async fn a_refused_run_is_reported_and_does_not_block_other_schedules_or_later_slots() {
     let app = app_at_full_minute().await;
     let path = "/v1/recipients/ann";
     let profile = json!({"email": "ann@example.com"});

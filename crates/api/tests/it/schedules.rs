@@ -69,7 +69,8 @@ async fn a_schedule_is_created_changed_paused_and_removed() {
     let response = put_schedule(&app, "every-minute", &body).await;
     let created_schedule = response.json();
     assert_eq!(response.status, 201, "{created_schedule}");
-    let runs: Vec<Value> = (1..=5).map(|nth| json!({"at": timestamp_at(nth), "local": local_time_at(nth)})).collect();
+    let runs: Vec<Value> =
+        (1..=5).map(|minute| json!({"at": timestamp_at(minute), "local": local_time_at(minute)})).collect();
     let key_id = &created_schedule["changed_by"];
     let expected = json!({"name": "every-minute", "state": "active", "cron": "* * * * *", "time_zone": "UTC",
         "missed": {"policy": "skip"}, "notification": {"class": "receipt", "reference": "weekly"}, "next_runs": runs,

@@ -1,4 +1,4 @@
-//! The recipient's device reports that it displayed a message.
+//! Seen reports, which a recipient's device sends after it has displayed a message.
 
 use belfry_core::message::RenderedContent;
 use belfry_core::ports::clock::Clock as _;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::test_app::*;
 
 /// Sends a notification and returns its id, its delivery's id and the seen token from its payload.
-async fn send_with_token(app: &TestApp, key: &str) -> (String, String, String) {
+async fn send_and_get_seen_token(app: &TestApp, key: &str) -> (String, String, String) {
     let body =
         json!({"class": "receipt", "to": {"email": "ann@example.com"}, "content": {"subject": "S", "text": "T"}});
     let response = app.send(key, &body).await.json();
@@ -47,8 +47,8 @@ async fn report_seen(app: &TestApp, delivery_id: &str, body: &Value) -> TestResp
 #[tokio::test]
 async fn seen_is_recorded_once_and_needs_the_right_token() {
     let app = TestApp::new().await;
-    let (id, delivery_id, token) = send_with_token(&app, "k").await;
-    let (_, other_delivery_id, other_token) = send_with_token(&app, "l").await;
+    let (id, delivery_id, token) = send_and_get_seen_token(&app, "k").await;
+    let (_, other_delivery_id, other_token) = send_and_get_seen_token(&app, "l").await;
     assert_ne!(token, other_token);
     let valid_body = json!({ "token": token });
     // Refused while the provider call is not yet recorded, because the message may not have been sent.
@@ -81,7 +81,7 @@ async fn seen_is_recorded_once_and_needs_the_right_token() {
 #[tokio::test]
 async fn seen_needs_a_token_and_a_delivery_that_did_not_fail() {
     let app = TestApp::new().await;
-    let (_, delivery_id, token) = send_with_token(&app, "k").await;
+    let (_, delivery_id, token) = send_and_get_seen_token(&app, "k").await;
     for body in [json!({}), json!({"token": 7}), json!({"token": "x", "more": 1})] {
         assert_eq!(report_seen(&app, &delivery_id, &body).await.problem(), (422, "invalid".into()));
     }

@@ -18,18 +18,19 @@ use crate::schedule_runs::scheduler_deps;
 use crate::schedules::{app_at_full_minute, save_schedule};
 use crate::test_app::TestApp;
 
-/// Stores the brand `north` and publishes a template. Returns the app with a key that may do both, and the version.
-async fn publish(app: TestApp, name: &str, text: &str) -> (TestApp, String) {
+/// Stores the brand `north` and publishes a template. Returns the app, now using a key with all permissions, and the
+/// template's version.
+async fn publish_template_and_brand(app: TestApp, name: &str, text: &str) -> (TestApp, String) {
     let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await, ..app };
     assert!(
         app.request(Method::PUT, "/v1/brands/north").json(&json!({"name": "North"})).send().await.status.is_success()
     );
     let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
     let files = json!({"files": {"meta.toml": meta, "subject.txt": "{{ belfry.brand.name }}", "text.txt": text}});
-    let saved = app.request(Method::PUT, &format!("/v1/templates/{name}")).json(&files).send().await.json();
+    let saved_draft = app.request(Method::PUT, &format!("/v1/templates/{name}")).json(&files).send().await.json();
     let request = app.request(Method::POST, &format!("/v1/templates/{name}/publish"));
-    assert_eq!(request.json(&json!({"version": saved["version"]})).send().await.status, 200, "{saved}");
-    (app, saved["version"].as_str().unwrap().to_owned())
+    assert_eq!(request.json(&json!({"version": saved_draft["version"]})).send().await.status, 200, "{saved_draft}");
+    (app, saved_draft["version"].as_str().unwrap().to_owned())
 }
 
 /// Asserts that there are `count` notifications, and that each was pinned to template `version` and the brand when it
@@ -45,14 +46,14 @@ async fn assert_template_and_brand_pinned(app: &TestApp, count: usize, version: 
     }
 }
 
-fn notification() -> Value {
+fn notification_request() -> Value {
     json!({"class": "receipt", "to": {"email": "ann@example.com"}, "template": "note", "brand": "north"})
 }
 
 #[tokio::test]
 async fn a_batch_uses_the_stored_template_and_brand_even_if_member_names_are_escaped() {
-    let (app, version) = publish(TestApp::new().await, "note", "Hello").await;
-    let mut item = notification();
+    let (app, version) = publish_template_and_brand(TestApp::new().await, "note", "Hello").await;
+    let mut item = notification_request();
     item["key"] = "k".into();
     let body =
         json!({"items": [item]}).to_string().replace("template", "\\u0074emplate").replace("brand", "br\\u0061nd");
@@ -63,7 +64,7 @@ async fn a_batch_uses_the_stored_template_and_brand_even_if_member_names_are_esc
 
 #[tokio::test]
 async fn a_login_code_uses_an_override_of_the_built_in_template() {
-    let (app, version) = publish(TestApp::new().await, "login_code", "{{ code }}").await;
+    let (app, version) = publish_template_and_brand(TestApp::new().await, "login_code", "{{ code }}").await;
     let code = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "north"});
     let response = app.request(Method::POST, "/v1/codes").idempotency_key("k").json(&code).send().await;
     assert!(response.status.is_success(), "{}", response.text);
@@ -72,11 +73,11 @@ async fn a_login_code_uses_an_override_of_the_built_in_template() {
 
 #[tokio::test]
 async fn the_rows_of_a_broadcast_use_the_version_that_is_live_when_it_runs() {
-    let (app, _) = publish(TestApp::new().await, "note", "Helo").await;
+    let (app, _) = publish_template_and_brand(TestApp::new().await, "note", "Helo").await;
     let content = json!({"class": "receipt", "channels": ["email"], "template": "note", "brand": "north"});
     let path = create_broadcast(&app, "k", &json!({"name": "news", "notification": content})).await;
     assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 200);
-    let (app, version) = publish(app, "note", "Hello").await;
+    let (app, version) = publish_template_and_brand(app, "note", "Hello").await;
     let tasks = Arc::default();
     let _fan_out = start_fan_out(&app, &tasks);
     broadcast_action(&app, &path, "start").await;
@@ -86,10 +87,10 @@ async fn the_rows_of_a_broadcast_use_the_version_that_is_live_when_it_runs() {
 
 #[tokio::test]
 async fn a_schedule_uses_the_version_that_is_live_when_it_runs() {
-    let (app, _) = publish(app_at_full_minute().await, "note", "Helo").await;
-    let schedule = json!({"cron": "* * * * *", "time_zone": "UTC", "notification": notification()});
+    let (app, _) = publish_template_and_brand(app_at_full_minute().await, "note", "Helo").await;
+    let schedule = json!({"cron": "* * * * *", "time_zone": "UTC", "notification": notification_request()});
     save_schedule(&app, "minutely", &schedule).await;
-    let (app, version) = publish(app, "note", "Hello").await;
+    let (app, version) = publish_template_and_brand(app, "note", "Hello").await;
     app.clock.advance(Duration::from_secs(60));
     run_due_schedules(&scheduler_deps(&app)).await.unwrap();
     assert_template_and_brand_pinned(&app, 1, &version).await;
@@ -97,7 +98,7 @@ async fn a_schedule_uses_the_version_that_is_live_when_it_runs() {
 
 #[tokio::test]
 async fn an_event_route_uses_the_stored_template_and_brand() {
-    let (app, version) = publish(TestApp::new().await, "note", "Hello").await;
+    let (app, version) = publish_template_and_brand(TestApp::new().await, "note", "Hello").await;
     let route = EventRoute {
         kind: "*".into(),
         class: "receipt".into(),

@@ -134,28 +134,40 @@ async fn a_delivery_shows_its_device_even_after_its_content_is_purged() {
     )
     .await;
     register_device(&app, "tablet", &json!({"kind": "fcm", "token": "android-token"})).await;
-    let (stored_id, first_response) =
+    let (stored_devices_notification_id, first_response) =
         send_expecting_202(&app, "stored", &push_request(&json!({"recipient": ANN_RECIPIENT_ID}))).await;
     let inline_devices = json!({"devices": [{"kind": "apns", "token": hex_token(2), "app": APP_ID}, {"kind": "apns", "token": hex_token(3)}]});
-    let (inline_id, _) = send_expecting_202(&app, "own", &push_request(&inline_devices)).await;
+    let (inline_devices_notification_id, _) = send_expecting_202(&app, "own", &push_request(&inline_devices)).await;
     let devices_of = |notification: &Value| -> Vec<Value> {
         notification["deliveries"].as_array().unwrap().iter().map(|delivery| delivery["device"].clone()).collect()
     };
     let expected_devices = [json!({"id": "phone", "app": APP_ID, "environment": "sandbox"}), json!({"id": "tablet"})];
-    let fetched = get_notification(&app, &stored_id).await;
-    assert_eq!((&fetched["recipient"], devices_of(&fetched)), (&json!(ANN_RECIPIENT_ID), expected_devices.to_vec()));
-    assert_eq!(fetched.get("left_out"), None);
-    let fetched = get_notification(&app, &inline_id).await;
-    assert_eq!((fetched.get("recipient"), devices_of(&fetched)), (None, vec![json!({"app": APP_ID}), Value::Null]));
+    let fetched_notification = get_notification(&app, &stored_devices_notification_id).await;
+    assert_eq!(
+        (&fetched_notification["recipient"], devices_of(&fetched_notification)),
+        (&json!(ANN_RECIPIENT_ID), expected_devices.to_vec())
+    );
+    assert_eq!(fetched_notification.get("left_out"), None);
+    let fetched_notification = get_notification(&app, &inline_devices_notification_id).await;
+    assert_eq!(
+        (fetched_notification.get("recipient"), devices_of(&fetched_notification)),
+        (None, vec![json!({"app": APP_ID}), Value::Null])
+    );
     for _ in 0..4 {
         app.claim_and_settle(provider_call_event(accepted_outcome)).await;
     }
     app.clock.advance(4 * DAY);
     let purge_request = PurgeRequest { now: app.clock.now(), record_retention: 15 * DAY, limit: 100 };
     assert_eq!(app.store.purge(purge_request).await.unwrap().contents, 2);
-    let fetched = get_notification(&app, &stored_id).await;
-    assert_eq!((&fetched["recipient"], devices_of(&fetched)), (&json!(ANN_RECIPIENT_ID), expected_devices.to_vec()));
-    assert_eq!(notification_ids(&search(&app, &json!({"recipient": ANN_RECIPIENT_ID})).await), [stored_id.as_str()]);
+    let fetched_notification = get_notification(&app, &stored_devices_notification_id).await;
+    assert_eq!(
+        (&fetched_notification["recipient"], devices_of(&fetched_notification)),
+        (&json!(ANN_RECIPIENT_ID), expected_devices.to_vec())
+    );
+    assert_eq!(
+        notification_ids(&search(&app, &json!({"recipient": ANN_RECIPIENT_ID})).await),
+        [stored_devices_notification_id.as_str()]
+    );
     // The first response stays unchanged.
     let duplicate_response = app.send("stored", &push_request(&json!({"recipient": ANN_RECIPIENT_ID}))).await;
     assert_eq!((duplicate_response.is_replayed(), &duplicate_response.text), (true, &first_response.text));
@@ -167,10 +179,10 @@ async fn a_device_left_out_for_a_dead_token_is_recorded() {
     register_device(&app, "phone", &json!({"kind": "apns", "token": hex_token(1)})).await;
     register_device(&app, "watch", &json!({"kind": "apns", "token": hex_token(2)})).await;
     register_device(&app, "tablet", &json!({"kind": "fcm", "token": "android-token"})).await;
-    let phone_since = invalidate_token(&app, "phone", &hex_token(1), TokenRejection::Unregistered).await;
+    let phone_invalidated_at = invalidate_token(&app, "phone", &hex_token(1), TokenRejection::Unregistered).await;
     let body = push_request(&json!({"recipient": ANN_RECIPIENT_ID}));
     let (id, first_response) = send_expecting_202(&app, "one", &body).await;
-    let dead_device = json!({"device": "phone", "kind": "apns", "why": "dead", "since": phone_since});
+    let dead_device = json!({"device": "phone", "kind": "apns", "why": "dead", "since": phone_invalidated_at});
     let notification = get_notification(&app, &id).await;
     assert_eq!(
         (&notification["left_out"], notification["deliveries"].as_array().unwrap().len()),
@@ -181,9 +193,10 @@ async fn a_device_left_out_for_a_dead_token_is_recorded() {
     let duplicate_response = app.send("one", &body).await;
     assert_eq!((duplicate_response.is_replayed(), &duplicate_response.text), (true, &first_response.text));
     assert_eq!(get_notification(&app, &id).await["left_out"], json!([dead_device]));
-    let watch_since = invalidate_token(&app, "watch", &hex_token(2), TokenRejection::BadToken).await;
+    let watch_invalidated_at = invalidate_token(&app, "watch", &hex_token(2), TokenRejection::BadToken).await;
     let (id, _) = send_expecting_202(&app, "two", &push_request(&json!({"recipient": ANN_RECIPIENT_ID}))).await;
-    let quarantined_device = json!({"device": "watch", "kind": "apns", "why": "quarantined", "since": watch_since});
+    let quarantined_device =
+        json!({"device": "watch", "kind": "apns", "why": "quarantined", "since": watch_invalidated_at});
     assert_eq!(get_notification(&app, &id).await["left_out"], json!([quarantined_device]));
     // A request that lists its own devices does not use the stored ones.
     let inline_devices = json!({"recipient": ANN_RECIPIENT_ID, "devices": [{"kind": "apns", "token": hex_token(9)}]});

@@ -225,7 +225,7 @@ async fn a_suppressed_notification_ends_at_once_and_duplicates_get_the_first_res
         );
     }
     assert_eq!(app.telemetry_events().iter().filter(|event| is_ended(event)).count(), 1);
-    // An operator sends it anyway; a duplicate still gets the first response.
+    // An operator resends the suppressed delivery; a duplicate still gets the first response.
     let delivery_id = body["deliveries"][0]["id"].as_str().unwrap();
     let request =
         app.request(Method::POST, &format!("/v1/deliveries/{delivery_id}/send-again")).idempotency_key("again");
@@ -422,7 +422,7 @@ async fn keep_longer_never_shortens_a_suppression() {
 }
 
 #[tokio::test]
-async fn a_response_says_when_it_lists_only_some_of_the_problems() {
+async fn a_truncated_error_list_is_reported_in_the_problem_detail() {
     let (app, mut body) = (TestApp::new().await, ann_address());
     for n in 0..150 {
         body[format!("unknown{n}")] = json!(1);

@@ -70,7 +70,7 @@ pub struct TestApp {
     pub drain: Drain,
     pub telemetry: Arc<RecordingTelemetry>,
     pub simulated_failures: Arc<FailureInjector>,
-    /// API key of tenant `acme`, environment `live`, with every permission.
+    /// API key of tenant `acme`, environment `live`, with [`ALL_PERMISSIONS`].
     pub api_key: String,
     pub client: reqwest::Client,
     pub server: JoinHandle<ShutdownReport>,
@@ -81,6 +81,7 @@ pub struct TestApp {
 pub struct TestAppOptions {
     /// Replaces the store for suppression lookups on the accept path.
     pub suppressions: Option<Arc<dyn SuppressionStore>>,
+    /// Replaces the delivery store.
     pub deliveries: Option<Arc<dyn DeliveryStore>>,
     pub limits: ApiLimits,
     pub server_limits: ServerLimits,
@@ -100,7 +101,7 @@ impl Default for TestAppOptions {
         Self {
             deliveries: None,
             suppressions: None,
-            // Generous because the test machine may be busy. Tests of the deadline set their own.
+            // The store deadline is long because the test machine may be busy. Tests of that deadline override it.
             limits: ApiLimits { store_deadline: TEST_TIMEOUT, ..ApiLimits::default() },
             server_limits: ServerLimits::default(),
             bootstrap_key: None,
@@ -159,8 +160,12 @@ fn workflow_service(intake: &Arc<Intake>, store: &Arc<SqliteStore>) -> Arc<Workf
     })
 }
 
-fn privacy_service(intake: Arc<Intake>, store: &Arc<SqliteStore>, runs: Arc<WorkflowService>) -> Arc<PrivacyService> {
-    PrivacyService::new(intake, store.clone(), store.clone(), store.clone(), store.clone(), Some(runs))
+fn privacy_service(
+    intake: Arc<Intake>,
+    store: &Arc<SqliteStore>,
+    workflows: Arc<WorkflowService>,
+) -> Arc<PrivacyService> {
+    PrivacyService::new(intake, store.clone(), store.clone(), store.clone(), store.clone(), Some(workflows))
 }
 
 fn api_deps(
@@ -171,8 +176,8 @@ fn api_deps(
 ) -> Deps {
     let shared_deps = intake_deps(&options, store, clock, telemetry);
     let preferences = Arc::new(PreferenceService::new(store.clone(), clock.clone(), shared_deps.policy.clone()));
-    let folder = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
-    let templates = StoredTemplates::new(folder, shared_deps.vault.clone(), store.clone(), clock.clone());
+    let template_folder = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
+    let templates = StoredTemplates::new(template_folder, shared_deps.vault.clone(), store.clone(), clock.clone());
     let intake = Arc::new(Intake::new(shared_deps.clone(), &[7; 32]).with_stored_templates(templates.clone()));
     let workflows = workflow_service(&intake, store);
     Deps {
@@ -237,7 +242,7 @@ impl TestApp {
     }
 
     pub async fn with_options(options: TestAppOptions) -> Self {
-        // Other tests in this binary install the same provider, so an error here is harmless.
+        // Other tests in this binary install the same crypto provider, so an error here is harmless.
         drop(rustls::crypto::ring::default_provider().install_default());
         let clock = Arc::new(if options.frozen_clock { ShiftedClock::frozen() } else { ShiftedClock::default() });
         let store = SqliteStore::in_memory(clock.clone());
@@ -335,6 +340,7 @@ impl TestApp {
     }
 }
 
+/// Every permission except `templates`.
 pub const ALL_PERMISSIONS: &[KeyPermission] = &[KeyPermission::Send, KeyPermission::Read, KeyPermission::Admin];
 
 pub fn api_key_record(

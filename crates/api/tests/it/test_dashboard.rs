@@ -120,7 +120,7 @@ impl TestApp {
         User { app: self, token, csrf_token }
     }
 
-    /// Returns the audit log's latest entries as `who|what|why`.
+    /// Returns the audit log's latest entries as `actor|action|reason`.
     pub async fn audit_entries(&self) -> Vec<String> {
         let (lines, _) = self.admin().read_log(belfry_admin::logs::LogKind::Audit, None).await.unwrap();
         lines.iter().map(|line| format!("{}|{}|{}", line.actor, line.action, line.reason)).collect()

@@ -16,19 +16,25 @@ use crate::schedule_runs::scheduler_deps;
 use crate::schedules::{app_at_full_minute, get_schedule, put_schedule, save_schedule};
 use crate::test_app::*;
 
-async fn call(app: &TestApp, method: Method, path: &str, body: &Value) -> Value {
+async fn request_expecting_success(app: &TestApp, method: Method, path: &str, body: &Value) -> Value {
     let response = app.request(method, path).json(body).send().await;
     assert!(response.status.is_success(), "{}", response.text);
     response.json()
 }
 
 async fn subscribe(app: &TestApp, recipients: &[&str]) {
-    call(app, Method::POST, "/v1/topics/doc-7/subscribers", &json!({"add": recipients})).await;
+    request_expecting_success(app, Method::POST, "/v1/topics/doc-7/subscribers", &json!({"add": recipients})).await;
 }
 
 async fn define_workflow(app: &TestApp) {
     let steps = json!([{"name": "in_app", "send": {"channels": ["inbox"], "template": "welcome"}}]);
-    call(app, Method::PUT, "/v1/workflows/weekly", &json!({"class": "transactional", "steps": steps})).await;
+    request_expecting_success(
+        app,
+        Method::PUT,
+        "/v1/workflows/weekly",
+        &json!({"class": "transactional", "steps": steps}),
+    )
+    .await;
 }
 
 fn workflow_schedule() -> Value {
@@ -56,8 +62,9 @@ async fn each_slot_of_a_schedule_is_one_trigger_for_its_topic_or_workflow() {
     define_workflow(&app).await;
     save_schedule(&app, "flow", &workflow_schedule()).await;
     let notification = json!({"class": "receipt", "content": {"subject": "S", "text": "T"}});
-    let to_topic = json!({"cron": "* * * * *", "time_zone": "UTC", "topic": "doc-7", "notification": notification});
-    assert_eq!(save_schedule(&app, "topic", &to_topic).await["notification"]["topic"], "doc-7");
+    let topic_schedule =
+        json!({"cron": "* * * * *", "time_zone": "UTC", "topic": "doc-7", "notification": notification});
+    assert_eq!(save_schedule(&app, "topic", &topic_schedule).await["notification"]["topic"], "doc-7");
     let slot = UnixMs(app.clock.now().0 + 60_000);
     app.clock.advance(Duration::from_secs(60));
     run_due_schedules(&scheduler_deps(&app)).await.unwrap();
@@ -67,9 +74,11 @@ async fn each_slot_of_a_schedule_is_one_trigger_for_its_topic_or_workflow() {
         assert_eq!(app.get(&format!("/v1/triggers/{id}")).await.status, 200);
     }
 
-    let export = call(&app, Method::POST, "/v1/exports", &json!({"recipient": "ann"})).await;
+    let export = request_expecting_success(&app, Method::POST, "/v1/exports", &json!({"recipient": "ann"})).await;
     assert_eq!(export["triggers"][0]["data"], json!({"title": "Plan"}));
-    while call(&app, Method::POST, "/v1/erasures", &json!({"recipient": "ann"})).await["done"] != true {}
+    while request_expecting_success(&app, Method::POST, "/v1/erasures", &json!({"recipient": "ann"})).await["done"]
+        != true
+    {}
     assert_eq!(app.get("/v1/schedules/flow").await.status, 404);
     assert_eq!(app.get("/v1/schedules/topic").await.status, 200);
 }
@@ -78,7 +87,7 @@ async fn each_slot_of_a_schedule_is_one_trigger_for_its_topic_or_workflow() {
 async fn a_recipient_mutes_and_unmutes_a_topic_on_their_page() {
     let app = TestApp::new().await;
     subscribe(&app, &["ann"]).await;
-    let link = call(&app, Method::POST, "/v1/preferences/ann/link", &json!({})).await;
+    let link = request_expecting_success(&app, Method::POST, "/v1/preferences/ann/link", &json!({})).await;
     let token = link["url"].as_str().unwrap().split_once("/u/").unwrap().1.split('/').next().unwrap().to_owned();
     let path = format!("/u/{token}/preferences");
     assert!(app.get(&path).await.text.contains(r#"name="mute" value="doc-7""#));

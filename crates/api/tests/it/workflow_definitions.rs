@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::test_app::*;
 
-const PATH: &str = "/v1/workflows/shipping";
+const WORKFLOW_PATH: &str = "/v1/workflows/shipping";
 const OPERATOR_KEY: &str = "operator-0123456789abcdef0123456789abcdef";
 
 async fn operator_app() -> TestApp {
@@ -25,31 +25,38 @@ async fn put(app: &TestApp, path: &str, body: &Value) -> TestResponse {
 #[tokio::test]
 async fn a_workflow_is_versioned_by_content_and_versions_stay_readable_after_deletion() {
     let app = operator_app().await;
-    let created = put(&app, PATH, &definition("1h")).await;
-    assert_eq!(created.status, 201, "{}", created.text);
-    let repeated = put(&app, PATH, &definition("1h")).await;
-    assert_eq!((repeated.status.as_u16(), repeated.json()), (200, created.json()));
-    let replaced = put(&app, PATH, &definition("2h")).await.json();
-    assert_ne!(replaced["version"], created.json()["version"]);
-    assert_eq!(app.get("/v1/workflows").await.json()["data"], json!([replaced]));
+    let create_response = put(&app, WORKFLOW_PATH, &definition("1h")).await;
+    assert_eq!(create_response.status, 201, "{}", create_response.text);
+    let duplicate_response = put(&app, WORKFLOW_PATH, &definition("1h")).await;
+    assert_eq!((duplicate_response.status.as_u16(), duplicate_response.json()), (200, create_response.json()));
+    let replaced_workflow = put(&app, WORKFLOW_PATH, &definition("2h")).await.json();
+    assert_ne!(replaced_workflow["version"], create_response.json()["version"]);
+    assert_eq!(app.get("/v1/workflows").await.json()["data"], json!([replaced_workflow]));
 
     for _ in 0..2 {
-        assert_eq!(app.request(Method::DELETE, PATH).send().await.status, 204);
+        assert_eq!(app.request(Method::DELETE, WORKFLOW_PATH).send().await.status, 204);
     }
-    assert_eq!(app.get(PATH).await.status, 404);
-    let first = app.get(&format!("{PATH}?version={}", created.json()["version"].as_str().unwrap())).await.json();
-    assert_eq!((&first["origin"], &first["definition"]), (&json!("history"), &definition("1h")));
+    assert_eq!(app.get(WORKFLOW_PATH).await.status, 404);
+    let first_version = app
+        .get(&format!("{WORKFLOW_PATH}?version={}", create_response.json()["version"].as_str().unwrap()))
+        .await
+        .json();
+    assert_eq!((&first_version["origin"], &first_version["definition"]), (&json!("history"), &definition("1h")));
 }
 
 #[tokio::test]
 async fn a_template_must_have_content_for_the_channels_of_its_step() {
     let app = operator_app().await;
     let with_channel = |channel: &str| json!({"class": "receipt", "steps": [{"name": "code", "send": {"template": "login_code", "channels": [channel]}}]});
-    let refused = put(&app, PATH, &with_channel("chat")).await;
-    assert_eq!(refused.error_pointers(), ["/steps/0/send/template"], "{}", refused.text);
-    assert!(refused.text.contains("step `code`: `send.template`: has no content for chat"), "{}", refused.text);
+    let error_response = put(&app, WORKFLOW_PATH, &with_channel("chat")).await;
+    assert_eq!(error_response.error_pointers(), ["/steps/0/send/template"], "{}", error_response.text);
+    assert!(
+        error_response.text.contains("step `code`: `send.template`: has no content for chat"),
+        "{}",
+        error_response.text
+    );
     for channel in ["email", "webhook"] {
-        assert_eq!(put(&app, &format!("{PATH}?dry_run=true"), &with_channel(channel)).await.status, 200);
+        assert_eq!(put(&app, &format!("{WORKFLOW_PATH}?dry_run=true"), &with_channel(channel)).await.status, 200);
     }
 }
 
@@ -59,10 +66,10 @@ async fn validation_errors_point_at_their_fields_and_nothing_is_stored() {
     for (pointer, value) in [("/steps/0/delay", "soon"), ("/class", "reciept"), ("/steps/1/send/template", "absent")] {
         let mut body = definition("1h");
         *body.pointer_mut(pointer).unwrap() = json!(value);
-        let response = put(&app, PATH, &body).await;
+        let response = put(&app, WORKFLOW_PATH, &body).await;
         assert_eq!((response.status.as_u16(), response.error_pointers()), (422, vec![pointer.to_owned()]));
     }
     assert_eq!(put(&app, "/v1/workflows/Shipping", &definition("1h")).await.error_pointers(), ["/path/name"]);
-    assert_eq!(put(&app, &format!("{PATH}?dry_run=true"), &definition("1h")).await.status, 200);
-    assert_eq!(app.get(PATH).await.status, 404);
+    assert_eq!(put(&app, &format!("{WORKFLOW_PATH}?dry_run=true"), &definition("1h")).await.status, 200);
+    assert_eq!(app.get(WORKFLOW_PATH).await.status, 404);
 }

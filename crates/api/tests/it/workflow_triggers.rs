@@ -13,12 +13,12 @@ const TRIGGER_PATH: &str = "/v1/workflows/shipping/trigger";
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Starts a server with the workflow `shipping`, and the topic `buyers` of three stored recipients.
-async fn app_with(steps: Value) -> TestApp {
+async fn app_with_workflow_steps(steps: Value) -> TestApp {
     let app = TestApp::with_options(TestAppOptions { frozen_clock: true, ..TestAppOptions::default() }).await;
     let app = TestApp { api_key: app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await, ..app };
     let definition = json!({"class": "receipt", "steps": steps});
-    let stored = app.request(Method::PUT, "/v1/workflows/shipping").json(&definition).send().await;
-    assert_eq!(stored.status, 201, "{}", stored.text);
+    let put_response = app.request(Method::PUT, "/v1/workflows/shipping").json(&definition).send().await;
+    assert_eq!(put_response.status, 201, "{}", put_response.text);
     for name in ["ann", "bob", "cat"] {
         put_recipient(&app, name, json!({})).await;
     }
@@ -27,7 +27,10 @@ async fn app_with(steps: Value) -> TestApp {
 }
 
 async fn delayed_mail_app() -> TestApp {
-    app_with(json!([{"name": "wait", "delay": "1h"}, {"name": "mail", "send": {"template": "order_shipped"}}])).await
+    app_with_workflow_steps(
+        json!([{"name": "wait", "delay": "1h"}, {"name": "mail", "send": {"template": "order_shipped"}}]),
+    )
+    .await
 }
 
 async fn put_recipient(app: &TestApp, name: &str, attributes: Value) {
@@ -44,7 +47,7 @@ async fn post_with_key(app: &TestApp, path: &str, key: &str, body: &Value) -> Te
     app.request(Method::POST, path).idempotency_key(key).json(body).send().await
 }
 
-fn order() -> Value {
+fn order_trigger() -> Value {
     json!({"to": {"topics": ["buyers"]}, "actor": "bob", "data": {"order": 42}, "cancel_key": "order-42"})
 }
 
@@ -65,39 +68,46 @@ async fn only_run_of(app: &TestApp, recipient: &str) -> Value {
 #[tokio::test]
 async fn a_repeated_trigger_is_a_duplicate_and_a_changed_one_is_a_conflict() {
     let app = delayed_mail_app().await;
-    let first = post_with_key(&app, TRIGGER_PATH, "k", &order()).await;
-    let repeated = post_with_key(&app, TRIGGER_PATH, "k", &order()).await;
-    assert_eq!((first.status.as_u16(), first.is_replayed()), (202, false));
-    assert_eq!((repeated.status.as_u16(), repeated.is_replayed(), &repeated.text), (202, true, &first.text));
+    let first_response = post_with_key(&app, TRIGGER_PATH, "k", &order_trigger()).await;
+    let duplicate_response = post_with_key(&app, TRIGGER_PATH, "k", &order_trigger()).await;
+    assert_eq!((first_response.status.as_u16(), first_response.is_replayed()), (202, false));
+    assert_eq!(
+        (duplicate_response.status.as_u16(), duplicate_response.is_replayed(), &duplicate_response.text),
+        (202, true, &first_response.text)
+    );
 
-    let mut changed = order();
-    changed["data"]["order"] = json!(43);
-    let conflict = post_with_key(&app, TRIGGER_PATH, "k", &changed).await;
-    assert_eq!(conflict.problem(), (422, "key_reused".into()));
-    assert!(conflict.error_pointers()[0].starts_with("/data"), "{}", conflict.text);
-    assert_eq!(app.get("/v1/workflows/shipping/triggers").await.json()["data"], json!([first.json()]));
+    let mut changed_trigger = order_trigger();
+    changed_trigger["data"]["order"] = json!(43);
+    let conflict_response = post_with_key(&app, TRIGGER_PATH, "k", &changed_trigger).await;
+    assert_eq!(conflict_response.problem(), (422, "key_reused".into()));
+    assert!(conflict_response.error_pointers()[0].starts_with("/data"), "{}", conflict_response.text);
+    assert_eq!(app.get("/v1/workflows/shipping/triggers").await.json()["data"], json!([first_response.json()]));
 }
 
 #[tokio::test]
 async fn bad_triggers_are_refused_with_the_reason_and_nothing_is_stored() {
     let app = delayed_mail_app().await;
-    assert_eq!(post(&app, TRIGGER_PATH, &order()).await.problem(), (400, "missing_idempotency_key".into()));
-    let unknown = post_with_key(&app, "/v1/workflows/absent/trigger", "k", &order()).await;
-    assert_eq!(unknown.problem(), (404, "not_found".into()));
+    assert_eq!(post(&app, TRIGGER_PATH, &order_trigger()).await.problem(), (400, "missing_idempotency_key".into()));
+    let unknown_workflow_response = post_with_key(&app, "/v1/workflows/absent/trigger", "k", &order_trigger()).await;
+    assert_eq!(unknown_workflow_response.problem(), (404, "not_found".into()));
     for (field, value) in [("brand", json!("absent")), ("to", json!({})), ("actor", json!("no spaces"))] {
-        let mut body = order();
+        let mut body = order_trigger();
         body[field] = value;
         assert_eq!(post_with_key(&app, TRIGGER_PATH, "k", &body).await.error_pointers(), [format!("/{field}")]);
     }
-    let without_data = post_with_key(&app, TRIGGER_PATH, "k", &json!({"to": {"recipients": ["ann"]}})).await;
-    assert!(without_data.status == 422 && without_data.text.contains("step `mail`"), "{}", without_data.text);
+    let no_data_response = post_with_key(&app, TRIGGER_PATH, "k", &json!({"to": {"recipients": ["ann"]}})).await;
+    assert!(
+        no_data_response.status == 422 && no_data_response.text.contains("step `mail`"),
+        "{}",
+        no_data_response.text
+    );
     assert_eq!(app.get("/v1/workflows/shipping/triggers").await.json()["data"], json!([]));
 }
 
 #[tokio::test]
 async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     let app = delayed_mail_app().await;
-    let mut body = order();
+    let mut body = order_trigger();
     body["to"] = json!({"topics": ["buyers", "nobody"], "recipients": ["ann", "no spaces"]});
     let path = trigger_and_process(&app, "k", &body).await;
     let trigger = app.get(&path).await.json();
@@ -109,12 +119,15 @@ async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     assert_eq!(steps["data"][0]["waiting"], 2);
     assert_eq!(steps["data"][1], json!({"name": "mail", "kind": "send", "waiting": 0, "failed": 0, "outcomes": {}}));
 
-    let waiting = only_run_of(&app, "ann").await;
-    let run_path = format!("/v1/runs/{}", waiting["id"].as_str().unwrap());
-    let until: jiff::Timestamp = waiting["waiting_until"].as_str().unwrap().parse().unwrap();
+    let waiting_run = only_run_of(&app, "ann").await;
+    let run_path = format!("/v1/runs/{}", waiting_run["id"].as_str().unwrap());
+    let until: jiff::Timestamp = waiting_run["waiting_until"].as_str().unwrap().parse().unwrap();
     let in_tokyo = (until + 9 * HOUR).strftime("%F %R");
     let sentence = &app.get(&format!("{run_path}?time_zone=Asia/Tokyo")).await.json()["steps"][0]["sentence"];
-    assert_eq!((&waiting["current_step"], sentence), (&json!("wait"), &json!(format!("wait waits until {in_tokyo}"))));
+    assert_eq!(
+        (&waiting_run["current_step"], sentence),
+        (&json!("wait"), &json!(format!("wait waits until {in_tokyo}")))
+    );
     assert_eq!(app.get(&format!("{run_path}?time_zone=Asia/Tokio")).await.error_pointers(), ["/query/time_zone"]);
 
     app.clock.advance(HOUR);
@@ -125,19 +138,20 @@ async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     let origin = json!({"name": "shipping", "run": run["id"], "step": "mail"});
     assert_eq!(app.get(&notification_path).await.json()["workflow"], origin);
     for (workflow, count) in [("shipping", 2), ("other", 0)] {
-        let listed = app.get(&format!("/v1/notifications?workflow={workflow}")).await.json();
-        assert_eq!(listed["data"].as_array().unwrap().len(), count, "{listed}");
+        let notification_page = app.get(&format!("/v1/notifications?workflow={workflow}")).await.json();
+        assert_eq!(notification_page["data"].as_array().unwrap().len(), count, "{notification_page}");
     }
 }
 
 #[tokio::test]
 async fn runs_are_paged() {
     let app = delayed_mail_app().await;
-    let path = format!("{}/runs", trigger_and_process(&app, "k", &order()).await);
-    let first = app.get(&format!("{path}?limit=1")).await.json();
-    let second = app.get(&format!("{path}?limit=1&cursor={}", first["next_cursor"].as_str().unwrap())).await.json();
-    assert_eq!((&first["has_more"], &second["has_more"]), (&json!(true), &json!(false)));
-    assert_eq!(app.get(&path).await.json()["data"], json!([first["data"][0], second["data"][0]]));
+    let path = format!("{}/runs", trigger_and_process(&app, "k", &order_trigger()).await);
+    let first_page = app.get(&format!("{path}?limit=1")).await.json();
+    let second_page =
+        app.get(&format!("{path}?limit=1&cursor={}", first_page["next_cursor"].as_str().unwrap())).await.json();
+    assert_eq!((&first_page["has_more"], &second_page["has_more"]), (&json!(true), &json!(false)));
+    assert_eq!(app.get(&path).await.json()["data"], json!([first_page["data"][0], second_page["data"][0]]));
     assert_eq!(
         app.get(&format!("{path}?limit=129&cursor=x")).await.error_pointers(),
         ["/query/cursor", "/query/limit"]
@@ -145,9 +159,9 @@ async fn runs_are_paged() {
 }
 
 #[tokio::test]
-async fn a_cancellation_answers_with_counts_and_nothing_is_sent() {
+async fn a_cancellation_returns_counts_and_nothing_is_sent() {
     let app = delayed_mail_app().await;
-    let path = trigger_and_process(&app, "k", &order()).await;
+    let path = trigger_and_process(&app, "k", &order_trigger()).await;
     let cancel = async |body: Value| post(&app, "/v1/workflows/shipping/cancel", &body).await;
     assert_eq!(cancel(json!({"cancel_key": "other"})).await.json()["triggers"], 0);
     assert_eq!(cancel(json!({})).await.error_pointers(), ["/cancel_key"]);
@@ -170,19 +184,20 @@ async fn a_bulk_cancellation_pages_through_all_triggers_of_a_workflow() {
         assert_eq!(post_with_key(&app, TRIGGER_PATH, &format!("k{number}"), &body).await.status, 202);
     }
     run_until_idle(&app.workflows).await.unwrap();
-    let with_class = json!({"workflow": "shipping", "class": "receipt"});
-    let only_workflow = json!({"workflow": "shipping"});
-    for (filter, dry_run, expected_pages) in
-        [(&with_class, false, &[0][..]), (&only_workflow, true, &[64, 1]), (&only_workflow, false, &[64, 1])]
+    let class_filter = json!({"workflow": "shipping", "class": "receipt"});
+    let workflow_filter = json!({"workflow": "shipping"});
+    for (filter, dry_run, expected_per_page) in
+        [(&class_filter, false, &[0][..]), (&workflow_filter, true, &[64, 1]), (&workflow_filter, false, &[64, 1])]
     {
-        let (mut request, mut pages) = (json!({"filter": filter, "dry_run": dry_run, "why": "wrong text"}), Vec::new());
+        let (mut request, mut cancelled_per_page) =
+            (json!({"filter": filter, "dry_run": dry_run, "why": "wrong text"}), Vec::new());
         loop {
             let page = post(&app, "/v1/cancellations", &request).await.json();
-            pages.push(page["cancelled_triggers"].as_array().map_or(0, Vec::len));
+            cancelled_per_page.push(page["cancelled_triggers"].as_array().map_or(0, Vec::len));
             let Some(cursor) = page.get("next_cursor") else { break };
             request["cursor"] = cursor.clone();
         }
-        assert_eq!(pages, expected_pages, "{request}");
+        assert_eq!(cancelled_per_page, expected_per_page, "{request}");
     }
     app.clock.advance(HOUR);
     run_until_idle(&app.workflows).await.unwrap();
@@ -208,15 +223,18 @@ async fn a_topic_notification_reaches_each_subscriber_once_except_the_actor() {
 async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
     let step =
         json!({"name": "mail", "if": "recipient.attributes.plan | length > 0", "send": {"template": "order_shipped"}});
-    let app = app_with(json!([step])).await;
-    trigger_and_process(&app, "k", &order()).await;
+    let app = app_with_workflow_steps(json!([step])).await;
+    trigger_and_process(&app, "k", &order_trigger()).await;
     assert_eq!(app.get("/v1/failed-runs").await.json()["data"].as_array().unwrap().len(), 2);
-    let (ann, cat) = (only_run_of(&app, "ann").await, only_run_of(&app, "cat").await);
-    assert!(ann["state"] == "failed" && ann["current_step"] == "mail" && ann["error"]["code"].is_string(), "{ann}");
+    let (ann_run, cat_run) = (only_run_of(&app, "ann").await, only_run_of(&app, "cat").await);
+    assert!(
+        ann_run["state"] == "failed" && ann_run["current_step"] == "mail" && ann_run["error"]["code"].is_string(),
+        "{ann_run}"
+    );
 
     put_recipient(&app, "ann", json!({"plan": "pro"})).await;
     for (run, action, status) in
-        [(&ann, "redrive", 204), (&ann, "redrive", 409), (&cat, "discard", 204), (&cat, "discard", 204)]
+        [(&ann_run, "redrive", 204), (&ann_run, "redrive", 409), (&cat_run, "discard", 204), (&cat_run, "discard", 204)]
     {
         let path = format!("/v1/runs/{}/{action}", run["id"].as_str().unwrap());
         assert_eq!(app.request(Method::POST, &path).send().await.status, status, "{action}");
@@ -229,25 +247,26 @@ async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
 #[tokio::test]
 async fn each_route_needs_its_permission_and_other_owners_see_nothing() {
     let mut app = delayed_mail_app().await;
-    let trigger = trigger_and_process(&app, "k", &order()).await;
-    let run = format!("/v1/runs/{}", only_run_of(&app, "ann").await["id"].as_str().unwrap());
-    let (data, runs, redrive) = (format!("{trigger}/data"), format!("{trigger}/runs"), format!("{run}/redrive"));
-    assert_eq!(app.get(&data).await.json(), json!({"data": {"order": 42}}));
+    let trigger_path = trigger_and_process(&app, "k", &order_trigger()).await;
+    let run_path = format!("/v1/runs/{}", only_run_of(&app, "ann").await["id"].as_str().unwrap());
+    let (data_path, runs_path, redrive_path) =
+        (format!("{trigger_path}/data"), format!("{trigger_path}/runs"), format!("{run_path}/redrive"));
+    assert_eq!(app.get(&data_path).await.json(), json!({"data": {"order": 42}}));
 
     app.api_key = app.create_api_key("acme", "live", "main", &[KeyPermission::Read]).await;
-    assert_eq!((app.get(&run).await.status.as_u16(), app.get(&data).await.status.as_u16()), (200, 403));
-    for path in [TRIGGER_PATH, "/v1/topics/buyers/notifications", "/v1/workflows/shipping/cancel", &redrive] {
-        assert_eq!(post_with_key(&app, path, "k", &order()).await.status, 403, "{path}");
+    assert_eq!((app.get(&run_path).await.status.as_u16(), app.get(&data_path).await.status.as_u16()), (200, 403));
+    for path in [TRIGGER_PATH, "/v1/topics/buyers/notifications", "/v1/workflows/shipping/cancel", &redrive_path] {
+        assert_eq!(post_with_key(&app, path, "k", &order_trigger()).await.status, 403, "{path}");
     }
     app.api_key = app.create_api_key("acme", "live", "main", &[KeyPermission::Send]).await;
-    assert_eq!(app.get(&trigger).await.status, 403);
+    assert_eq!(app.get(&trigger_path).await.status, 403);
 
     for (tenant, environment) in [("other", "live"), ("acme", "test")] {
         app.api_key = app.create_api_key(tenant, environment, "main", ALL_PERMISSIONS).await;
-        for path in [&trigger, &data, &runs, &run] {
+        for path in [&trigger_path, &data_path, &runs_path, &run_path] {
             assert_eq!(app.get(path).await.status, 404, "{path}");
         }
-        assert_eq!(app.request(Method::POST, &redrive).send().await.status, 404);
+        assert_eq!(app.request(Method::POST, &redrive_path).send().await.status, 404);
         assert_eq!(app.get("/v1/recipients/ann/runs").await.json()["data"], json!([]));
     }
 }

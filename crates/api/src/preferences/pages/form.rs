@@ -64,22 +64,22 @@ pub fn parse_action(fields: &FormFields) -> Option<SubscriptionAction> {
 /// showed nothing or could not have come from Belfry's page.
 #[must_use]
 pub fn parse_choices(fields: &FormFields) -> Option<Vec<(String, ChannelGroup, bool)>> {
-    let options_in = |field: &str| {
+    let options_in_field = |field: &str| {
         fields
             .iter()
             .filter(|(name, _)| name == field)
             .map(|(_, value)| parse_option(value))
             .collect::<Option<Vec<_>>>()
     };
-    let (shown, enabled) = (options_in("shown")?, options_in("on")?);
-    if shown.is_empty() || enabled.iter().any(|option| !shown.contains(option)) {
+    let (shown_options, enabled_options) = (options_in_field("shown")?, options_in_field("on")?);
+    if shown_options.is_empty() || enabled_options.iter().any(|option| !shown_options.contains(option)) {
         return None;
     }
     let with_state = |(category, channel): (String, ChannelGroup)| {
-        let is_on = enabled.contains(&(category.clone(), channel));
+        let is_on = enabled_options.contains(&(category.clone(), channel));
         (category, channel, is_on)
     };
-    Some(shown.into_iter().map(with_state).collect())
+    Some(shown_options.into_iter().map(with_state).collect())
 }
 
 /// Parses an option such as `marketing/email`.
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn only_shown_options_can_be_chosen() {
+    fn parse_choices_accepts_only_options_that_the_form_showed() {
         let parse_body_choices = |text: &str| parse_choices(&parse_body(Some(URL_ENCODED), text).unwrap());
         let marketing_email = |on| ("marketing".to_owned(), ChannelGroup::Email, on);
         assert_eq!(parse_body_choices("shown=marketing/email&on=marketing/email"), Some(vec![marketing_email(true)]));

@@ -88,16 +88,16 @@ pub struct PreferencesForm {
     security(())
 )]
 pub async fn open_link(State(api): State<SharedApi>, Path(token): LinkToken, headers: HeaderMap) -> Response {
-    let view = match RecipientPage::open(&api, &token, &headers, PageKind::Link).await {
-        Ok(view) => view,
+    let page = match RecipientPage::open(&api, &token, &headers, PageKind::Link).await {
+        Ok(page) => page,
         Err(response) => return *response,
     };
-    if view.link.category.is_none() {
-        return view.preferences_page(None).await;
+    if page.link.category.is_none() {
+        return page.preferences_page(None).await;
     }
-    match api.call_store_raw("suppressions", api.deps.preference_pages.link_status(&view.link)).await {
-        Ok(status) => view.status_page(status, status == SubscriptionStatus::On),
-        Err(_) => view.unavailable_page(),
+    match api.call_store_raw("suppressions", api.deps.preference_pages.link_status(&page.link)).await {
+        Ok(status) => page.status_page(status, status == SubscriptionStatus::On),
+        Err(_) => page.unavailable_page(),
     }
 }
 
@@ -150,30 +150,30 @@ pub async fn submit_link(
     headers: HeaderMap,
     request: Request,
 ) -> Response {
-    let view = match RecipientPage::open(&api, &token, &headers, PageKind::Link).await {
-        Ok(view) => view,
+    let page = match RecipientPage::open(&api, &token, &headers, PageKind::Link).await {
+        Ok(page) => page,
         Err(response) => return *response,
     };
-    let action = match view.read_form(&headers, request).await {
+    let action = match page.read_form(&headers, request).await {
         Ok(fields) => form::parse_action(&fields),
         Err(response) => return response,
     };
-    let Some(action) = action else { return view.bad_request_page() };
-    if view.link.category.is_none() {
-        return view.preferences_page(None).await;
+    let Some(action) = action else { return page.bad_request_page() };
+    if page.link.category.is_none() {
+        return page.preferences_page(None).await;
     }
     let service = &api.deps.preference_pages;
-    let result = match action {
-        SubscriptionAction::Unsubscribe => api.call_store_raw("suppress", service.unsubscribe(&view.link)).await,
-        SubscriptionAction::Resubscribe => api.call_store_raw("suppress", service.resubscribe(&view.link)).await,
+    let update_result = match action {
+        SubscriptionAction::Unsubscribe => api.call_store_raw("suppress", service.unsubscribe(&page.link)).await,
+        SubscriptionAction::Resubscribe => api.call_store_raw("suppress", service.resubscribe(&page.link)).await,
     };
-    let status = async {
-        result?;
-        api.call_store_raw("suppressions", service.link_status(&view.link)).await
+    let status_future = async {
+        update_result?;
+        api.call_store_raw("suppressions", service.link_status(&page.link)).await
     };
-    match status.await {
-        Ok(status) => view.status_page(status, false),
-        Err(_) => view.unavailable_page(),
+    match status_future.await {
+        Ok(status) => page.status_page(status, false),
+        Err(_) => page.unavailable_page(),
     }
 }
 
@@ -202,7 +202,7 @@ pub async fn submit_link(
 )]
 pub async fn open_preferences(State(api): State<SharedApi>, Path(token): LinkToken, headers: HeaderMap) -> Response {
     match RecipientPage::open(&api, &token, &headers, PageKind::Preferences).await {
-        Ok(view) => view.preferences_page(None).await,
+        Ok(page) => page.preferences_page(None).await,
         Err(response) => *response,
     }
 }
@@ -248,23 +248,23 @@ pub async fn save_preferences(
     headers: HeaderMap,
     request: Request,
 ) -> Response {
-    let view = match RecipientPage::open(&api, &token, &headers, PageKind::Preferences).await {
-        Ok(view) => view,
+    let page = match RecipientPage::open(&api, &token, &headers, PageKind::Preferences).await {
+        Ok(page) => page,
         Err(response) => return *response,
     };
-    if view.is_expired() {
-        return view.expired_page();
+    if page.is_expired() {
+        return page.expired_page();
     }
-    let fields = match view.read_form(&headers, request).await {
+    let fields = match page.read_form(&headers, request).await {
         Ok(fields) => fields,
         Err(response) => return response,
     };
     if let Some(topic_request) = TopicRequest::parse(&fields) {
-        return view.topics_page(&topic_request).await;
+        return page.topics_page(&topic_request).await;
     }
-    let Some(choices) = form::parse_choices(&fields) else { return view.bad_request_page() };
-    match api.call_store_raw("preferences", api.deps.preference_pages.save_choices(&view.link, &choices)).await {
-        Ok(()) => view.preferences_page(Some(&choices)).await,
-        Err(_) => view.unavailable_page(),
+    let Some(choices) = form::parse_choices(&fields) else { return page.bad_request_page() };
+    match api.call_store_raw("preferences", api.deps.preference_pages.save_choices(&page.link, &choices)).await {
+        Ok(()) => page.preferences_page(Some(&choices)).await,
+        Err(_) => page.unavailable_page(),
     }
 }

@@ -69,9 +69,13 @@ pub fn render_topics(
     if page.items.is_empty() && page.next_cursor.is_none() {
         return String::new();
     }
-    let text = |key: &str| escape_html(translations.text(key));
-    let button = |name: &str, value: &str, label: &str| {
-        format!("<button class=\"second\" name=\"{name}\" value=\"{}\">{}</button>", escape_html(value), text(label))
+    let translated_html = |key: &str| escape_html(translations.text(key));
+    let button = |name: &str, value: &str, label_key: &str| {
+        format!(
+            "<button class=\"second\" name=\"{name}\" value=\"{}\">{}</button>",
+            escape_html(value),
+            translated_html(label_key)
+        )
     };
     let form = |content: String| format!("<form method=\"post\" action=\"{href}\">{content}</form>");
     let mut rows = after
@@ -79,12 +83,12 @@ pub fn render_topics(
         .unwrap_or_default();
     for RecipientTopic { topic, is_muted, .. } in &page.items {
         let (action, status) =
-            if *is_muted { ("unmute", format!(" ({})", text("muted"))) } else { ("mute", String::new()) };
+            if *is_muted { ("unmute", format!(" ({})", translated_html("muted"))) } else { ("mute", String::new()) };
         let (name, button) = (escape_html(topic), button(action, topic, action));
         rows += &format!("<fieldset><legend>{name}{status}</legend><div class=\"switches\">{button}</div></fieldset>");
     }
     let next_page_form = page.next_cursor.as_ref().map(|cursor| form(button("topics_after", cursor, "more_topics")));
-    format!("<h2>{}</h2>{}{}", text("topics"), form(rows), next_page_form.unwrap_or_default())
+    format!("<h2>{}</h2>{}{}", translated_html("topics"), form(rows), next_page_form.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -92,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_form_of_the_topic_list_is_a_topic_request() {
+    fn parse_accepts_only_valid_topic_list_fields() {
         let parse = |text: &str| TopicRequest::parse(&form_urlencoded::parse(text.as_bytes()).into_owned().collect());
         let expected = TopicRequest { after: Some("a".into()), change: Some(("doc-7".into(), false)) };
         assert_eq!(parse("topics_after=a&unmute=doc-7"), Some(expected));

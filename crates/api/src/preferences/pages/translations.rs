@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use belfry_core::message::locale::is_language_tag;
 use belfry_service::preferences::pages::ChannelGroup;
 
+/// Page texts by language, then by key.
 type TranslationTable = BTreeMap<String, BTreeMap<String, String>>;
 
 #[expect(clippy::expect_used, reason = "the file is embedded and a test validates it")]
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_language_is_chosen() {
+    fn a_locale_falls_back_to_the_closest_available_language() {
         let language_for = |locale, accept_language| Translations::select(locale, accept_language).language;
         assert_eq!(language_for(Some("de-AT"), ""), "de");
         assert_eq!(language_for(Some("pt_BR"), "fr-CA, en;q=0.5"), "fr");

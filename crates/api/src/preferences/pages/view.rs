@@ -42,6 +42,7 @@ pub struct RecipientPage<'a> {
 }
 
 impl<'a> RecipientPage<'a> {
+    /// Verifies the link's token and loads its brand. The error is the 404 page to respond with.
     pub async fn open(api: &'a Api, token: &str, headers: &HeaderMap, kind: PageKind) -> Result<Self, Box<Response>> {
         let languages: Vec<&str> =
             headers.get_all(header::ACCEPT_LANGUAGE).iter().filter_map(|value| value.to_str().ok()).collect();
@@ -79,9 +80,11 @@ impl<'a> RecipientPage<'a> {
     }
 
     fn render_page(&self, status: StatusCode, title: &str, body: &str) -> Response {
-        let links = (self.api.deps.policy)().links.clone();
-        let branding =
-            self.brand.as_deref().map_or_else(|| PageBranding::plain(links.sender.as_deref()), PageBranding::branded);
+        let link_policy = (self.api.deps.policy)().links.clone();
+        let branding = self
+            .brand
+            .as_deref()
+            .map_or_else(|| PageBranding::plain(link_policy.sender.as_deref()), PageBranding::branded);
         page_response(status, self.translations, branding, (title, body))
     }
 
@@ -113,7 +116,7 @@ impl<'a> RecipientPage<'a> {
     }
 
     /// Returns a translated text with the link's category and masked address filled in.
-    fn fill_text(&self, key: &str) -> String {
+    fn interpolated_text(&self, key: &str) -> String {
         let category = self.link.category.as_deref().map(|name| self.class_title(name)).unwrap_or_default();
         let mask = self.link.address.as_ref().map_or("", |address| &address.mask);
         self.translations.text(key).replace("{category}", &category).replace("{address}", mask)
@@ -136,14 +139,14 @@ impl<'a> RecipientPage<'a> {
         };
         let mut body = match status {
             SubscriptionStatus::On if ask_to_confirm => {
-                paragraph(&self.fill_text("question")) + &button("unsubscribe", "", "unsubscribe")
+                paragraph(&self.interpolated_text("question")) + &button("unsubscribe", "", "unsubscribe")
             }
             SubscriptionStatus::On => {
-                status_note(&self.fill_text("on")) + &button("unsubscribe", " class=\"second\"", "unsubscribe")
+                status_note(&self.interpolated_text("on")) + &button("unsubscribe", " class=\"second\"", "unsubscribe")
             }
             SubscriptionStatus::Required => status_note(self.translations.text("always")),
             SubscriptionStatus::Off => {
-                status_note(&self.fill_text("off")) + &button("resubscribe", " class=\"second\"", "resubscribe")
+                status_note(&self.interpolated_text("off")) + &button("resubscribe", " class=\"second\"", "resubscribe")
             }
             SubscriptionStatus::Blocked(scope) => status_note(&self.blocked_text(scope)),
         };
@@ -158,7 +161,7 @@ impl<'a> RecipientPage<'a> {
 
     /// Returns the text that explains what is blocked and whom to contact.
     fn blocked_text(&self, scope: BlockScope) -> String {
-        self.fill_text(match scope {
+        self.interpolated_text(match scope {
             BlockScope::Category => "blocked_category",
             BlockScope::Optional => "blocked_optional",
             BlockScope::Everything => "blocked",
@@ -197,7 +200,7 @@ impl<'a> RecipientPage<'a> {
             .map(|submitted| status_note(self.translations.text(saved_message_key(submitted))))
             .unwrap_or_default();
         let intro_key = if self.link.address.is_some() { "intro" } else { "intro_nobody" };
-        body += &paragraph(&self.fill_text(intro_key));
+        body += &paragraph(&self.interpolated_text(intro_key));
         body += &choices.block_scope.map(|scope| status_note(&self.blocked_text(scope))).unwrap_or_default();
         body += &self.render_form(&choices);
         body += &render_topics(&topics, after, &self.preferences_href, self.translations);
@@ -233,7 +236,7 @@ impl<'a> RecipientPage<'a> {
         let mut checkboxes_html = String::new();
         if choice.required && choice.by_channel.values().any(|status| !matches!(status, SubscriptionStatus::Blocked(_)))
         {
-            checkboxes_html += &muted_span(self.translations.text("always"));
+            checkboxes_html += &dimmed_span(self.translations.text("always"));
         }
         for (channel, status) in &choice.by_channel {
             checkboxes_html += &match status {
@@ -252,7 +255,7 @@ impl<'a> RecipientPage<'a> {
     fn render_blocked_option(&self, channel: ChannelGroup, required: bool) -> String {
         let label = format!("{} ({})", self.translations.channel_name(channel), self.translations.text("held"));
         if required {
-            return muted_span(&label);
+            return dimmed_span(&label);
         }
         format!("<label class=\"quiet\"><input type=\"checkbox\" disabled>{}</label>", escape_html(&label))
     }
@@ -270,7 +273,7 @@ impl<'a> RecipientPage<'a> {
     }
 }
 
-fn muted_span(text: &str) -> String {
+fn dimmed_span(text: &str) -> String {
     format!("<span class=\"quiet\">{}</span>", escape_html(text))
 }
 
