@@ -66,7 +66,7 @@ impl KeyLoader {
     /// Loads credentials from the standard chain. Builds a new chain every time, because a chain reads the profile
     /// files only once.
     async fn load_from_chain(&self, profile: Option<&str>) -> Result<Credentials, CredentialsError> {
-        let http_client = build_http_client().map_err(|error| unavailable(&*error))?;
+        let http_client = build_http_client().map_err(|error| to_unavailable_error(&*error))?;
         let region = Region::new(self.region.clone());
         let config = ProviderConfig::without_region().with_region(Some(region.clone())).with_http_client(http_client);
         let mut builder = DefaultCredentialsChain::builder().configure(config).region(region);
@@ -77,7 +77,7 @@ impl KeyLoader {
         match tokio::time::timeout(CHAIN_TIMEOUT, chain.provide_credentials()).await {
             Ok(Ok(credentials)) => Ok(credentials),
             Ok(Err(ChainError::CredentialsNotLoaded(_))) => Err(CredentialsError::NotFound),
-            Ok(Err(error)) => Err(unavailable(&error)),
+            Ok(Err(error)) => Err(to_unavailable_error(&error)),
             Err(_) => Err(CredentialsError::Unavailable(format!("no response within {CHAIN_TIMEOUT:?}"))),
         }
     }
@@ -107,8 +107,8 @@ impl CredentialSource for KeyLoader {
     }
 }
 
-/// Describes an error with its causes. Its `Debug` form is not used, because that includes whole responses.
-fn unavailable(error: &(dyn Error + 'static)) -> CredentialsError {
+/// Describes an error with its causes. The error's `Debug` form is not used: it includes whole responses.
+fn to_unavailable_error(error: &(dyn Error + 'static)) -> CredentialsError {
     let causes: Vec<String> =
         std::iter::successors(Some(error), |cause| (*cause).source()).map(ToString::to_string).collect();
     let description = causes.join(": ").replace(char::is_control, " ");

@@ -150,7 +150,7 @@ impl EventSource for AmqpSource {
         self.extend_ack_deadline().await.map(|()| events)
     }
 
-    /// The broker's `consumer_timeout` cannot be extended, so this only checks whether it has expired.
+    /// The broker's `consumer_timeout` cannot be extended, so this only checks that the channel is still open.
     async fn extend_ack_deadline(&mut self) -> Result<(), TransportError> {
         self.channel.status().connected().then_some(()).ok_or_else(|| {
             TransportError("the broker closed the channel, possibly because its consumer_timeout expired".into())

@@ -13,7 +13,7 @@ use tokio_rustls::TlsConnector;
 
 const MAX_FRAME_BYTES: usize = 16 << 20;
 
-/// Returns a loopback port that accepts one connection, and the task that relays it until dropped.
+/// Returns a loopback port that accepts one connection, and a task that relays the connection until it is dropped.
 pub(super) async fn start_relay(
     host: &str,
     port: u16,

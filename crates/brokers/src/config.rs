@@ -134,6 +134,7 @@ impl TransportConfig {
         CertificateDer::pem_slice_iter(self.ca.as_deref().unwrap_or_default().as_bytes()).flatten()
     }
 
+    /// Builds a TLS configuration that trusts the system's root certificates and those in `ca_file`.
     pub(super) fn tls_config(&self) -> Result<ClientConfig, TransportError> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(

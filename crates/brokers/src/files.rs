@@ -90,10 +90,10 @@ impl EventSink for FileSink {
         // Do not wait for the lock: a hung disk would otherwise tie up one more thread on every call.
         let mut writer =
             self.writer.clone().try_lock_owned().map_err(|_| TransportError("the disk is not responding".into()))?;
-        let (lines, now): (String, _) =
+        let (batch_text, now): (String, _) =
             (events.iter().flat_map(|event| [&event.body, "\n"]).collect(), self.clock.now());
         let write_batch = move || {
-            let write_result = writer.write(&lines, now);
+            let write_result = writer.write(&batch_text, now);
             if write_result.is_err() {
                 // Never append after a possibly partial write. The cleanup on the next write repairs the file.
                 (writer.open_file, writer.last_cleanup_at) = (None, None);
@@ -109,14 +109,14 @@ impl EventSink for FileSink {
 }
 
 impl RotatingWriter {
-    fn write(&mut self, lines: &str, now: UnixMs) -> io::Result<()> {
+    fn write(&mut self, batch_text: &str, now: UnixMs) -> io::Result<()> {
         if self.last_cleanup_at.is_none_or(|cleaned_at| now.since(cleaned_at) >= CLEANUP_INTERVAL) {
             self.clean_up(now)?;
             self.last_cleanup_at = Some(now);
         }
-        if !lines.is_empty() {
+        if !batch_text.is_empty() {
             let mut gzip_member = GzEncoder::new(Vec::new(), Compression::default());
-            gzip_member.write_all(lines.as_bytes())?;
+            gzip_member.write_all(batch_text.as_bytes())?;
             let gzip_member = gzip_member.finish()?;
             let open_file = match self.open_file.take() {
                 Some(open_file) => open_file,

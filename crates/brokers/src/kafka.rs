@@ -74,7 +74,7 @@ pub(super) fn client_config(
     Ok(kafka_config)
 }
 
-/// Records the last reason a broker could not be reached, because a failed call only reports a timeout.
+/// Records the latest connection error for use in error messages, because a failed call only reports a timeout.
 #[derive(Clone, Default)]
 struct LastErrorContext(Arc<Mutex<String>>);
 
@@ -188,15 +188,17 @@ fn fetch_group_lag(consumer: &StreamConsumer<LastErrorContext>, topic: &str) -> 
             .collect::<BTreeMap<_, _>>()
     };
     let committed = offsets_by_partition(consumer.committed_offsets(partitions.clone(), BLOCKING_CALL_TIMEOUT)?);
-    let [earliest, end] = [Offset::Beginning, Offset::End].map(|offset| {
+    let [earliest_offsets, end_offsets] = [Offset::Beginning, Offset::End].map(|offset| {
         partitions
             .set_all_offsets(offset)
             .and_then(|()| consumer.offsets_for_times(partitions.clone(), BLOCKING_CALL_TIMEOUT))
             .map(offsets_by_partition)
     });
-    let next_to_read =
-        earliest?.into_values().zip(committed.into_values()).map(|(earliest, committed)| earliest.max(committed));
-    Ok(end?
+    let next_to_read = earliest_offsets?
+        .into_values()
+        .zip(committed.into_values())
+        .map(|(earliest, committed)| earliest.max(committed));
+    Ok(end_offsets?
         .into_values()
         .zip(next_to_read)
         .map(|(end, next_to_read)| u64::try_from(end - next_to_read).unwrap_or(0))

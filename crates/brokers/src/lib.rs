@@ -25,7 +25,7 @@ use belfry_domain::UnixMs;
 
 pub use self::config::{TransportConfig, TransportKind};
 
-/// What a source reads, and how.
+/// An event source's settings: which stream or queue it reads, and its batch and acknowledgement limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subscription {
     /// The stream, queue, topic or table.

@@ -63,7 +63,7 @@ pub(super) struct NatsSource {
     /// The subjects used to acknowledge the messages of the current batch.
     ack_subjects: Vec<String>,
     /// Set after an interrupted fetch, to read the missed messages directly from the stream.
-    recovery: Option<UnackedCursor>,
+    recovery_cursor: Option<UnackedCursor>,
 }
 
 impl NatsSource {
@@ -106,10 +106,12 @@ impl NatsSource {
             context,
             subscription: connector.subscription.clone(),
             ack_subjects: Vec::new(),
-            recovery: None,
+            recovery_cursor: None,
         })
     }
 
+    /// Fetches a batch as (message, ack subject) pairs. If the fetch is interrupted, sets `recovery_cursor` and returns
+    /// none.
     async fn fetch(&mut self) -> Result<Vec<(ReceivedMessage, String)>, TransportError> {
         let statistics = self.context.client().statistics();
         let (connect_count, request) = (
@@ -128,7 +130,7 @@ impl NatsSource {
                         .into(),
                 )
             };
-            self.recovery =
+            self.recovery_cursor =
                 Some(UnackedCursor::load(&self.context, &self.subscription).await?.ok_or_else(interrupted_error)?);
             return Ok(Vec::new());
         };
@@ -176,11 +178,12 @@ fn parse_message(message: &mut Message) -> Result<ReceivedMessage, TransportErro
 impl EventSource for NatsSource {
     async fn receive(&mut self) -> Result<Vec<ReceivedMessage>, TransportError> {
         let mut recovered_messages = Vec::new();
-        while let Some(recovery) = self.recovery.as_mut().filter(|_| recovered_messages.len() < self.batch_size.into())
+        while let Some(recovery_cursor) =
+            self.recovery_cursor.as_mut().filter(|_| recovered_messages.len() < self.batch_size.into())
         {
-            match recovery.next(&self.context, &self.subscription).await? {
+            match recovery_cursor.next(&self.context, &self.subscription).await? {
                 Some(message) => recovered_messages.push(message),
-                None => self.recovery = None,
+                None => self.recovery_cursor = None,
             }
         }
         let events;

@@ -19,9 +19,9 @@ pub(super) struct UnackedCursor {
 }
 
 impl UnackedCursor {
-    /// Returns a cursor over the consumer's unacknowledged range, or `None` if nothing is unacknowledged or the stream
-    /// alone does not show which messages belong to this consumer. Messages held by other readers are read too, as
-    /// duplicates.
+    /// Returns a cursor over the consumer's unacknowledged range, or `None` if nothing is unacknowledged or the
+    /// consumer's deliver policy or multiple subject filters make its messages impossible to identify in the stream.
+    /// The range includes messages held by other readers, which become duplicates.
     pub async fn load(
         context: &Context,
         Subscription { source_name: stream, group, .. }: &Subscription,

@@ -55,6 +55,7 @@ struct OutboxTable {
     client: Client,
     /// The table name as a quoted SQL identifier.
     quoted_name: String,
+    /// Signalled when a Postgres `NOTIFY` arrives.
     wakeup: Arc<Notify>,
     _connection_task: JoinSet<()>,
 }
@@ -76,7 +77,7 @@ impl OutboxTable {
             }
         });
         // Without a timeout, a statement waiting for a lock would outlive its connection, and every reconnect would add
-        // another.
+        // another waiting statement.
         client.batch_execute("SET statement_timeout = '10s'").await.map_err(sanitize_error)?;
         let name = format!("\"{}\"", table.replace('"', "\"\"").replace('.', "\".\""));
         let statement = client.prepare(&format!("SELECT * FROM {name}")).await.map_err(sanitize_error)?;
@@ -102,7 +103,8 @@ impl OutboxTable {
 pub(super) struct PostgresSource {
     table: OutboxTable,
     batch_size: u16,
-    listening: bool,
+    is_listening: bool,
+    /// The row ids of the current batch, which is not yet acknowledged.
     pending_ids: Vec<String>,
 }
 
@@ -115,7 +117,7 @@ impl PostgresSource {
         // before a burst, the planner would sort the whole backlog for each batch.
         let settings = "SET synchronous_commit = off; SET enable_sort = off; SET idle_in_transaction_session_timeout";
         table.execute(&format!("{settings} = {}", ack_wait.as_millis())).await?;
-        Ok(Self { table, batch_size: *batch_limit, listening: false, pending_ids: Vec::new() })
+        Ok(Self { table, batch_size: *batch_limit, is_listening: false, pending_ids: Vec::new() })
     }
 }
 
@@ -146,17 +148,17 @@ fn parse_row(row: &Row) -> Result<ReceivedMessage, Error> {
 impl EventSource for PostgresSource {
     async fn receive(&mut self) -> Result<Vec<ReceivedMessage>, TransportError> {
         let (table, batch_size) = (&self.table, self.batch_size);
-        if !std::mem::replace(&mut self.listening, true) {
+        if !std::mem::replace(&mut self.is_listening, true) {
             table.execute("LISTEN belfry").await?;
         }
-        let select_oldest = format!(
+        let select_oldest_sql = format!(
             "SELECT id, left(event::text, {MAX_EVENT_BYTES} + 1), left(headers::text, {MAX_EVENT_BYTES}), \
              floor(extract(epoch FROM created_at) * 1000)::text \
              FROM {} WHERE acknowledged_at IS NULL ORDER BY id LIMIT {batch_size} FOR UPDATE SKIP LOCKED",
             table.quoted_name
         );
         table.execute("BEGIN ISOLATION LEVEL READ COMMITTED").await?;
-        let rows = table.client.query_typed(&select_oldest, &[]).await.map_err(sanitize_error)?;
+        let rows = table.client.query_typed(&select_oldest_sql, &[]).await.map_err(sanitize_error)?;
         if rows.is_empty() {
             table.execute("COMMIT").await?;
             // The table is polled again whether or not a notification arrives.

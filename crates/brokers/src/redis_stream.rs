@@ -58,9 +58,11 @@ fn parse_reply<T: FromRedisValue>(reply: Value) -> Result<T, TransportError> {
 pub(super) struct RedisStreamSource {
     connector: SourceConnector,
     connection: MultiplexedConnection,
-    /// Where (the `XAUTOCLAIM` cursor) and when the scan for abandoned entries resumes.
+    /// The `XAUTOCLAIM` cursor and the time at which the scan for abandoned entries resumes.
     next_autoclaim: (String, MonotonicTime),
+    /// The entry ids of the current batch, which is not yet acknowledged.
     pending_ids: Vec<String>,
+    /// Entries that were trimmed from the stream before they were processed, since `take_trimmed_count`.
     trimmed_count: u64,
 }
 

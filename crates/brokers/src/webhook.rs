@@ -19,7 +19,7 @@ const MAX_CONCURRENT_REQUESTS: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A batch starts no more requests once this much time has passed, so that the batch finishes before another node takes
 /// over publishing.
-const START_WINDOW: Duration = Duration::from_secs(2);
+const REQUEST_START_WINDOW: Duration = Duration::from_secs(2);
 
 pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<SigningKey>, TransportConfigError> {
     let url = Url::parse(&config.url).map_err(|_| ("url", "must be a URL"))?;
@@ -32,7 +32,7 @@ pub(super) fn parse_signing_keys(config: &TransportConfig) -> Result<Vec<Signing
     };
     let key_file_text = config.credentials().ok_or(("url", missing_key_message))?;
     let parse_key = |line: &str| line.parse::<SigningKey>().map_err(|requirement| ("credentials_file", requirement));
-    // Only the first four lines must be valid keys. Earlier releases ignored the rest, so it may be any text.
+    // Only the first four lines must be valid keys. Earlier releases ignored later lines, so invalid ones are skipped.
     key_file_text
         .lines()
         .take(4)
@@ -94,7 +94,7 @@ impl EventSink for WebhookSink {
         events: &[OutboundEvent],
         confirmed_indexes: &mut Vec<usize>,
     ) -> Result<(), TransportError> {
-        let (sink, start_deadline, mut batch_result) = (&*self, self.clock.monotonic() + START_WINDOW, Ok(()));
+        let (sink, start_deadline, mut batch_result) = (&*self, self.clock.monotonic() + REQUEST_START_WINDOW, Ok(()));
         let event_indexes = (0..events.len()).take_while(|_| sink.clock.monotonic() < start_deadline);
         let mut requests = futures::stream::iter(event_indexes)
             .map(|index| sink.post(&events[index]).map(move |result| result.map(|()| index)))
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_of_the_file_is_used_and_only_the_first_four_lines_must_be_keys() {
+    fn all_keys_are_loaded_and_invalid_lines_after_the_fourth_are_skipped() {
         let count_keys = |text: String| {
             let url = "https://example.com/events".into();
             let config = TransportConfig { url, credentials: Some(text.into()), ..TransportConfig::default() };

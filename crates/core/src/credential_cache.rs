@@ -38,7 +38,7 @@ struct CachedCredential<T> {
 
 struct CacheState<S: CredentialSource> {
     current: Option<CachedCredential<S::Credential>>,
-    /// The fetch in progress. It lives as long as any task awaits it, and the remaining tasks keep polling it.
+    /// The fetch in progress. It continues as long as any task awaits it, even if the task that started it is dropped.
     in_flight: Option<WeakShared<FetchFuture<S>>>,
     cached_failure: Option<(S::Error, MonotonicTime)>,
 }
@@ -68,7 +68,7 @@ impl<S: CredentialSource> CredentialCache<S> {
     /// The source's error, if no unexpired credential is cached.
     pub async fn get(&self, rejected: Option<&Arc<S::Credential>>) -> FetchResult<S> {
         let now = self.0.clock.monotonic();
-        let (fetch, unexpired) = {
+        let (fetch, unexpired_credential) = {
             let mut state = self.0.lock();
             state.current.take_if(|current| {
                 now >= current.expires_at || rejected.is_some_and(|rejected| Arc::ptr_eq(&current.credential, rejected))
@@ -83,11 +83,11 @@ impl<S: CredentialSource> CredentialCache<S> {
             {
                 return Err(failure.clone());
             }
-            let unexpired = state.current.as_ref().map(|current| current.credential.clone());
-            (self.join_or_start_fetch(&mut state), unexpired)
+            let unexpired_credential = state.current.as_ref().map(|current| current.credential.clone());
+            (self.join_or_start_fetch(&mut state), unexpired_credential)
         };
         // After a failed renewal, the old credential stays in use until it expires or is rejected.
-        fetch.await.or_else(|failure| unexpired.ok_or(failure))
+        fetch.await.or_else(|failure| unexpired_credential.ok_or(failure))
     }
 
     /// Discards the cached credential, so that the next call fetches a new one.
@@ -123,7 +123,8 @@ impl<S: CredentialSource> CacheInner<S> {
                 let credential = Arc::new(credential);
                 state.current = Some(CachedCredential {
                     credential: credential.clone(),
-                    // A short-lived credential is renewed at half its lifetime, not for every request.
+                    // A short-lived credential is renewed at half its lifetime; the margin alone would renew it
+                    // on every request.
                     renew_at: requested_at + lifetime.saturating_sub(RENEWAL_MARGIN).max(lifetime / 2),
                     expires_at: requested_at + lifetime,
                 });

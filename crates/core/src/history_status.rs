@@ -16,8 +16,8 @@ pub enum HistoryStatus {
     },
 }
 
-/// Why the history store cannot be used. Callers retry each fault like any other [`StoreError::Unavailable`]. Only the
-/// reporting differs, because the live store works and sending continues.
+/// Why the history store cannot be used. Callers retry each fault like any other [`StoreError::Unavailable`]. These
+/// faults are only reported differently, because the live store works and sending continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HistoryFault {
     Outage,

@@ -69,22 +69,22 @@ impl PairedDatabase {
 
     /// Stores this value if the stored one is still `expected`. Returns what is stored afterwards.
     pub async fn replace(&self, vault: &Vault, expected: Option<&Self>) -> Result<Option<Self>, StoreError> {
-        let swap = |stored: &mut Option<Self>| {
+        let compare_and_set = |stored: &mut Option<Self>| {
             if stored.as_ref() == expected {
                 *stored = Some(self.clone());
             }
             stored.clone()
         };
-        vault.update(Self::key().into(), swap).await
+        vault.update(Self::key().into(), compare_and_set).await
     }
 
     /// Marks the paired database, if there is one, as abandoned.
     pub async fn abandon(vault: &Vault) -> Result<(), StoreError> {
-        let mark = |stored: &mut Option<Self>| {
+        let mark_abandoned = |stored: &mut Option<Self>| {
             if let Some(paired) = stored {
                 paired.is_abandoned = true;
             }
         };
-        vault.update(Self::key().into(), mark).await
+        vault.update(Self::key().into(), mark_abandoned).await
     }
 }

@@ -72,14 +72,14 @@ impl PauseCache {
     /// # Errors
     /// [`StoreError`]; the previous list stays in effect.
     pub async fn refresh(&self) -> Result<(), StoreError> {
-        let sequence = self.refreshes_started.fetch_add(1, Ordering::SeqCst) + 1;
+        let refresh_sequence = self.refreshes_started.fetch_add(1, Ordering::SeqCst) + 1;
         let new_snapshot = PauseSnapshot::new(self.store.list_pauses().await?);
         self.snapshot.send_if_modified(|(latest_sequence, current_snapshot)| {
             // A slow refresh must not overwrite the result of a later one.
-            if *latest_sequence > sequence {
+            if *latest_sequence > refresh_sequence {
                 return false;
             }
-            *latest_sequence = sequence;
+            *latest_sequence = refresh_sequence;
             let has_changed = current_snapshot.as_deref() != Some(&new_snapshot);
             if has_changed {
                 *current_snapshot = Some(Arc::new(new_snapshot));

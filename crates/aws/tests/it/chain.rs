@@ -15,17 +15,17 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 
 /// Set in the child. Lists, in minutes, how far the clock advances before each signature.
-const STEPS_VARIABLE: &str = "BELFRY_TEST_CLOCK_STEPS";
+const CLOCK_STEPS_VARIABLE: &str = "BELFRY_TEST_CLOCK_STEPS";
 const PROFILE_VARIABLE: &str = "BELFRY_TEST_PROFILE";
 const CHILD_TEST: &str = "chain::environment_variables_come_before_the_profile";
 
 /// Runs in the child: signs a request after each step, and prints the key id and session token, or the error.
-async fn print_keys(steps: &str) {
+async fn print_keys(clock_steps: &str) {
     assert_eq!(std::env::var("AWS_EC2_METADATA_DISABLED").unwrap(), "true");
     let clock = Arc::new(ShiftedClock::frozen());
     let source = KeySource::Chain { profile: std::env::var(PROFILE_VARIABLE).ok() };
     let signer = Signer::new("sqs", "eu-west-1", source, clock.clone());
-    for minutes in steps.split(',') {
+    for minutes in clock_steps.split(',') {
         clock.advance(Duration::from_secs(60 * minutes.parse::<u64>().unwrap()));
         match signer.credentials().await {
             Ok(credentials) => {
@@ -40,19 +40,19 @@ async fn print_keys(steps: &str) {
     }
 }
 
-fn start_chain(home: &Path, steps: &str, variables: &[(&str, &str)]) -> Child {
+fn spawn_chain_process(home: &Path, clock_steps: &str, variables: &[(&str, &str)]) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", CHILD_TEST, "--nocapture"])
         .env_clear()
         .env("HOME", home)
-        .envs([("AWS_EC2_METADATA_DISABLED", "true"), (STEPS_VARIABLE, steps)])
+        .envs([("AWS_EC2_METADATA_DISABLED", "true"), (CLOCK_STEPS_VARIABLE, clock_steps)])
         .envs(variables.iter().copied())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap()
 }
 
-fn results(child: Child) -> Vec<String> {
+fn wait_for_results(child: Child) -> Vec<String> {
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let stdout = String::from_utf8(output.stdout).unwrap();
@@ -68,30 +68,30 @@ fn home_with_profiles() -> tempfile::TempDir {
     home
 }
 
-/// Also the entry point of the child process.
+/// This test is also the entry point of the child process.
 #[test]
 fn environment_variables_come_before_the_profile() {
-    if let Ok(steps) = std::env::var(STEPS_VARIABLE) {
-        Runtime::new().unwrap().block_on(print_keys(&steps));
+    if let Ok(clock_steps) = std::env::var(CLOCK_STEPS_VARIABLE) {
+        Runtime::new().unwrap().block_on(print_keys(&clock_steps));
         return;
     }
     let home = home_with_profiles();
     let variables = [("AWS_ACCESS_KEY_ID", "ENV"), ("AWS_SECRET_ACCESS_KEY", "s"), ("AWS_SESSION_TOKEN", "session")];
-    assert_eq!(results(start_chain(home.path(), "0", &variables)), ["ENV session"]);
+    assert_eq!(wait_for_results(spawn_chain_process(home.path(), "0", &variables)), ["ENV session"]);
 }
 
 #[test]
 fn the_default_or_a_named_profile_is_used() {
     let home = home_with_profiles();
-    assert_eq!(results(start_chain(home.path(), "0", &[])), ["DEFAULT -"]);
-    assert_eq!(results(start_chain(home.path(), "0", &[("AWS_PROFILE", "mail")])), ["MAIL -"]);
-    assert_eq!(results(start_chain(home.path(), "0", &[(PROFILE_VARIABLE, "mail")])), ["MAIL -"]);
+    assert_eq!(wait_for_results(spawn_chain_process(home.path(), "0", &[])), ["DEFAULT -"]);
+    assert_eq!(wait_for_results(spawn_chain_process(home.path(), "0", &[("AWS_PROFILE", "mail")])), ["MAIL -"]);
+    assert_eq!(wait_for_results(spawn_chain_process(home.path(), "0", &[(PROFILE_VARIABLE, "mail")])), ["MAIL -"]);
 }
 
 #[test]
 fn missing_credentials_are_reported() {
     let home = tempfile::tempdir().unwrap();
-    let results = results(start_chain(home.path(), "0", &[]));
+    let results = wait_for_results(spawn_chain_process(home.path(), "0", &[]));
     assert!(results[0].starts_with("no AWS credentials were found"), "{results:?}");
 }
 
@@ -105,7 +105,7 @@ fn a_web_identity_token_is_exchanged_at_sts() {
         ("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/belfry"),
         ("AWS_ENDPOINT_URL", stub.url.as_str()),
     ];
-    let child = start_chain(home.path(), "0", &variables);
+    let child = spawn_chain_process(home.path(), "0", &variables);
     let request = stub.next_request();
     let form = request.form();
     assert_eq!([&form["Action"], &form["WebIdentityToken"]], ["AssumeRoleWithWebIdentity", "pod-token"]);
@@ -118,7 +118,7 @@ fn a_web_identity_token_is_exchanged_at_sts() {
          <AssumedRoleUser><Arn>arn:aws:sts::123456789012:assumed-role/belfry/s</Arn><AssumedRoleId>r:s</AssumedRoleId>\
          </AssumedRoleUser></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>",
     );
-    assert_eq!(results(child), ["ROLE session"]);
+    assert_eq!(wait_for_results(child), ["ROLE session"]);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn container_credentials_are_cached_and_renewed_when_they_expire() {
     let variables =
         [("AWS_CONTAINER_CREDENTIALS_FULL_URI", url.as_str()), ("AWS_CONTAINER_AUTHORIZATION_TOKEN", "pod")];
     // The first keys have expired by the third step, and the second keys never do.
-    let child = start_chain(home.path(), "0,0,1,600", &variables);
+    let child = spawn_chain_process(home.path(), "0,0,1,600", &variables);
     for (key_id, expiration) in [("FIRST", "2020-01-01T00:00:00Z"), ("SECOND", "2999-01-01T00:00:00Z")] {
         let request = stub.next_request();
         assert_eq!(request.request_line, "GET /credentials");
@@ -139,6 +139,6 @@ fn container_credentials_are_cached_and_renewed_when_they_expire() {
             &json!({"AccessKeyId": key_id, "SecretAccessKey": "s", "Token": "t", "Expiration": expiration}),
         );
     }
-    assert_eq!(results(child), ["FIRST t", "FIRST t", "SECOND t", "SECOND t"]);
+    assert_eq!(wait_for_results(child), ["FIRST t", "FIRST t", "SECOND t", "SECOND t"]);
     stub.assert_no_requests();
 }

@@ -30,7 +30,7 @@ async fn sign(access_key_id: &str, body: &'static str) -> Result<Request<Bytes>,
 }
 
 #[tokio::test]
-async fn the_signature_equals_that_of_botocore() {
+async fn signature_matches_botocore() {
     let body = r#"{"a":1}"#;
     let request = sign("AKIDEXAMPLE", body).await.unwrap();
     let date = request.headers()["x-amz-date"].to_str().unwrap();

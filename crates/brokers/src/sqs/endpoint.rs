@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_region_comes_from_the_host_or_a_parameter() {
+    fn region_is_parsed_from_the_host_or_a_query_parameter() {
         for (url, origin, region) in [
             ("sqs://sqs.eu-west-1.amazonaws.com/1", "https://sqs.eu-west-1.amazonaws.com", "eu-west-1"),
             ("sqs://v.sqs.us-east-2.vpce.amazonaws.com/1/", "https://v.sqs.us-east-2.vpce.amazonaws.com", "us-east-2"),

@@ -1,4 +1,4 @@
-//! Converts an SQS message to an event, unwrapping the envelope that SNS adds without raw message delivery.
+//! Converts an SQS message to an event, unwrapping the envelope that SNS adds if raw message delivery is off.
 
 use std::collections::BTreeMap;
 
@@ -52,11 +52,12 @@ struct SnsAttribute {
 
 impl SqsMessage {
     pub fn into_event(self) -> ReceivedMessage {
-        let number = |name: &str| self.attributes.get(name)?.parse::<u64>().ok();
+        let numeric_attribute = |name: &str| self.attributes.get(name)?.parse::<u64>().ok();
         let mut event = ReceivedMessage {
             position: format!("message {}", self.message_id),
-            enqueued_at: number("SentTimestamp").and_then(|unix_ms| timestamp_if_plausible(unix_ms.cast_signed())),
-            prior_deliveries: number("ApproximateReceiveCount").unwrap_or(1).saturating_sub(1),
+            enqueued_at: numeric_attribute("SentTimestamp")
+                .and_then(|unix_ms| timestamp_if_plausible(unix_ms.cast_signed())),
+            prior_deliveries: numeric_attribute("ApproximateReceiveCount").unwrap_or(1).saturating_sub(1),
             ..ReceivedMessage::default()
         };
         for (name, SqsAttribute { string_value, binary_value }) in self.message_attributes {
@@ -103,7 +104,7 @@ mod tests {
 
     use super::*;
 
-    fn convert(body: &str, attributes: &Value) -> ReceivedMessage {
+    fn to_event(body: &str, attributes: &Value) -> ReceivedMessage {
         let message = json!({
             "MessageId": "m", "ReceiptHandle": "h", "Body": body, "MessageAttributes": attributes,
             "Attributes": {"SentTimestamp": "1800000000000", "ApproximateReceiveCount": "3"},
@@ -115,7 +116,7 @@ mod tests {
     fn attributes_age_and_delivery_count_are_read() {
         let attributes =
             json!({"ce-id": {"StringValue": "7"}, "ce_type": {"BinaryValue": "YS5i"}, "other": {"StringValue": "x"}});
-        let event = convert("{}", &attributes);
+        let event = to_event("{}", &attributes);
         assert_eq!(json!(event.attributes), json!({"id": "7", "type": "a.b"}));
         assert_eq!((event.enqueued_at, event.prior_deliveries), (Some(UnixMs(1_800_000_000_000)), 2));
     }
@@ -126,7 +127,7 @@ mod tests {
             "Type": "Notification", "TopicArn": "arn:aws:sns:eu-west-1:1:t", "Message": "{\"total\": 1.10}",
             "Timestamp": "2023-11-14T22:13:20.000Z", "MessageAttributes": {"ce-id": {"Type": "Number", "Value": "7"}},
         });
-        let event = convert(&envelope.to_string(), &json!({}));
+        let event = to_event(&envelope.to_string(), &json!({}));
         assert_eq!(event.body, br#"{"total": 1.10}"#);
         assert_eq!(json!(event.attributes), json!({"id": "7"}));
         assert_eq!(event.enqueued_at, Some(UnixMs(1_700_000_000_000)));
@@ -140,7 +141,7 @@ mod tests {
             r#"{"data":{"Type":"Notification","TopicArn":"arn:aws:sns:eu-west-1:1:t","Message":"m"}}"#,
             "not JSON: \"TopicArn\"",
         ] {
-            assert_eq!(convert(body, &json!({})).body, body.as_bytes());
+            assert_eq!(to_event(body, &json!({})).body, body.as_bytes());
         }
     }
 }

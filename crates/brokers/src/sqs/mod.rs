@@ -22,7 +22,7 @@ pub(crate) use self::endpoint::SqsEndpoint;
 use self::message::SqsMessage;
 use crate::SourceConnector;
 
-/// SQS's limit for the messages in one request.
+/// The maximum number of messages that SQS allows in one request.
 const MESSAGES_PER_REQUEST: usize = 10;
 /// Limits a reader to 20 concurrent requests.
 const MAX_BATCH_SIZE: usize = 20 * MESSAGES_PER_REQUEST;
@@ -31,7 +31,8 @@ const LONG_POLL_SECS: u64 = 20;
 /// How long a lag reading is cached, because SQS bills every request.
 const STATS_TTL: Duration = Duration::from_secs(10);
 const LAG_ATTRIBUTES: [&str; 2] = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
-/// Errors that mean that a message's visibility timeout has run out. It is redelivered, and recognised as a duplicate.
+/// Errors that mean that a message's visibility timeout has expired. SQS redelivers such a message, and Belfry
+/// recognises the duplicate.
 const STALE_HANDLE_ERRORS: [&str; 4] = [
     "AWS.SimpleQueueService.MessageNotInflight",
     "InvalidParameterValue",
@@ -45,13 +46,13 @@ pub(super) struct SqsSource {
     client: Arc<SqsClient>,
     clock: Arc<dyn Clock>,
     batch_size: usize,
-    /// `ack_wait`, rounded up.
+    /// The visibility timeout: `ack_wait`, rounded up to whole seconds.
     visibility_secs: u64,
     /// The long poll in progress. It is kept between calls to `receive`, which must return before the poll ends.
     long_poll: Option<ReceiveFuture>,
     /// The receipt handles of the current batch.
     receipt_handles: Vec<String>,
-    extend_at: MonotonicTime,
+    next_extension_at: MonotonicTime,
     cached_stats: Option<(BrokerStats, MonotonicTime)>,
 }
 
@@ -91,7 +92,7 @@ impl SqsSource {
             visibility_secs: ack_wait.as_secs() + u64::from(ack_wait.subsec_nanos() > 0),
             long_poll: None,
             receipt_handles: Vec::new(),
-            extend_at: MonotonicTime::ZERO,
+            next_extension_at: MonotonicTime::ZERO,
             cached_stats: None,
         })
     }
@@ -119,7 +120,7 @@ impl SqsSource {
 }
 
 /// Applies a batch action to every receipt handle. `entry` holds the fields that all entries share.
-async fn call_for_handles(
+async fn call_batch_action(
     client: &SqsClient,
     action: &str,
     receipt_handles: &[String],
@@ -153,7 +154,7 @@ impl EventSource for SqsSource {
             return Ok(Vec::new());
         };
         let mut messages = result?;
-        self.extend_at = self.next_extension_time();
+        self.next_extension_at = self.next_extension_time();
         if messages.len() == MESSAGES_PER_REQUEST {
             // The queue has a backlog, so the rest of the batch is requested at once. A failure here only makes the
             // batch smaller; if it persists, the next long poll reports it.
@@ -169,17 +170,17 @@ impl EventSource for SqsSource {
     }
 
     async fn extend_ack_deadline(&mut self) -> Result<(), TransportError> {
-        if self.clock.monotonic() < self.extend_at {
+        if self.clock.monotonic() < self.next_extension_at {
             return Ok(());
         }
-        self.extend_at = self.next_extension_time();
+        self.next_extension_at = self.next_extension_time();
         let entry = json!({"VisibilityTimeout": self.visibility_secs});
-        call_for_handles(&self.client, "ChangeMessageVisibilityBatch", &self.receipt_handles, &entry).await
+        call_batch_action(&self.client, "ChangeMessageVisibilityBatch", &self.receipt_handles, &entry).await
     }
 
     async fn acknowledge(&mut self) -> Result<(), TransportError> {
         let receipt_handles = std::mem::take(&mut self.receipt_handles);
-        call_for_handles(&self.client, "DeleteMessageBatch", &receipt_handles, &json!({})).await
+        call_batch_action(&self.client, "DeleteMessageBatch", &receipt_handles, &json!({})).await
     }
 
     async fn stats(&mut self) -> Result<BrokerStats, TransportError> {

@@ -10,7 +10,7 @@ const BLACK: Color = Color([0, 0, 0]);
 const WHITE: Color = Color([255, 255, 255]);
 /// The background of an email's card in dark mode, which is the lightest dark background that text appears on.
 const DARK_BACKGROUND: Color = Color([0x1f, 0x24, 0x2c]);
-/// Number of steps between a colour and black or white.
+/// Number of steps in which a colour is blended towards black or white.
 const MIX_STEPS: u16 = 20;
 
 /// An sRGB colour. It always prints as `#rrggbb`, so it is safe in CSS.
@@ -21,11 +21,13 @@ impl FromStr for Color {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let digit = |c: char| u8::try_from(c.to_digit(16)?).ok();
-        let digits: Option<Vec<u8>> = text.strip_prefix('#').and_then(|hex| hex.chars().map(digit).collect());
+        let parse_hex_digit = |c: char| u8::try_from(c.to_digit(16)?).ok();
+        let digits: Option<Vec<u8>> = text.strip_prefix('#').and_then(|hex| hex.chars().map(parse_hex_digit).collect());
         match digits.as_deref() {
             Some(&[red, green, blue]) => Ok(Self([red * 17, green * 17, blue * 17])),
-            Some(pairs) if pairs.len() == 6 => Ok(Self([0, 2, 4].map(|index| pairs[index] * 16 + pairs[index + 1]))),
+            Some(nibbles) if nibbles.len() == 6 => {
+                Ok(Self([0, 2, 4].map(|index| nibbles[index] * 16 + nibbles[index + 1])))
+            }
             _ => Err("must be a hex colour such as #1f4fd8 or #06c"),
         }
     }
@@ -42,7 +44,7 @@ impl Color {
     /// Returns white or black, whichever is readable on this colour.
     #[must_use]
     pub fn text_color(self) -> Self {
-        if self.contrast(WHITE) >= MIN_TEXT_CONTRAST { WHITE } else { BLACK }
+        if self.contrast_ratio(WHITE) >= MIN_TEXT_CONTRAST { WHITE } else { BLACK }
     }
 
     /// Returns the colour, darkened until it is readable as text on white.
@@ -64,10 +66,10 @@ impl Color {
                 u8::try_from(sum / MIX_STEPS).unwrap_or(u8::MAX)
             }))
         };
-        (0..MIX_STEPS).map(mix).find(|color| color.contrast(background) >= MIN_TEXT_CONTRAST).unwrap_or(target)
+        (0..MIX_STEPS).map(mix).find(|color| color.contrast_ratio(background) >= MIN_TEXT_CONTRAST).unwrap_or(target)
     }
 
-    fn contrast(self, other: Self) -> f64 {
+    fn contrast_ratio(self, other: Self) -> f64 {
         let (luminance, other_luminance) = (self.luminance() + 0.05, other.luminance() + 0.05);
         luminance.max(other_luminance) / luminance.min(other_luminance)
     }
@@ -108,9 +110,9 @@ mod tests {
         #[test]
         fn every_colour_has_readable_variants(channels: [u8; 3]) {
             let color = Color(channels);
-            prop_assert!(color.text_color().contrast(color) >= MIN_TEXT_CONTRAST);
-            prop_assert!(color.on_light().contrast(WHITE) >= MIN_TEXT_CONTRAST);
-            prop_assert!(color.on_dark().contrast(DARK_BACKGROUND) >= MIN_TEXT_CONTRAST);
+            prop_assert!(color.text_color().contrast_ratio(color) >= MIN_TEXT_CONTRAST);
+            prop_assert!(color.on_light().contrast_ratio(WHITE) >= MIN_TEXT_CONTRAST);
+            prop_assert!(color.on_dark().contrast_ratio(DARK_BACKGROUND) >= MIN_TEXT_CONTRAST);
         }
     }
 }

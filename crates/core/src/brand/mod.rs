@@ -72,8 +72,8 @@ pub fn parse_id(text: &str) -> Result<String, &'static str> {
     let is_valid = text.len() <= MAX_ID_CHARS
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-    let problem = "must have 1 to 64 letters, digits, ., _ and -, and start with a letter or digit";
-    is_valid.then(|| text.to_owned()).ok_or(problem)
+    let error_message = "must have 1 to 64 letters, digits, ., _ and -, and start with a letter or digit";
+    is_valid.then(|| text.to_owned()).ok_or(error_message)
 }
 
 /// Parses a brand's name.
@@ -83,7 +83,7 @@ pub fn parse_id(text: &str) -> Result<String, &'static str> {
 pub fn parse_name(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() || text.chars().count() > MAX_NAME_CHARS {
         Err("must have 1 to 100 characters")
-    } else if text.contains(is_forbidden) {
+    } else if text.contains(is_control_or_deceptive) {
         Err("must be a single line without control characters, or characters that reorder or hide text")
     } else {
         Ok(text.trim().to_owned())
@@ -98,7 +98,7 @@ pub fn parse_footer(text: &str) -> Result<String, &'static str> {
     let text = text.trim().replace("\r\n", "\n");
     if text.is_empty() || text.chars().count() > MAX_FOOTER_CHARS {
         Err("must have 1 to 1000 characters")
-    } else if text.contains(|c| c != '\n' && is_forbidden(c)) {
+    } else if text.contains(|c| c != '\n' && is_control_or_deceptive(c)) {
         Err("must not contain control characters other than line breaks, or characters that reorder or hide text")
     } else {
         Ok(text)
@@ -131,7 +131,7 @@ pub fn url_origin(url: &str) -> Option<&str> {
     url.get(..SCHEME.len() + authority.len()).filter(|_| is_host && port.parse::<u16>().is_ok())
 }
 
-fn is_forbidden(c: char) -> bool {
+fn is_control_or_deceptive(c: char) -> bool {
     c.is_control() || mail::is_deceptive(c)
 }
 

@@ -31,7 +31,7 @@ impl AllowedSenders {
     pub fn email_error(&self, tenant: &str, brand: &Brand) -> Option<&'static str> {
         let Mailbox { email, .. } = brand.from.as_ref()?;
         let domain = email.0.rsplit_once('@').and_then(|(_, domain)| mail::ascii_domain(domain));
-        let is_allowed = domain.is_some() && self.grants(tenant).any(|grant| grant.domain == domain);
+        let is_allowed = domain.is_some() && self.grants_for_tenant(tenant).any(|grant| grant.domain == domain);
         (!is_allowed).then_some("must be on a domain that the operator allows for this tenant (senders.<name>.domain)")
     }
 
@@ -39,11 +39,11 @@ impl AllowedSenders {
     #[must_use]
     pub fn sms_error(&self, tenant: &str, brand: &Brand) -> Option<&'static str> {
         let sender = brand.sms_from.as_ref()?;
-        let is_allowed = self.grants(tenant).any(|grant| grant.sms.contains(sender));
+        let is_allowed = self.grants_for_tenant(tenant).any(|grant| grant.sms.contains(sender));
         (!is_allowed).then_some("must be a sender that the operator allows for this tenant (senders.<name>.sms)")
     }
 
-    fn grants(&self, tenant: &str) -> impl Iterator<Item = &SenderGrant> {
+    fn grants_for_tenant(&self, tenant: &str) -> impl Iterator<Item = &SenderGrant> {
         self.0.iter().filter(move |grant| includes_tenant(&grant.tenants, tenant))
     }
 }

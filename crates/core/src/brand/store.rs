@@ -51,7 +51,7 @@ impl BrandStore {
         self.0.get(owner, id).await
     }
 
-    /// Returns a brand as it is stored now.
+    /// Reads a brand from the store, bypassing the cache.
     pub async fn read(&self, owner: &Owner, id: &str) -> Result<Option<Brand>> {
         self.0.read(owner, id).await
     }

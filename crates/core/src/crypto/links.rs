@@ -115,7 +115,7 @@ impl SealingKey {
     }
 
     /// Returns the key id, the nonce, then the ciphertext. The first 16 bytes differ for different plaintexts, so they
-    /// can serve as a version stamp.
+    /// can serve as a document's version stamp in a compare-and-swap.
     #[expect(clippy::expect_used, reason = "encryption fails only for gigabytes of input")]
     pub(super) fn seal_bytes(&self, mut buffer: Vec<u8>) -> Vec<u8> {
         let nonce = self.derive_nonce(&buffer);
@@ -132,6 +132,7 @@ impl SealingKey {
         nonce
     }
 
+    /// Decrypts the output of `seal_bytes`. `None` if another key sealed it or it was altered.
     pub(super) fn open_bytes(&self, token: &[u8]) -> Option<Vec<u8>> {
         let after_key_id = token.strip_prefix(&self.id)?;
         let (nonce, ciphertext) = after_key_id.split_at_checked(NONCE_LEN)?;

@@ -1,6 +1,6 @@
-//! The delivery mark that an email carries so that later receipts can be matched to its delivery. It is in a header, in
-//! data that the provider echoes, and in the return path (VERP). It is signed, because anyone can write to a bounce
-//! mailbox.
+//! The tracking mark: a correlation id that an email carries so that later receipts can be matched to its delivery.
+//! The mark is in a header, in data that the provider echoes, and in the return path (VERP). It is signed, because
+//! anyone can write to a bounce mailbox.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,8 +11,8 @@ use ring::hmac;
 
 use super::constant_time_eq;
 
-/// Length of the truncated HMAC in bytes. It must be short because a local part has at most 64 characters. The short
-/// length is safe because every forgery attempt costs an email or a request.
+/// Length of the truncated HMAC in bytes. It must be short because the mark goes in an email address's local part,
+/// which has at most 64 characters. The short length is safe because every forgery attempt costs an email or a request.
 const SIGNATURE_LEN: usize = 8;
 
 /// `<delivery>-<send>-<signature>`: only letters, digits and `-`, which every provider passes through. Contains no

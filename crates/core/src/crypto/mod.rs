@@ -1,4 +1,4 @@
-//! Encrypted documents, sealed links, signed delivery marks for email, and webhook signatures.
+//! Encrypted documents, sealed links, signed tracking marks for email, and webhook signatures.
 
 pub mod links;
 pub mod mail_mark;

@@ -24,6 +24,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 /// Maximum number of attempts at a compare-and-swap that conflicts with other nodes' writes.
 pub(crate) const MAX_SWAP_ATTEMPTS: usize = 32;
 
+/// A value that the [`Vault`] can store as encrypted JSON.
 pub trait Document: Serialize + DeserializeOwned + Send {
     /// When the document may be deleted. `None` means never.
     fn retain_until(&self) -> Option<UnixMs>;
@@ -53,7 +54,7 @@ impl Owner {
 /// Encrypted document store. Every fallible method fails with a [`StoreError`] and is safe to retry.
 pub struct Vault {
     pub documents: Arc<dyn DocumentStore>,
-    /// Signs the delivery marks that outgoing emails carry.
+    /// Signs the tracking marks that outgoing emails carry.
     pub mark_key: MarkKey,
     clock: Arc<dyn Clock>,
     /// The first key encrypts; all keys are tried for decryption.
@@ -119,6 +120,7 @@ impl Vault {
         URL_SAFE_NO_PAD.encode(self.seal(key, value))
     }
 
+    /// Decrypts the result of [`Self::seal_token`]. `None` if the token is invalid.
     pub fn open_token<T: DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
         // If keys are configured, do not trust the installation's stored secret: anyone with a backup could forge
         // tokens with it.
@@ -126,12 +128,12 @@ impl Vault {
         Self::open(trusted_keys, key, &URL_SAFE_NO_PAD.decode(token).ok()?).ok()?
     }
 
-    async fn read(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
+    async fn read_sealed(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
         Ok(self.documents.get_documents(vec![key], part).await.pop().transpose()?.unwrap_or_default())
     }
 
     pub async fn get<T: Document>(&self, key: Key) -> Result<Option<T>> {
-        Self::open(&self.keys, key, &self.read(key, DocumentPart::Whole).await?)
+        Self::open(&self.keys, key, &self.read_sealed(key, DocumentPart::Whole).await?)
     }
 
     /// Returns the documents in the order of `keys`.
@@ -164,7 +166,7 @@ impl Vault {
     ) -> Result<R> {
         let _permit = self.update_lock(document_key.key).acquire_owned().await;
         for _ in 0..MAX_SWAP_ATTEMPTS {
-            let stored_bytes = self.read(document_key.key, DocumentPart::Whole).await?;
+            let stored_bytes = self.read_sealed(document_key.key, DocumentPart::Whole).await?;
             let mut document = Self::open(&self.keys, document_key.key, &stored_bytes)?;
             let result = modify(&mut document);
             let ttl = document.as_ref().and_then(T::retain_until).map(|until| until.since(self.clock.now()));
@@ -183,7 +185,7 @@ impl Vault {
         for _ in 0..MAX_SWAP_ATTEMPTS {
             if self
                 .documents
-                .swap_document(document_key, &self.read(document_key.key, DocumentPart::Stamp).await?, &[], None)
+                .swap_document(document_key, &self.read_sealed(document_key.key, DocumentPart::Stamp).await?, &[], None)
                 .await?
             {
                 return Ok(());

@@ -1,8 +1,8 @@
 //! Records which owners have documents of one kind, and when each owner last changed one.
 //!
-//! One small read of the index validates a node's whole cache, however many owners there are. Every send depends on that
-//! read, so the index is stored on three shards: a change is written to all copies, and any one of them can be read.
-//! It holds only hashes and times and is not encrypted, so sends do not depend on an encryption key either.
+//! One small read of the index validates a node's whole cache, however many owners there are. Every send depends on
+//! that read, so the index is stored on three shards: a change is written to all copies, and any one of them can be
+//! read. It holds only hashes and times and is not encrypted, so sends do not depend on an encryption key either.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -69,7 +69,7 @@ impl ChangeIndex {
     /// Returns the owner's revision as of at most [`MAX_STALENESS`] ago, or `None` if it never stored a document.
     pub async fn revision(&self, owner: &Owner) -> Result<Option<Revision>> {
         let now = self.clock.monotonic();
-        if self.start_refresh(now)
+        if self.try_begin_refresh(now)
             && let Err(error) = Box::pin(self.refresh(now)).await
             && self.lock().valid_until <= now
         {
@@ -90,13 +90,13 @@ impl ChangeIndex {
     /// Raises the owner's revision in every copy. Fails if one of them is unavailable.
     pub async fn record_change(&self, owner: &Owner) -> Result<()> {
         let (owner_key, now) = (self.owner_key(owner), Revision::try_from(self.clock.now().0).unwrap_or(0));
-        let increase = |revisions: &mut Revisions| {
+        let raise_revision = |revisions: &mut Revisions| {
             let revision = revisions.entry(owner_key).or_default();
             *revision = (*revision + 1).max(now);
         };
         // The compare-and-swap on the first copy serialises concurrent changes. The other copies receive the new
         // revision from this node's memory.
-        self.update_copy(0, increase).await?;
+        self.update_copy(0, raise_revision).await?;
         try_join(self.update_copy(1, |_| ()), self.update_copy(2, |_| ())).await.map(drop)
     }
 
@@ -106,7 +106,7 @@ impl ChangeIndex {
 
     /// Returns whether the caller must read the index. While the cached index is still valid, other callers use it
     /// instead of waiting for that read.
-    fn start_refresh(&self, now: MonotonicTime) -> bool {
+    fn try_begin_refresh(&self, now: MonotonicTime) -> bool {
         let mut cached_index = self.lock();
         let is_due = cached_index.refresh_at <= now;
         if is_due {
@@ -117,10 +117,10 @@ impl ChangeIndex {
 
     async fn refresh(&self, started_at: MonotonicTime) -> Result<()> {
         let stamps = self.read_copies(DocumentPart::Stamp).await?;
-        let has_changed = stamps.iter().any(|(copy, stamp)| self.lock().stamps[*copy] != *stamp);
+        let has_changed = stamps.iter().any(|(copy_index, stamp)| self.lock().stamps[*copy_index] != *stamp);
         if has_changed {
-            for (copy, stored) in self.read_copies(DocumentPart::Whole).await? {
-                self.merge_copy(copy, &stored);
+            for (copy_index, stored_bytes) in self.read_copies(DocumentPart::Whole).await? {
+                self.merge_copy(copy_index, &stored_bytes);
             }
         }
         let mut cached_index = self.lock();
@@ -129,19 +129,21 @@ impl ChangeIndex {
         Ok(())
     }
 
-    /// Returns the copy number and content of each readable copy, at least one. If reading the copies together is slow,
+    /// Returns the index and content of each readable copy, at least one. If reading the copies together is slow,
     /// perhaps because one shard hangs, they are also read separately, and the first response is used.
     async fn read_copies(&self, part: DocumentPart) -> Result<Vec<(usize, Vec<u8>)>> {
         let read = |copies: Range<usize>| async move {
             let results = self.documents.get_documents(self.copy_keys[copies.clone()].to_vec(), part).await;
-            let (successful_reads, failed_reads): (Vec<_>, Vec<_>) =
-                copies.zip(results).map(|(copy, result)| result.map(|stored| (copy, stored))).partition(Result::is_ok);
+            let (successful_reads, failed_reads): (Vec<_>, Vec<_>) = copies
+                .zip(results)
+                .map(|(copy_index, result)| result.map(|stored_bytes| (copy_index, stored_bytes)))
+                .partition(Result::is_ok);
             let results = if successful_reads.is_empty() { failed_reads } else { successful_reads };
             results.into_iter().collect::<Result<Vec<_>>>()
         };
         let read_separately = async {
             self.clock.sleep_until(self.clock.monotonic() + SLOW_READ).await;
-            let reads: Vec<_> = (0..COPY_COUNT).map(|copy| read(copy..copy + 1).boxed()).collect();
+            let reads: Vec<_> = (0..COPY_COUNT).map(|copy_index| read(copy_index..copy_index + 1).boxed()).collect();
             select_ok(reads).await.map(|(successful_reads, _)| successful_reads)
         };
         select(read(0..COPY_COUNT).boxed(), read_separately.boxed()).await.factor_first().0
@@ -149,33 +151,34 @@ impl ChangeIndex {
 
     /// Merges this node's known revisions into a copy, applies `modify` and stores the result. The merge also repairs a
     /// copy that has lost writes.
-    async fn update_copy(&self, copy: usize, modify: impl Fn(&mut Revisions) + Send) -> Result<()> {
-        let (key, _permit) = (self.copy_keys[copy], self.write_permits[copy].acquire().await);
+    async fn update_copy(&self, copy_index: usize, modify: impl Fn(&mut Revisions) + Send) -> Result<()> {
+        let (key, _permit) = (self.copy_keys[copy_index], self.write_permits[copy_index].acquire().await);
         for _ in 0..MAX_SWAP_ATTEMPTS {
-            let stored = self.documents.get_documents(vec![key], DocumentPart::Whole).await.pop();
-            let stored = stored.transpose()?.unwrap_or_default();
-            self.merge_copy(copy, &stored);
+            let stored_bytes = self.documents.get_documents(vec![key], DocumentPart::Whole).await.pop();
+            let stored_bytes = stored_bytes.transpose()?.unwrap_or_default();
+            self.merge_copy(copy_index, &stored_bytes);
             let mut revisions = self.lock().revisions.clone();
             modify(&mut revisions);
-            let next = encode(&revisions);
-            if self.documents.swap_document(key.into(), version_stamp(&stored), &next, None).await? {
-                self.merge_copy(copy, &next);
+            let encoded = encode(&revisions);
+            if self.documents.swap_document(key.into(), version_stamp(&stored_bytes), &encoded, None).await? {
+                self.merge_copy(copy_index, &encoded);
                 return Ok(());
             }
         }
         Err(contention_error())
     }
 
-    fn merge_copy(&self, copy: usize, stored: &[u8]) {
-        let (mut cached_index, stamp) = (self.lock(), version_stamp(stored));
+    /// Merges a copy's stored revisions into the cached index, keeping the higher revision for each owner.
+    fn merge_copy(&self, copy_index: usize, stored_bytes: &[u8]) {
+        let (mut cached_index, stamp) = (self.lock(), version_stamp(stored_bytes));
         // Copies are usually identical, and need to be merged only once.
-        if !cached_index.stamps.iter().any(|merged| merged == stamp) {
-            for (owner_key, revision) in decode(stored) {
+        if !cached_index.stamps.iter().any(|merged_stamp| merged_stamp == stamp) {
+            for (owner_key, revision) in decode(stored_bytes) {
                 let known_revision = cached_index.revisions.entry(owner_key).or_default();
                 *known_revision = revision.max(*known_revision);
             }
         }
-        cached_index.stamps[copy] = stamp.to_vec();
+        cached_index.stamps[copy_index] = stamp.to_vec();
     }
 
     fn lock(&self) -> MutexGuard<'_, CachedIndex> {
@@ -193,8 +196,8 @@ fn encode(revisions: &Revisions) -> Vec<u8> {
     [&sha256(&entries)[..STAMP_LEN], entries.as_slice()].concat()
 }
 
-fn decode(stored: &[u8]) -> impl Iterator<Item = (Key, Revision)> {
-    stored.get(STAMP_LEN..).unwrap_or_default().chunks_exact(ENTRY_LEN).filter_map(|entry| {
+fn decode(stored_bytes: &[u8]) -> impl Iterator<Item = (Key, Revision)> {
+    stored_bytes.get(STAMP_LEN..).unwrap_or_default().chunks_exact(ENTRY_LEN).filter_map(|entry| {
         Some((Key::from_bytes(*entry.first_chunk()?), Revision::from_be_bytes(*entry.last_chunk()?)))
     })
 }

@@ -74,7 +74,7 @@ impl<T: Document + Sync> DocumentCache<T> {
     /// Returns a document, from memory if possible. A cached document stays available during an outage of its shard.
     pub async fn get(&self, owner: &Owner, name: &str) -> Result<Option<Arc<T>>> {
         let Some(revision) = self.changes.revision(owner).await? else { return Ok(None) };
-        let unchanged_value = {
+        let expired_value = {
             let state = self.lock();
             let cached = state.owners.get(owner).and_then(|documents| documents.get(name));
             match cached.filter(|cached| cached.revision >= revision) {
@@ -84,7 +84,7 @@ impl<T: Document + Sync> DocumentCache<T> {
         };
         // Boxed, so that the common case of a cached document stays a small future.
         let read = Box::pin(self.read(owner, name));
-        let value = match unchanged_value {
+        let value = match expired_value {
             None => read.await?.map(Arc::new),
             Some(value) => match select(read, self.clock.sleep_until(self.clock.monotonic() + SLOW_READ)).await {
                 Either::Left((Ok(document), _)) => document.map(Arc::new),
@@ -139,7 +139,7 @@ impl<T: Document + Sync> DocumentCache<T> {
         Ok(result)
     }
 
-    /// Returns where a document is stored. Changes that cached readers need not see can be written there directly.
+    /// Returns a document's storage key. Writing to that key directly does not invalidate the nodes' caches.
     #[must_use]
     pub fn document_key(&self, owner: &Owner, name: &str) -> DocumentKey {
         DocumentKey::in_list(self.list_key(owner), owner.document_key(self.kind, &["document", name]))
@@ -175,12 +175,15 @@ impl<T> CacheState<T> {
     /// Finds the owner with the most cached documents and evicts the older half of them, so that one owner cannot
     /// displace the others.
     fn evict(&mut self) {
-        let Some(largest) = self.owners.values_mut().max_by_key(|documents| documents.len()) else { return };
-        let mut expiries: Vec<MonotonicTime> = largest.values().map(|cached| cached.expires_at).collect();
+        let Some(largest_owner_documents) = self.owners.values_mut().max_by_key(|documents| documents.len()) else {
+            return;
+        };
+        let mut expiries: Vec<MonotonicTime> =
+            largest_owner_documents.values().map(|cached| cached.expires_at).collect();
         expiries.sort_unstable();
         let Some(&median) = expiries.get(expiries.len() / 2) else { return };
-        largest.retain(|_, cached| cached.expires_at > median);
-        self.document_count -= expiries.len() - largest.len();
+        largest_owner_documents.retain(|_, cached| cached.expires_at > median);
+        self.document_count -= expiries.len() - largest_owner_documents.len();
         self.owners.retain(|_, documents| !documents.is_empty());
     }
 }

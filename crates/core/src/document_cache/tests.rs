@@ -24,7 +24,7 @@ struct FakeStoreAndClock {
     documents: Mutex<BTreeMap<Key, Vec<u8>>>,
     faults: Mutex<BTreeMap<u8, Fault>>,
     read_count: AtomicUsize,
-    seconds: AtomicU64,
+    elapsed_secs: AtomicU64,
 }
 
 fn shard_of(key: Key) -> u8 {
@@ -46,7 +46,7 @@ impl FakeStoreAndClock {
     }
 
     fn advance(&self, duration: Duration) {
-        self.seconds.fetch_add(duration.as_secs(), Ordering::SeqCst);
+        self.elapsed_secs.fetch_add(duration.as_secs(), Ordering::SeqCst);
     }
 }
 
@@ -87,7 +87,7 @@ impl Clock for FakeStoreAndClock {
     }
 
     fn monotonic(&self) -> MonotonicTime {
-        Duration::from_secs(self.seconds.load(Ordering::SeqCst))
+        Duration::from_secs(self.elapsed_secs.load(Ordering::SeqCst))
     }
 
     async fn sleep_until(&self, _: MonotonicTime) {}
@@ -102,12 +102,12 @@ impl Document for Note {
     }
 }
 
-fn node(fake_store: &Arc<FakeStoreAndClock>) -> DocumentCache<Note> {
+fn new_node(fake_store: &Arc<FakeStoreAndClock>) -> DocumentCache<Note> {
     DocumentCache::new("note", 8, Vault::new(fake_store.clone(), fake_store.clone(), "", &[7; 32]), fake_store.clone())
 }
 
-fn owner(number: usize) -> Owner {
-    Owner { tenant: number.to_string(), environment: "live".into() }
+fn owner(owner_number: usize) -> Owner {
+    Owner { tenant: owner_number.to_string(), environment: "live".into() }
 }
 
 async fn put(node: &DocumentCache<Note>, owner: &Owner, value: u32) -> Result<()> {
@@ -121,13 +121,13 @@ async fn get(node: &DocumentCache<Note>, owner: &Owner) -> Result<Option<u32>> {
 #[tokio::test]
 async fn owners_without_documents_share_one_read_a_second_and_take_no_memory() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-    let (writer, reader) = (node(&fake_store), node(&fake_store));
+    let (writer, reader) = (new_node(&fake_store), new_node(&fake_store));
     put(&writer, &owner(0), 1).await.unwrap();
     assert_eq!(get(&reader, &owner(1)).await, Ok(None));
     fake_store.read_count.store(0, Ordering::SeqCst);
     fake_store.advance(Duration::from_secs(1));
-    for number in 1..=10_000 {
-        assert_eq!(get(&reader, &owner(number)).await, Ok(None));
+    for owner_number in 1..=10_000 {
+        assert_eq!(get(&reader, &owner(owner_number)).await, Ok(None));
     }
     assert_eq!((fake_store.read_count.load(Ordering::SeqCst), reader.lock().owners.len()), (1, 0));
 }
@@ -135,25 +135,25 @@ async fn owners_without_documents_share_one_read_a_second_and_take_no_memory() {
 #[tokio::test]
 async fn cached_documents_and_owners_without_documents_survive_any_two_shard_outages() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-    let reader = node(&fake_store);
-    put(&node(&fake_store), &owner(0), 1).await.unwrap();
+    let reader = new_node(&fake_store);
+    put(&new_node(&fake_store), &owner(0), 1).await.unwrap();
     assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)));
     for fault in [Fault::Fails, Fault::Hangs] {
         for shards in (0..SHARD_COUNT).flat_map(|first| (0..first).map(move |second| [first, second])) {
             fake_store.set_faulty_shards(shards, fault);
             fake_store.advance(DOCUMENT_TTL);
-            assert_eq!(get(&node(&fake_store), &owner(1)).await, Ok(None), "a new node: {shards:?} {fault:?}");
+            assert_eq!(get(&new_node(&fake_store), &owner(1)).await, Ok(None), "a new node: {shards:?} {fault:?}");
             assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)), "{shards:?} {fault:?}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_node_fails_rather_than_return_a_replaced_document() {
+async fn get_fails_instead_of_returning_a_stale_document() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-    let (writer, reader) = (node(&fake_store), node(&fake_store));
-    let own_shard = shard_of(writer.list_key(&owner(0)));
-    for (value, shards) in [(1, own_shard..own_shard + 1), (2, own_shard..own_shard + 1), (3, 0..SHARD_COUNT)] {
+    let (writer, reader) = (new_node(&fake_store), new_node(&fake_store));
+    let owner_shard = shard_of(writer.list_key(&owner(0)));
+    for (value, shards) in [(1, owner_shard..owner_shard + 1), (2, owner_shard..owner_shard + 1), (3, 0..SHARD_COUNT)] {
         put(&writer, &owner(0), value).await.unwrap();
         assert_eq!(get(&writer, &owner(0)).await, Ok(Some(value)));
         fake_store.advance(MAX_STALENESS);
@@ -168,7 +168,7 @@ async fn a_node_fails_rather_than_return_a_replaced_document() {
 async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
     for shard in [0, 1, 3] {
         let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-        let (writer, reader) = (node(&fake_store), node(&fake_store));
+        let (writer, reader) = (new_node(&fake_store), new_node(&fake_store));
         put(&writer, &owner(0), 1).await.unwrap();
         assert_eq!(get(&reader, &owner(0)).await, Ok(Some(1)));
         fake_store.set_faulty_shards([shard], Fault::Fails);
@@ -183,21 +183,21 @@ async fn a_change_is_acknowledged_only_if_every_copy_of_the_index_has_it() {
 #[tokio::test]
 async fn documents_stay_visible_when_an_index_copy_is_lost_and_a_write_repairs_it() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-    put(&node(&fake_store), &owner(0), 1).await.unwrap();
+    put(&new_node(&fake_store), &owner(0), 1).await.unwrap();
     fake_store.documents.lock().unwrap().retain(|key, _| key.as_bytes()[..2] != [0, 0]);
-    let writer = node(&fake_store);
+    let writer = new_node(&fake_store);
     assert_eq!(get(&writer, &owner(0)).await, Ok(Some(1)));
     put(&writer, &owner(0), 2).await.unwrap();
     fake_store.set_faulty_shards([1, 3], Fault::Fails);
-    assert_eq!(node(&fake_store).is_used_by(&owner(0)).await, Ok(true));
+    assert_eq!(new_node(&fake_store).is_used_by(&owner(0)).await, Ok(true));
 }
 
 #[tokio::test]
 async fn the_cache_is_bounded_and_one_owner_cannot_displace_another() {
     let fake_store: Arc<FakeStoreAndClock> = Arc::default();
-    let cache = node(&fake_store);
-    for number in 0..2 {
-        put(&cache, &owner(number), 1).await.unwrap();
+    let cache = new_node(&fake_store);
+    for owner_number in 0..2 {
+        put(&cache, &owner(owner_number), 1).await.unwrap();
     }
     get(&cache, &owner(0)).await.unwrap();
     for name in 0..100 {

@@ -63,8 +63,8 @@ impl<'de> Deserialize<'de> for AttachmentId {
         let mut bytes = [0; DIGEST_LEN];
         let is_valid = text.len() == 2 * DIGEST_LEN && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         for (index, byte) in bytes.iter_mut().enumerate().filter(|_| is_valid) {
-            let pair = text.get(2 * index..2 * index + 2).unwrap_or_default();
-            *byte = u8::from_str_radix(pair, 16).map_err(serde::de::Error::custom)?;
+            let hex_pair = text.get(2 * index..2 * index + 2).unwrap_or_default();
+            *byte = u8::from_str_radix(hex_pair, 16).map_err(serde::de::Error::custom)?;
         }
         if is_valid { Ok(Self(bytes)) } else { Err(serde::de::Error::custom("expected a digest of 64 hex digits")) }
     }

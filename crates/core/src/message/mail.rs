@@ -10,7 +10,8 @@ const MAX_HEADER_NAME_LEN: usize = 76;
 /// Maximum bytes in a header value: enough for a List-Unsubscribe with several addresses.
 pub const MAX_HEADER_VALUE_LEN: usize = 2_000;
 pub const MAX_HEADERS: usize = 50;
-/// Extra headers allowed in an email with an unsubscribe link: the two of RFC 8058.
+/// Extra headers allowed in an email with an unsubscribe link:
+/// List-Unsubscribe and List-Unsubscribe-Post (RFC 8058).
 pub const UNSUBSCRIBE_HEADER_COUNT: usize = 2;
 pub const MAX_RAW_HEADERS: usize = 100;
 pub const MAX_ALTERNATIVES: usize = 5;
@@ -156,7 +157,7 @@ pub fn is_content_id(text: &str) -> bool {
 pub fn normalize_media_type(text: &str) -> Option<String> {
     let (base_type, mut remaining_parameters) = text.split_at(text.find(';').unwrap_or(text.len()));
     let (top_level_type, subtype) = base_type.trim_matches(WHITESPACE).split_once('/')?;
-    if text.chars().count() > MAX_CONTENT_TYPE_LEN || !is_token(top_level_type) || !is_token(subtype) {
+    if text.chars().count() > MAX_CONTENT_TYPE_LEN || !is_mime_token(top_level_type) || !is_mime_token(subtype) {
         return None;
     }
     let mut normalized = format!("{top_level_type}/{subtype}");
@@ -167,7 +168,7 @@ pub fn normalize_media_type(text: &str) -> Option<String> {
         }
         let (name, value) = parameter.split_once('=')?;
         let value_len = parameter_value_len(value)?;
-        if !is_token(name) {
+        if !is_mime_token(name) {
             return None;
         }
         normalized += &format!("; {name}={}", &value[..value_len]);
@@ -178,7 +179,7 @@ pub fn normalize_media_type(text: &str) -> Option<String> {
 
 const WHITESPACE: [char; 2] = [' ', '\t'];
 
-fn is_token(text: &str) -> bool {
+fn is_mime_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic() && !b"()<>@,;:\\\"/[]?=".contains(&b))
 }
 
@@ -186,7 +187,7 @@ fn is_token(text: &str) -> bool {
 fn parameter_value_len(text: &str) -> Option<usize> {
     let Some(quoted) = text.strip_prefix('"') else {
         let length = text.find([';', ' ', '\t']).unwrap_or(text.len());
-        return is_token(&text[..length]).then_some(length);
+        return is_mime_token(&text[..length]).then_some(length);
     };
     let mut is_escaped = false;
     for (index, byte) in quoted.bytes().enumerate() {
@@ -256,12 +257,12 @@ pub fn content_type_error(text: &str) -> Option<&'static str> {
 /// no invisible characters.
 #[must_use]
 pub fn is_local_part(text: &str) -> bool {
-    let is_atext = |c: char| {
+    let is_atom_char = |c: char| {
         c.is_ascii_alphanumeric()
             || "!#$%&'*+-/=?^_`{|}~".contains(c)
             || (!c.is_ascii() && !c.is_control() && !c.is_whitespace() && !is_invisible(c))
     };
-    (1..=64).contains(&text.len()) && text.split('.').all(|atom| !atom.is_empty() && atom.chars().all(is_atext))
+    (1..=64).contains(&text.len()) && text.split('.').all(|atom| !atom.is_empty() && atom.chars().all(is_atom_char))
 }
 
 /// The error for a list where one mailbox is expected; see [`is_address_list`].

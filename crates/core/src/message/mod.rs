@@ -180,9 +180,9 @@ pub struct OutgoingMessage {
     pub notification: NotificationId,
     pub delivery: DeliveryId,
     pub send: u32,
-    /// The key of this send. Provider idempotency keys, apns-id and webhook-id derive from it.
+    /// The unique id of this send. Provider idempotency keys, apns-id and webhook-id derive from it.
     pub send_key: Key,
-    /// The key of this email, shared by its To, Cc and Bcc copies. Message-ID and MIME boundaries derive from it.
+    /// The unique id of this email, shared by its To, Cc and Bcc copies. Message-ID and MIME boundaries derive from it.
     pub message_key: Key,
     /// When the intent was accepted. Used for Date and DKIM's `t=`, so that a resend has the same values.
     pub created_at: UnixMs,
@@ -200,7 +200,7 @@ pub struct OutgoingMessage {
 impl OutgoingMessage {
     /// Returns the id that decides which messages replace each other on the device. The caller's collapse key is
     /// hashed, because providers allow 32 to 64 bytes of a narrow alphabet and a truncated key would collide with
-    /// others. Without one, the send key is used, so only a resend replaces the first copy.
+    /// others. Without a collapse key, the send key is used, so only a resend replaces the first copy.
     #[must_use]
     pub fn collapse_id(&self) -> Key {
         match &self.collapse_key {

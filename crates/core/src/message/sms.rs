@@ -1,6 +1,6 @@
 //! SMS rules that several crates share: valid senders, and segment counting.
 
-/// What [`is_valid_sender`] requires.
+/// The error message for a sender that [`is_valid_sender`] rejects.
 pub const SENDER_RULE: &str = "must be a number such as \"+46701234567\", a short code, a name of at most 11 letters, \
      digits and spaces, or a messaging service ID (MG…)";
 
@@ -29,11 +29,11 @@ pub fn is_gsm_text(text: &str) -> bool {
 #[must_use]
 pub fn count_sms_segments(text: &str) -> usize {
     let widths: Option<Vec<usize>> = text.chars().map(gsm_width).collect();
-    let (widths, single_limit, multipart_limit) = match widths {
+    let (widths, single_segment_limit, multipart_limit) = match widths {
         Some(widths) => (widths, 160, 153),
         None => (text.chars().map(char::len_utf16).collect(), 70, 67),
     };
-    if widths.iter().sum::<usize>() <= single_limit {
+    if widths.iter().sum::<usize>() <= single_segment_limit {
         return 1;
     }
     let mut segment_count = 1;

@@ -86,10 +86,10 @@ pub fn request_headers(credentials: &EndpointCredentials) -> HeaderMap {
 #[must_use]
 pub fn redact(credentials: &EndpointCredentials, response: &str) -> String {
     let authorization = authorization_value(&credentials.auth);
-    let values = credentials.headers.values().chain(&authorization).map(String::as_str);
+    let header_values = credentials.headers.values().chain(&authorization).map(String::as_str);
     // A token may be quoted without its scheme.
     let mut secrets: Vec<&str> =
-        values.flat_map(|value| [value, value.split_once(' ').map_or("", |(_, token)| token)]).collect();
+        header_values.flat_map(|value| [value, value.split_once(' ').map_or("", |(_, token)| token)]).collect();
     if let EndpointAuth::Basic { username, password } = &credentials.auth {
         secrets.extend([username.as_str(), password.as_str()]);
     }
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn only_well_formed_names_that_belfry_does_not_own_are_allowed() {
+    fn malformed_and_reserved_header_names_are_rejected() {
         for name in ["X-Api-Key", "Authorization", "User-Agent", "Cookie", "x_token"] {
             assert_eq!(parse_name(name), Ok(name.to_ascii_lowercase()));
         }
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_are_built_and_never_printed() {
+    fn credential_headers_are_built_and_hidden_from_debug_output() {
         let headers = request_headers(&credentials());
         assert_eq!(headers["authorization"], format!("Basic {}", STANDARD.encode("shop:päss/\"word")));
         assert_eq!(headers["x-api-key"], "key-1234");

@@ -46,6 +46,7 @@ impl Counters {
 /// The kind and description of the placeholder annotation that replaces annotations beyond the limit.
 pub const OMITTED_ANNOTATIONS: (&str, &str) = ("omitted", "More events happened than are listed here; see the log.");
 
+/// The dashboard statistics that one node has accumulated since they were last collected.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
     pub counters: Counters,

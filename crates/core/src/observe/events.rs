@@ -32,8 +32,8 @@ pub enum ProviderEvent {
     RetryAfterCapped { requested: Duration },
     /// Expiry of the client certificate that Belfry presents to the provider. Emitted at each start and reload.
     Certificate(CertificateExpiry),
-    /// The provider is slow and its messages go to a faster provider of the same route (`is_deprioritized`), or that
-    /// condition has ended.
+    /// The provider became slow, so its messages go to a faster provider of the same route. If `is_deprioritized` is
+    /// false, the provider has recovered.
     Deprioritized { is_deprioritized: bool },
     /// An event about receipts for email sent through the provider.
     Receipts(ReceiptEvent),
@@ -130,7 +130,7 @@ pub enum ScheduleEvent {
         trigger: belfry_domain::workflow::TriggerId,
         lateness: Duration,
     },
-    /// The schedule's notification was rejected. `pointers` locates the offending fields.
+    /// The schedule's notification was rejected. `pointers` are JSON pointers to the invalid fields.
     Refused {
         pointers: Vec<String>,
         lateness: Duration,
@@ -145,11 +145,12 @@ pub enum ScheduleEvent {
     Finished,
 }
 
-/// Why a bounce added no suppression. `RejectionSpike`: most mailboxes are being reported as nonexistent.
-/// `TooManySuppressions`: the address has the maximum number of suppressions.
+/// Why a bounce added no suppression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BounceIgnoredReason {
+    /// Most mailboxes are being reported as nonexistent.
     RejectionSpike,
+    /// The address has the maximum number of suppressions.
     TooManySuppressions,
 }
 impl BounceIgnoredReason {
@@ -178,6 +179,6 @@ pub struct StartupInfo {
     pub config_path: Option<String>,
     /// Names of the configured providers. If empty, everything goes to the outbox.
     pub providers: Vec<String>,
-    /// File to which the first API key was written, if this start created one and wrote it out.
+    /// File to which the first API key was written, if the key was created and saved during this startup.
     pub key_file: Option<String>,
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::ports::events::BrokerStats;
 
+/// Whether an event flow reads from a broker (source) or publishes to one (sink).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FlowSide {
     Source,
@@ -21,6 +22,7 @@ impl FlowSide {
     }
 }
 
+/// A telemetry event of one source or sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlowEvent {
     /// The status of one connection. `error` says why it is down.
@@ -50,6 +52,7 @@ pub struct FlowStatus {
 }
 
 impl FlowStatus {
+    /// Returns the first connection error, or else the broker's warning.
     #[must_use]
     pub fn first_problem(&self) -> Option<&String> {
         self.errors.values().chain(&self.stats.warning).next()

@@ -95,7 +95,7 @@ pub enum TelemetryEvent {
         delivery: DeliveryId,
         outcome: OutcomeKind,
     },
-    /// A bound on a queue, a list or a wait was reached. `effect` says what was dropped or postponed.
+    /// A size limit of a queue or list, or a time limit, was reached. `effect` says what was dropped or postponed.
     LimitReached {
         effect: &'static str,
     },
@@ -133,7 +133,7 @@ pub enum TelemetryEvent {
         parts: u32,
         total_parts: u32,
     },
-    /// A call was not made because a cap is full. The delivery is deferred, or ended as suppressed.
+    /// A frequency cap blocked a provider call. The delivery is deferred, or ended as suppressed.
     Capped {
         cap: String,
         suppressed: bool,
@@ -150,6 +150,7 @@ pub enum TelemetryEvent {
         reason: DisabledReason,
     },
     SmtpIn(SmtpEvent),
+    /// A submitted login code was checked.
     CodeChecked {
         reason: CodeVerdict,
     },
@@ -157,8 +158,9 @@ pub enum TelemetryEvent {
     CodesUnlocked {
         actor: String,
     },
+    /// An event of the source or sink with the given name.
     Flow(FlowSide, String, FlowEvent),
-    /// A redrive of dead letters reached this state, either on request (`actor` names the API key) or on its own.
+    /// A redrive of dead letters changed to `state`. `actor` is the API key that requested the change, if any.
     Redrive {
         id: String,
         state: &'static str,
@@ -175,7 +177,7 @@ pub enum TelemetryEvent {
     /// Startup found or placed a post-restore hold at time `at`: deliveries due by then are held.
     HeldAfterRestore {
         at: UnixMs,
-        /// Whether this start requested a hold but an earlier one already existed, which then applies.
+        /// Whether a hold was requested at this startup although one already existed. The earlier hold applies.
         already_held: bool,
     },
     /// An operator released the hold placed at `at`. `actor` is the public id of the API key.
@@ -223,6 +225,7 @@ pub enum TelemetryEvent {
         depths: QueueDepths,
         at: UnixMs,
     },
+    /// Expired data was deleted. The fields are counts.
     Purged {
         contents: u32,
         records: u32,
@@ -250,6 +253,7 @@ pub enum TelemetryEvent {
         aborted_count: usize,
     },
     Monitoring(MonitoringEvent),
+    /// The configuration was reloaded.
     Reloaded,
     /// The configuration is valid but contains something probably unintended. Emitted at each start and reload.
     ConfigWarning {

@@ -1,5 +1,5 @@
 //! Counts of sent, delivered, bounced and failed messages by channel, provider and template, for the dashboard's
-//! charts. Counting a message takes one lock and, once its names are known, allocates nothing.
+//! charts. Counting a message takes one lock, and allocates nothing once its groups exist.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -79,11 +79,14 @@ impl OutcomeCounts {
     #[must_use]
     pub fn latency_percentile(&self, percent: u64) -> Option<u64> {
         let mut rank = (self.latencies.values().sum::<u64>() * percent).div_ceil(100);
-        for (upper, count) in &self.latencies {
+        for (upper_bound, count) in &self.latencies {
             if rank <= *count {
-                let lower = LATENCY_BOUNDS_MS.iter().copied().rfind(|bound| bound < upper).unwrap_or(0);
+                let lower_bound = LATENCY_BOUNDS_MS.iter().copied().rfind(|bound| bound < upper_bound).unwrap_or(0);
                 // Assume that the bucket's latencies are evenly spread: each is at the midpoint of an equal interval.
-                return Some(lower + ((upper - lower) * (2 * rank).saturating_sub(1)).checked_div(2 * count)?);
+                return Some(
+                    lower_bound
+                        + ((upper_bound - lower_bound) * (2 * rank).saturating_sub(1)).checked_div(2 * count)?,
+                );
             }
             rank -= count;
         }
@@ -91,18 +94,18 @@ impl OutcomeCounts {
     }
 }
 
-/// The counts of one dimension, by name.
+/// The counts of one dimension (channels, providers or templates), by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutcomeGroups(pub BTreeMap<String, OutcomeCounts>);
 
 impl OutcomeGroups {
     /// Changes a group's counts, or those of [`OTHER_GROUPS`] if there is no room for a new group.
-    pub fn update(&mut self, name: &str, change: impl FnOnce(&mut OutcomeCounts)) {
+    pub fn update(&mut self, name: &str, modify: impl FnOnce(&mut OutcomeCounts)) {
         if let Some(counts) = self.0.get_mut(name) {
-            return change(counts);
+            return modify(counts);
         }
         let name = if self.0.len() < MAX_GROUPS { name } else { OTHER_GROUPS };
-        change(self.0.entry(name.to_owned()).or_default());
+        modify(self.0.entry(name.to_owned()).or_default());
     }
 
     /// Adds all of `other`'s groups, without limiting the number of groups.
@@ -121,7 +124,7 @@ impl OutcomeGroups {
     }
 }
 
-/// The same messages, counted in each dimension.
+/// Message outcomes, counted three times: by channel, by provider and by template.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcomes {
     pub channels: OutcomeGroups,
@@ -132,12 +135,12 @@ pub struct Outcomes {
 impl Outcomes {
     /// Adds `other`, keeping the [`MAX_GROUPS`] largest groups of each dimension.
     pub fn add_all(&mut self, other: &Self) {
-        for (groups, added) in [
+        for (groups, added_groups) in [
             (&mut self.channels, &other.channels),
             (&mut self.providers, &other.providers),
             (&mut self.templates, &other.templates),
         ] {
-            groups.add_all(added);
+            groups.add_all(added_groups);
             groups.keep_largest(MAX_GROUPS);
         }
     }
@@ -166,11 +169,12 @@ impl OutcomeCounter {
     /// Counts a message that its provider accepted at `now`. The latency of the first send runs from acceptance or, if
     /// later, from the requested send time. Later sends record no latency, because they are started by an operator.
     pub fn record_sent(&self, delivery: &Delivery, notification: &Notification, now: UnixMs) {
-        let start = notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
+        let latency_start =
+            notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
         let add_message = |counts: &mut OutcomeCounts| {
             counts.add(MessageOutcome::Sent, 1);
             if delivery.send == 1 {
-                counts.add_latency(now.since(start));
+                counts.add_latency(now.since(latency_start));
             }
         };
         let template = notification.template.as_ref().map_or(NO_TEMPLATE, |template| template.name.as_str());
@@ -231,9 +235,9 @@ mod tests {
         for number in 0..300 {
             outcomes.templates.update(&format!("t{number}"), |counts| counts.add(MessageOutcome::Sent, 1));
         }
-        let mut later = Outcomes::default();
-        later.templates.update("busy", |counts| counts.add(MessageOutcome::Sent, 50));
-        outcomes.add_all(&later);
+        let mut later_outcomes = Outcomes::default();
+        later_outcomes.templates.update("busy", |counts| counts.add(MessageOutcome::Sent, 50));
+        outcomes.add_all(&later_outcomes);
         let templates = &outcomes.templates.0;
         assert_eq!((templates.len(), templates["busy"].volume()), (MAX_GROUPS + 1, 50));
         assert_eq!(templates.values().map(OutcomeCounts::volume).sum::<u64>(), 350);

@@ -5,7 +5,7 @@ use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreHealthEvent {
     /// A shard lost acknowledged writes, for example in a failover. This node's claims and recent settles were
-    /// restored; `lost_notifications` lists those that this node accepted and that are gone.
+    /// restored; `lost_notifications` lists the notifications that this node accepted and that are gone.
     WritesLost {
         shard: u16,
         since: UnixMs,

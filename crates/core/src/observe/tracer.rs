@@ -35,7 +35,7 @@ impl AcceptTrace {
 /// Records trace spans. Each method is called when its stage has ended, and never blocks.
 pub trait Tracer: Send + Sync {
     fn record_accept(&self, trace: &AcceptTrace, result: &AcceptResult);
-    /// `settled` is the delivery as written by the settle, if one succeeded.
+    /// Records the span of a claim. `settled` is the delivery as stored when the claim ended, if that write succeeded.
     fn record_claim(&self, claim: &Claim, started_at: UnixMs, settled: Option<&Delivery>);
     fn record_call(&self, claim: &Claim, duration: Duration, outcome: &Outcome);
     /// Records an event of a state transition. Receipts are among these events.

@@ -1,5 +1,5 @@
-//! Recipient consent: the suppressions of an address and the preferences of a recipient. Read in one lookup for many
-//! messages, on accept and again after every claim.
+//! Recipient consent: the suppressions of an address and the preferences of a recipient. Both are read in batches,
+//! when a notification is accepted and again after every claim.
 
 use belfry_domain::preferences::Preferences;
 use belfry_domain::suppression::Suppression;
@@ -26,7 +26,8 @@ pub struct Consent {
 }
 
 impl ConsentQuery {
-    /// Builds the query for a delivery. `is_required` is [`Class::required`](belfry_domain::Class::required) of its class.
+    /// Builds the query for a delivery. `is_required` is [`Class::required`](belfry_domain::Class::required) of its
+    /// class.
     #[must_use]
     pub fn new(delivery: &Delivery, notification: &Notification, is_required: bool) -> Self {
         let owner = || Owner::from_notification(notification);
@@ -40,13 +41,16 @@ impl ConsentQuery {
         }
     }
 
-    /// Also looks up suppressions under the hashes of the other spellings of a phone number, which earlier releases
-    /// stored as they were written. `hashes` is called only for an SMS.
+    /// Also looks up suppressions under the hashes of the other spellings of a phone number, because earlier releases
+    /// did not normalise numbers. `compute_hashes` is called only for an SMS.
     #[must_use]
-    pub fn with_phone_hashes(mut self, hashes: impl FnOnce() -> Vec<String>) -> Self {
-        if let Some(primary) = self.addressees.first().filter(|primary| primary.channel == ChannelKind::Sms).cloned() {
-            let other_hashes = hashes().into_iter().filter(|hash| *hash != primary.address_hash);
-            self.addressees.extend(other_hashes.map(|address_hash| Addressee { address_hash, ..primary.clone() }));
+    pub fn with_phone_hashes(mut self, compute_hashes: impl FnOnce() -> Vec<String>) -> Self {
+        if let Some(primary_addressee) =
+            self.addressees.first().filter(|primary_addressee| primary_addressee.channel == ChannelKind::Sms).cloned()
+        {
+            let other_hashes = compute_hashes().into_iter().filter(|hash| *hash != primary_addressee.address_hash);
+            self.addressees
+                .extend(other_hashes.map(|address_hash| Addressee { address_hash, ..primary_addressee.clone() }));
         }
         self
     }
@@ -59,7 +63,7 @@ impl ConsentQuery {
 
 /// Returns the consent for each query in input order, or the error that prevented reading it.
 pub async fn load_consent(
-    (suppressions, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
+    (suppression_store, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
     queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
     let mut results = vec![Ok(Consent::default()); queries.len()];
@@ -75,8 +79,9 @@ pub async fn load_consent(
             recipients.push(recipient);
         }
     }
-    let address_results =
-        async { if addressees.is_empty() { Vec::new() } else { suppressions.find_suppressions(addressees).await } };
+    let address_results = async {
+        if addressees.is_empty() { Vec::new() } else { suppression_store.find_suppressions(addressees).await }
+    };
     let preference_results =
         async { if recipients.is_empty() { Vec::new() } else { preference_store.get_preferences(recipients).await } };
     let (address_results, preference_results) = futures::future::join(address_results, preference_results).await;
@@ -93,6 +98,7 @@ pub async fn load_consent(
     results
 }
 
+/// Adds a lookup's value to `result` through `assign`. The first failed lookup turns `result` into its error.
 fn merge_result<T>(
     result: &mut Result<Consent, StoreError>,
     value: Result<T, StoreError>,

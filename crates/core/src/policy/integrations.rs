@@ -18,7 +18,7 @@ pub struct IntegrationSettings {
     pub apprise_class: String,
     /// An identical Apprise request without a key counts as a duplicate for this long.
     pub apprise_dedup_window: Duration,
-    /// The same state of an alert group counts as a duplicate for this long.
+    /// A repeated alert for a group whose state has not changed counts as a duplicate for this long.
     pub alerts_dedup_window: Duration,
     pub targets: BTreeMap<String, IntegrationTarget>,
 }
@@ -27,7 +27,7 @@ pub struct IntegrationSettings {
 pub struct SmtpRules {
     pub class: String,
     pub require_key: bool,
-    /// As [`super::Policy::legacy_email_format`].
+    /// Same as [`super::Policy::legacy_email_format`].
     pub legacy_format: bool,
     /// If set, clients must issue STARTTLS before anything else is accepted.
     pub tls: Option<Arc<rustls::ServerConfig>>,
@@ -101,13 +101,13 @@ impl Destination {
             ("chat", None) => Self::Chat(target.to_owned()),
             ("webhook", None) => Self::Webhook(target.to_owned()),
             ("slack", Some(target)) => {
-                let webhook_path = parse_tokens(target, 3)
+                let webhook_path = parse_webhook_path(target, 3)
                     .ok_or("must be slack:// followed by the three tokens of an incoming webhook")?;
                 Self::Chat(format!("https://hooks.slack.com/services/{webhook_path}"))
             }
             ("discord", Some(target)) => {
                 let webhook_path =
-                    parse_tokens(target, 2).ok_or("must be discord:// followed by a webhook's id and token")?;
+                    parse_webhook_path(target, 2).ok_or("must be discord:// followed by a webhook's id and token")?;
                 Self::Chat(format!("https://discord.com/api/webhooks/{webhook_path}"))
             }
             _ => return Err(UNKNOWN_SCHEME_MESSAGE),
@@ -125,7 +125,7 @@ impl Destination {
 }
 
 /// Returns the recipients in `user:password@host/ann@example.com?to=bo@example.com`. Belfry does not use the host or
-/// login for sending. As in Apprise, they form the recipient's address if the URL names no other.
+/// login for sending. As in Apprise, the login and host form the recipient's address if the URL names no other.
 fn parse_mailto_recipients(url_body: &str) -> Vec<String> {
     let (location, query) = url_body.split_once('?').unwrap_or((url_body, ""));
     let (authority, path) = location.split_once('/').unwrap_or((location, ""));
@@ -151,12 +151,12 @@ fn parse_mailto_recipients(url_body: &str) -> Vec<String> {
     recipients
 }
 
-/// Returns the first `count` path segments of `name@one/two/three?options`.
-fn parse_tokens(url_body: &str, count: usize) -> Option<String> {
+/// Returns the first `segment_count` path segments of `name@one/two/three?options`.
+fn parse_webhook_path(url_body: &str, segment_count: usize) -> Option<String> {
     let path = url_body.split('?').next()?.rsplit('@').next()?;
-    let parts: Vec<&str> = path.split('/').take(count).collect();
+    let parts: Vec<&str> = path.split('/').take(segment_count).collect();
     let is_token = |part: &&str| {
         !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
-    (parts.len() == count && parts.iter().all(is_token)).then(|| parts.join("/"))
+    (parts.len() == segment_count && parts.iter().all(is_token)).then(|| parts.join("/"))
 }

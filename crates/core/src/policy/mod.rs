@@ -74,14 +74,14 @@ pub struct Policy {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Route {
     pub provider: String,
-    /// If absent, any app.
+    /// The only app that the provider serves. If absent, it serves any app.
     pub app: Option<String>,
     /// `production` or `sandbox`, if the provider serves only one; if absent, any.
     pub environment: Option<String>,
     /// The provider's share of new messages. If all of a channel's weights are zero, the first provider gets
     /// everything.
     pub weight: u16,
-    /// A call that takes longer than this counts as slow. If absent, none does.
+    /// A call that takes longer than this counts as slow. If absent, no call counts as slow.
     pub slow_after: Option<Duration>,
     /// Whether an operator has diverted this provider's messages to the route's other providers.
     pub diverted: bool,
@@ -105,7 +105,7 @@ impl Route {
         is_compatible(&self.app, &other.app) && is_compatible(&self.environment, &other.environment)
     }
 
-    fn serves(&self, device: DeviceScope<'_>) -> bool {
+    fn serves_device(&self, device: DeviceScope<'_>) -> bool {
         let is_match = |configured: &Option<String>, requested: Option<&str>| match (configured.as_deref(), requested) {
             (Some(configured), Some(requested)) => configured == requested,
             (None, _) | (_, None) => true,
@@ -136,13 +136,13 @@ pub enum EnvironmentRule {
 }
 
 /// The rules of a class that has none configured.
-static NO_RULES: LazyLock<AdmissionRules> = LazyLock::new(AdmissionRules::default);
+static DEFAULT_ADMISSION_RULES: LazyLock<AdmissionRules> = LazyLock::new(AdmissionRules::default);
 
 impl Policy {
     /// Returns a class's admission rules.
     #[must_use]
     pub fn admission_rules(&self, class: &str) -> &AdmissionRules {
-        self.rules.get(class).unwrap_or(&NO_RULES)
+        self.rules.get(class).unwrap_or(&DEFAULT_ADMISSION_RULES)
     }
 
     /// Returns the first default provider for a message to `address` on `channel` from `environment`. For a device, it
@@ -198,13 +198,13 @@ impl Policy {
     /// Returns the first default provider that serves the device, whatever the environment.
     #[must_use]
     pub fn reroute(&self, channel: ChannelKind, device: DeviceScope<'_>) -> Option<&str> {
-        let route = self.routes.get(&channel)?.iter().find(|route| route.serves(device))?;
+        let route = self.routes.get(&channel)?.iter().find(|route| route.serves_device(device))?;
         Some(&route.provider)
     }
 }
 
 fn is_allowed_address(patterns: &[String], channel: ChannelKind, address: &str) -> bool {
-    let match_text = match channel {
+    let text_to_match = match channel {
         ChannelKind::WebPush => Cow::from(push_service_host(address)),
         ChannelKind::Email
         | ChannelKind::Apns
@@ -215,7 +215,7 @@ fn is_allowed_address(patterns: &[String], channel: ChannelKind, address: &str) 
         | ChannelKind::Chat
         | ChannelKind::Inbox => Cow::from(address),
     };
-    patterns.iter().any(|pattern| wildcard_match(pattern, &match_text))
+    patterns.iter().any(|pattern| wildcard_match(pattern, &text_to_match))
 }
 
 /// Returns the host of a subscription's endpoint. The full subscription text also contains keys and arbitrary fields,
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_goes_to_the_provider_of_its_app_and_environment() {
+    fn devices_are_routed_by_app_and_environment() {
         let route = |provider: &str, app: &str, environment: &str| Route {
             weight: 0,
             slow_after: None,
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subscription_is_allowed_by_the_host_of_its_endpoint() {
+    fn web_push_allowlist_matches_only_the_endpoint_host() {
         let subscription = |endpoint: &str| {
             format!(r#"{{"endpoint":"{endpoint}","keys":{{"auth":"fcm.googleapis.com"}},"note":".push.apple.com"}}"#)
         };

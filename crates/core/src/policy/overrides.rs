@@ -35,7 +35,7 @@ impl Document for ProviderOverrides {
 impl ProviderOverride {
     pub const MAX_RATE: u32 = 100_000;
 
-    fn pace(&self) -> Option<Pace> {
+    fn rate_limit(&self) -> Option<Pace> {
         // A burst of at least two, so that one call is reserved for urgent messages.
         Pace::new(self.rate?, Duration::from_secs(1), Some((self.rate? / 10).max(2))).ok()
     }
@@ -47,8 +47,8 @@ impl ProviderOverrides {
         derive_key(KeyKind::Document, &["admin", "orders", "", ""].map(str::as_bytes))
     }
 
-    /// Loads the overrides. If they were encrypted with a key that is no longer configured, returns an empty set: that
-    /// must not prevent startup, and the next override replaces them.
+    /// Loads the overrides. If they were encrypted with a key that is no longer configured, returns an empty set, so
+    /// that the server can still start. The next override replaces the unreadable ones.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`].
@@ -63,7 +63,7 @@ impl ProviderOverrides {
     #[must_use]
     pub fn apply_to(&self, mut policy: Policy) -> Policy {
         for (name, overrides) in &self.0 {
-            if let (Some(provider), Some(limit)) = (policy.providers.get_mut(name), overrides.pace()) {
+            if let (Some(provider), Some(limit)) = (policy.providers.get_mut(name), overrides.rate_limit()) {
                 provider.pace =
                     Some(provider.pace.take().map_or(PacePlan::from(limit), |configured| configured.capped_at(limit)));
             }

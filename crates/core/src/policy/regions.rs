@@ -35,7 +35,7 @@ pub enum ForeignEvents {
     Skip,
 }
 
-/// Another region and its base URL.
+/// The region that a tenant or intent belongs to, when that is not this node's region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HomeRegion {
     pub region: String,
@@ -52,7 +52,7 @@ impl Regions {
     /// Returns the region that a tenant is pinned to, if that is not this one.
     #[must_use]
     pub fn tenant_home(&self, tenant: &str) -> Option<HomeRegion> {
-        self.remote_home(self.tenants.get(tenant)?)
+        self.resolve_remote_region(self.tenants.get(tenant)?)
     }
 
     /// Returns the region that an intent belongs to, if that is not this one. The tenant decides first, then the
@@ -61,17 +61,17 @@ impl Regions {
     pub fn intent_home(&self, tenant: &str, recipient: Option<&str>) -> Option<HomeRegion> {
         let region_by_recipient = || {
             let recipient = recipient?;
-            let candidates = self
+            let prefix_region_pairs = self
                 .recipients
                 .iter()
                 .flat_map(|(region, prefixes)| prefixes.iter().map(move |prefix| (prefix, region)));
-            let matching_prefixes = candidates.filter(|(prefix, _)| recipient.starts_with(prefix.as_str()));
+            let matching_prefixes = prefix_region_pairs.filter(|(prefix, _)| recipient.starts_with(prefix.as_str()));
             matching_prefixes.max_by_key(|(prefix, _)| prefix.len()).map(|(_, region)| region)
         };
-        self.remote_home(self.tenants.get(tenant).or_else(region_by_recipient).or(self.default.as_ref())?)
+        self.resolve_remote_region(self.tenants.get(tenant).or_else(region_by_recipient).or(self.default.as_ref())?)
     }
 
-    fn remote_home(&self, region: &str) -> Option<HomeRegion> {
+    fn resolve_remote_region(&self, region: &str) -> Option<HomeRegion> {
         let url = self.urls.get(region).filter(|_| self.name.as_deref() != Some(region))?;
         Some(HomeRegion { region: region.to_owned(), url: url.trim_end_matches('/').to_owned() })
     }

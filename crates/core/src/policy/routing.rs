@@ -32,23 +32,23 @@ pub struct RouteRule {
 impl RouteRule {
     #[must_use]
     pub fn matches(&self, subject: RouteSubject<'_>) -> bool {
-        let selects = |names: &[String], value: Option<&str>| {
+        let selector_matches = |names: &[String], value: Option<&str>| {
             names.is_empty() || names.iter().any(|name| Some(name.as_str()) == value)
         };
-        selects(&self.classes, Some(subject.class))
-            && selects(&self.tenants, Some(subject.tenant))
-            && selects(&self.brands, subject.brand)
+        selector_matches(&self.classes, Some(subject.class))
+            && selector_matches(&self.tenants, Some(subject.tenant))
+            && selector_matches(&self.brands, subject.brand)
     }
 
     /// Whether some message of `class` matches this rule and none of `earlier_rules`.
     #[must_use]
     pub fn is_reachable_for(&self, class: &str, earlier_rules: &[Self]) -> bool {
         // An empty list matches any name, so test it with `None`: a tenant or brand that no rule names.
-        fn candidates(names: &[String]) -> impl Iterator<Item = Option<&str>> {
+        fn names_to_test(names: &[String]) -> impl Iterator<Item = Option<&str>> {
             names.iter().map(|name| Some(name.as_str())).chain(names.is_empty().then_some(None))
         }
-        candidates(&self.tenants).any(|tenant| {
-            candidates(&self.brands).any(|brand| {
+        names_to_test(&self.tenants).any(|tenant| {
+            names_to_test(&self.brands).any(|brand| {
                 let subject = RouteSubject { class, tenant: tenant.unwrap_or_default(), brand };
                 self.matches(subject) && !earlier_rules.iter().any(|rule| rule.matches(subject))
             })
@@ -123,9 +123,9 @@ impl Policy {
         failover::choose_weighted(routes.map(|route| (route.provider.as_str(), route.weight)), notification)
     }
 
-    /// Whether a waiting delivery must change provider because its route no longer lists the current one. The delivery
-    /// stays after a call that may have arrived, which only that provider can look up or deduplicate. It also stays in
-    /// the outbox, where its environment may have put it.
+    /// Whether a waiting delivery must change provider because its route no longer lists the current one. A delivery
+    /// keeps its provider after a call that may have arrived, because only that provider can look up or deduplicate the
+    /// call. A delivery also keeps the outbox provider, which its environment's rule may have selected.
     #[must_use]
     pub fn is_off_route(&self, delivery: &Delivery, subject: RouteSubject<'_>) -> bool {
         self.route_rules.contains_key(&delivery.channel)
@@ -164,12 +164,12 @@ mod tests {
         Policy { routes, route_rules: [(EMAIL, rules)].into(), ..Policy::default() }
     }
 
-    fn names<'a>(routes: impl IntoIterator<Item = &'a Route>) -> Vec<&'a str> {
+    fn provider_names<'a>(routes: impl IntoIterator<Item = &'a Route>) -> Vec<&'a str> {
         routes.into_iter().map(|route| route.provider.as_str()).collect()
     }
 
     #[test]
-    fn the_first_matching_rule_selects_the_provider_unless_the_environment_may_not_send() {
+    fn first_matching_rule_selects_the_provider_except_in_the_test_environment() {
         let (policy, id) = (policy(), NotificationId::from_idempotency_key("t", "live", "n", "k"));
         for (environment, class, tenant, brand, expected) in [
             ("live", "marketing", "acme", Some("toys"), "acme-bulk"),
@@ -187,17 +187,20 @@ mod tests {
     fn a_message_fails_over_only_within_its_route() {
         let policy = policy();
         let subject = |brand| RouteSubject { class: "code", tenant: "acme", brand };
-        assert_eq!(names(policy.peers(EMAIL, "main", subject(Some("toys")))), ["main", "standby"]);
+        assert_eq!(provider_names(policy.peers(EMAIL, "main", subject(Some("toys")))), ["main", "standby"]);
         assert!(policy.peers(EMAIL, "main", subject(None)).is_empty());
         assert!(policy.peers(EMAIL, "bulk", subject(Some("toys"))).is_empty());
-        assert_eq!(names(policy.peers_in_any_route("standby")), ["bulk", "main"]);
+        assert_eq!(provider_names(policy.peers_in_any_route("standby")), ["bulk", "main"]);
     }
 
     #[test]
     fn a_diversion_applies_in_every_route() {
         let diverted = ProviderOverride { diverted: true, ..ProviderOverride::default() };
         let policy = ProviderOverrides([("standby".to_owned(), diverted)].into()).apply_to(policy());
-        assert_eq!(names(policy.channel_providers(EMAIL).filter(|route| route.diverted)), ["standby", "standby"]);
+        assert_eq!(
+            provider_names(policy.channel_providers(EMAIL).filter(|route| route.diverted)),
+            ["standby", "standby"]
+        );
     }
 
     #[test]

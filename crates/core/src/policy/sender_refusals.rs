@@ -50,7 +50,7 @@ impl SenderRefusals {
         derive_key(KeyKind::Document, &["providers", "sender refusals", "", ""].map(str::as_bytes))
     }
 
-    /// Loads the refusals. A document encrypted with a key that is gone is ignored; it expires within a minute.
+    /// Loads the refusals. A document encrypted with a removed key is ignored; it expires within a minute.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`].
@@ -61,12 +61,12 @@ impl SenderRefusals {
         }
     }
 
-    /// Stores a refusal, unless one for the same sender was stored a moment ago.
+    /// Stores a refusal, unless one for the same sender was stored within `WRITE_INTERVAL`.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`].
     pub async fn record(vault: &Vault, refusal: SenderRefusal) -> Result<(), StoreError> {
-        if Self::load(vault).await?.already_covers(&refusal) {
+        if Self::load(vault).await?.has_recent_duplicate(&refusal) {
             return Ok(());
         }
         let insert = |stored: &mut Option<Self>| stored.get_or_insert_default().insert(refusal.clone());
@@ -81,7 +81,7 @@ impl SenderRefusals {
         self.0.iter().filter(move |refusal| now.since(refusal.at) < RETENTION && !previous.0.contains(refusal))
     }
 
-    fn already_covers(&self, refusal: &SenderRefusal) -> bool {
+    fn has_recent_duplicate(&self, refusal: &SenderRefusal) -> bool {
         self.0.iter().any(|stored| stored.has_same_scope(refusal) && refusal.at.since(stored.at) < WRITE_INTERVAL)
     }
 
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn each_refusal_is_read_once_and_only_while_it_is_recent() {
+    fn added_since_returns_only_new_unexpired_refusals() {
         let before = SenderRefusals(vec![refusal("a", 0), refusal("b", 0)]);
         let mut after = before.clone();
         after.insert(refusal("a", 30));
@@ -117,10 +117,10 @@ mod tests {
     #[test]
     fn writes_for_one_sender_are_rate_limited() {
         let stored = SenderRefusals(vec![refusal("a", 0)]);
-        let covered =
-            [refusal("a", 9), refusal("a", 10), refusal("b", 1)].map(|new_refusal| stored.already_covers(&new_refusal));
-        assert_eq!(covered, [true, false, false]);
+        let duplicate_flags = [refusal("a", 9), refusal("a", 10), refusal("b", 1)]
+            .map(|new_refusal| stored.has_recent_duplicate(&new_refusal));
+        assert_eq!(duplicate_flags, [true, false, false]);
         let login_code_refusal = SenderRefusal { high_priority_tenant: Some("shop".to_owned()), ..refusal("a", 1) };
-        assert!(!stored.already_covers(&login_code_refusal));
+        assert!(!stored.has_recent_duplicate(&login_code_refusal));
     }
 }

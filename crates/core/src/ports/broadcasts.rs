@@ -58,12 +58,12 @@ pub trait BroadcastStore: Send + Sync + 'static {
     async fn create_broadcast(&self, broadcast: &Broadcast, content: &str)
     -> Result<CreateBroadcastResult, StoreError>;
 
-    /// Replaces the stored broadcast if its `rev` is one lower, and returns whether `next` is now stored. Durable on
-    /// return. A retry returns the same unless another write intervenes.
-    async fn write_broadcast(&self, next: &Broadcast) -> Result<bool, StoreError>;
+    /// Replaces the stored broadcast if its `rev` is `updated.rev - 1`, and returns whether `updated` is now stored.
+    /// Durable on return. A retry returns the same result unless another write intervenes.
+    async fn write_broadcast(&self, updated: &Broadcast) -> Result<bool, StoreError>;
 
-    /// Removes the broadcast and its content if it is stored unchanged, and returns whether it is gone. Its rows must
-    /// be deleted first.
+    /// Removes the broadcast and its content if the stored one equals `broadcast`, and returns whether it is gone.
+    /// Its rows must be deleted first.
     async fn remove_broadcast(&self, broadcast: &Broadcast) -> Result<bool, StoreError>;
 
     /// Returns the broadcast, or `None` if it is absent or another owner's. Sees all writes acknowledged before the

@@ -6,7 +6,7 @@ use http::HeaderMap;
 
 use crate::message::Address;
 
-/// The callback URL's path, between the public address and the provider's name.
+/// The path of a callback URL, which is `{public URL}{RECEIPTS_PATH}{provider name}`.
 pub const RECEIPTS_PATH: &str = "/v1/receipts/";
 
 /// An unverified request that claims to come from the provider.
@@ -48,6 +48,6 @@ pub struct CallbackReport {
     /// The senders that the message came from: a number, and the pool that it is in.
     pub senders: Vec<String>,
     pub report: DeliveryReport,
-    /// If the report refuses the sender or account: the keys of the configured senders' circuits to open.
+    /// If the report refuses the sender or account: the circuit breakers to open, as keys of configured senders.
     pub refused_senders: Vec<String>,
 }

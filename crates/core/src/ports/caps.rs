@@ -78,8 +78,8 @@ pub trait CapStore: Send + Sync + 'static {
     /// a lost reservation would let one call too many through.
     async fn reserve_caps(&self, batch: Vec<ReserveRequest>) -> Result<Vec<ReserveResult>, StoreError>;
 
-    /// Commits each reservation (dated now at the latest) or releases it. If this write is lost, the reservation only
-    /// counts for longer.
+    /// Commits each reservation, with a timestamp no later than now, or releases it. If this write is lost, the
+    /// reservation merely counts against the cap for longer.
     async fn end_reservations(
         &self,
         batch: Vec<EndReservationRequest>,

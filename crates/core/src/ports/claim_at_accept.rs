@@ -27,9 +27,9 @@ pub struct ClaimOffer {
 /// The result of [`DeliveryStore::accept_and_claim`].
 #[derive(Clone, Debug)]
 pub struct AcceptedBatch {
-    /// One for each notification.
+    /// One result for each notification.
     pub results: Vec<AcceptResult>,
-    /// One for each offered delivery; `None` if the offer was declined.
+    /// One claim for each offered delivery; `None` if the offer was declined.
     pub claims: Vec<Option<Box<Claim>>>,
 }
 
@@ -79,12 +79,12 @@ impl ClaimOffer {
             let (mut granted_deliveries, mut notification_and_inputs) =
                 (granted_deliveries.peekable(), Some((notification, inputs)));
             while let Some((position, fence, mut delivery)) = granted_deliveries.next() {
-                let copy = if granted_deliveries.peek().is_some() {
+                let claim_data = if granted_deliveries.peek().is_some() {
                     notification_and_inputs.clone()
                 } else {
                     notification_and_inputs.take()
                 };
-                let Some((notification, inputs)) = copy else { break };
+                let Some((notification, inputs)) = claim_data else { break };
                 (delivery.state, delivery.rev) = (State::Sending { fence }, delivery.rev + 1);
                 claims[position] = Some(Box::new(Claim {
                     delivery,
@@ -117,8 +117,8 @@ pub trait LocalWorker: Send + Sync + 'static {
 
 type AcceptReply = Result<Vec<AcceptResult>, StoreError>;
 
-/// An accept that continues in a task of its own if it is dropped, as it is when the caller disconnects or times out.
-/// Otherwise its claims would wait for their leases to expire.
+/// An accept call in progress. If this future is dropped, as when the caller disconnects or times out, the call
+/// continues in a background task. Otherwise the deliveries that it claimed would wait for their leases to expire.
 pub struct PendingAccept {
     accept: Option<BoxFuture<'static, AcceptReply>>,
     tasks: Arc<dyn TaskSpawner>,

@@ -32,7 +32,7 @@ pub struct NewNotification {
     pub attachments: Vec<AttachmentBlob>,
     /// Hex keyed hash of the owner and the named recipient, for search. Uses storage only if a recipient is named.
     pub recipient_hash: Option<String>,
-    /// For each delivery, the keyed hash that groups the versions of one collapse key and address slot.
+    /// For each delivery, the keyed hash of its collapse group: the messages with the same collapse key and address.
     pub collapse_groups: Vec<Option<CollapseGroup>>,
 }
 
@@ -72,7 +72,7 @@ pub struct ClaimRequest {
     /// Maximum number of claims from each lane, in this order. All lanes of one provider together get no more than the
     /// largest of their maximums.
     pub lanes: Vec<(Lane, u16)>,
-    /// Whether to claim one delivery that must run alone ([`Delivery::must_run_alone`]). Otherwise such deliveries are
+    /// Whether to claim one isolated delivery ([`Delivery::must_run_alone`]). Otherwise isolated deliveries are
     /// skipped.
     pub claim_alone: bool,
 }
@@ -114,7 +114,7 @@ pub struct ClaimBatch {
 /// A write under a claim. If `next` is no longer `sending`, the write ends the claim.
 #[derive(Clone, Debug)]
 pub struct SettleRequest {
-    /// Shared, because the caller keeps it for retries and telemetry.
+    /// The updated delivery to store. In an `Arc`, because the caller keeps it for retries and telemetry.
     pub next: Arc<Delivery>,
     pub token: ClaimToken,
 }
@@ -151,6 +151,7 @@ pub struct MarkAttemptedRequest {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RenewResult {
     pub id: DeliveryId,
+    /// Whether the worker still holds the claim.
     pub is_held: bool,
 }
 
@@ -172,6 +173,7 @@ pub struct ActiveClaim {
 #[derive(Clone, Debug)]
 pub struct ReclaimRequest {
     pub next: Delivery,
+    /// The claim as it was read.
     pub observed: ActiveClaim,
 }
 
@@ -236,7 +238,7 @@ pub struct QueueDepths {
     pub on_hold_count: u64,
 }
 
-/// Returns the record's SMS to a phone number, with its owner.
+/// Returns the record's owner and its SMS delivery to the phone number with this hash.
 #[must_use]
 pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Owner, Delivery)> {
     let is_match = |delivery: &Delivery| delivery.channel == ChannelKind::Sms && delivery.address_hash == address_hash;
@@ -294,6 +296,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// Returns up to `limit` outstanding claims, earliest lease expiry first.
     async fn list_active_claims(&self, limit: u32) -> Result<Vec<ActiveClaim>, StoreError>;
 
+    /// Ends claims whose leases have expired, and stores the updated deliveries.
     async fn reclaim(&self, batch: Vec<ReclaimRequest>) -> Result<Vec<WriteResult>, StoreError>;
 
     /// Loads deliveries, in no particular order. Omits absent ones and, when several are requested, those on an

@@ -63,6 +63,6 @@ pub trait DigestStore: Send + Sync + 'static {
     /// Removes items from a slot; removing the last one deletes the slot. Durable on return and idempotent.
     async fn leave_digest_slot(&self, slot: DigestSlot, items: Vec<DeliveryId>) -> Result<(), StoreError>;
 
-    /// Makes a slot whose items cannot be sent now due at `until`.
+    /// Sets a slot's due time to `until`. Used when its items cannot be sent yet.
     async fn postpone_digest_slot(&self, slot: DigestSlot, until: UnixMs) -> Result<(), StoreError>;
 }

@@ -38,6 +38,7 @@ impl From<Key> for DocumentKey {
     }
 }
 
+/// How much of a document to read: all of it, or only its version stamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DocumentPart {
     Whole,
@@ -46,14 +47,14 @@ pub enum DocumentPart {
 
 #[async_trait]
 pub trait DocumentStore: Send + Sync + 'static {
-    /// Stores `next` if the stored version stamp is `expected_stamp`, and returns whether it did. Also returns `true`
-    /// if `next` is already stored, as after a lost reply. Durable on return. The document may be deleted at any time
-    /// after `ttl`.
+    /// Stores `new_document` if the stored version stamp is `expected_stamp`, and returns whether it did. Also returns
+    /// `true` if `new_document` is already stored, as after a lost reply. Durable on return. The document may be
+    /// deleted at any time after `ttl`.
     async fn swap_document(
         &self,
         key: DocumentKey,
         expected_stamp: &[u8],
-        next: &[u8],
+        new_document: &[u8],
         ttl: Option<Duration>,
     ) -> Result<bool, StoreError>;
 

@@ -32,8 +32,8 @@ pub struct ReceivedMessage {
 }
 
 impl ReceivedMessage {
-    /// Stores a header if it is meaningful to CloudEvents, and returns whether it is. `prefixes` are those of the
-    /// transport's binding, in lower case.
+    /// Stores a header in `attributes` if it is relevant to CloudEvents, and returns whether it is. `prefixes` are the
+    /// transport's attribute name prefixes, such as `ce-`, in lower case.
     pub fn add_header(&mut self, prefixes: &[&str], name: &str, value: &[u8]) -> bool {
         // No lossy UTF-8 conversion: it could make two ids equal.
         let (name, Ok(value)) = (name.to_ascii_lowercase(), std::str::from_utf8(value)) else { return false };
@@ -100,8 +100,12 @@ pub trait EventSource: Send + 'static {
 
 #[async_trait]
 pub trait EventSink: Send + 'static {
-    /// Publishes events and appends the index of each confirmed one to `confirmed`, even if others fail.
-    async fn publish(&mut self, events: &[OutboundEvent], confirmed: &mut Vec<usize>) -> Result<(), TransportError>;
+    /// Publishes events and appends the index of each confirmed one to `confirmed_indexes`, even if others fail.
+    async fn publish(
+        &mut self,
+        events: &[OutboundEvent],
+        confirmed_indexes: &mut Vec<usize>,
+    ) -> Result<(), TransportError>;
 }
 
 /// Connects an [`EventSource`] or an [`EventSink`].

@@ -49,6 +49,7 @@ pub struct WholeRecord {
     pub duplicates: Vec<DuplicateRequest>,
 }
 
+/// Parameters of [`LiveRecordStore::take_movable`], which selects finished records to move to the history store.
 #[derive(Clone, Copy, Debug)]
 pub struct MovableRequest {
     pub now: UnixMs,
@@ -304,10 +305,10 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// same first, so a node can start while the store is down.
     async fn probe(&self) -> Result<HistoryIdentity, StoreError>;
 
-    /// Assigns the database to `installation`, unless its identity has changed since a probe returned `found`. Returns
+    /// Assigns the database to `installation`, unless its identity has changed since a probe returned `probed`. Returns
     /// whether the database now belongs to that installation. If so, every later call except a probe fails if it
     /// reaches another database, or if another installation has taken this database over.
-    async fn bind(&self, found: &HistoryIdentity, installation: &str) -> Result<bool, StoreError>;
+    async fn bind(&self, probed: &HistoryIdentity, installation: &str) -> Result<bool, StoreError>;
 
     /// Stores any number of entries with distinct ids. A higher revision replaces the row with its content and
     /// duplicate log. The same revision only clears the flag set by [`Self::mark_restored`], and a lower revision
@@ -324,7 +325,8 @@ pub trait HistoryStore: Send + Sync + 'static {
 
     /// For each item whose `request_hash` is the row's, increments the record's `duplicate_count` and appends the
     /// request to its log, which keeps the last [`MAX_STORED_DUPLICATES`](super::support::MAX_STORED_DUPLICATES).
-    /// Returns each row afterwards, matching or not. An id may occur several times. A retry counts again.
+    /// Returns each item's row after the update, whether or not the hash matched. An id may occur several times. A
+    /// retry counts the duplicates again.
     async fn record_duplicates(&self, batch: &[MovedDuplicate]) -> Result<Vec<Option<HistoryRow>>, StoreError>;
 
     /// Returns up to `query.limit` rows below the position `query.after` for which [`SearchQuery::matches`] holds. The
@@ -363,7 +365,7 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// marker.
     async fn delete(&self, rows: &[RowVersion]) -> Result<(), StoreError>;
 
-    /// Returns one page, of up to a few thousand, of the tombstones of all rows ([`HistoryRow::moved_tombstone`]) and
+    /// Returns a page of up to a few thousand tombstones, of rows ([`HistoryRow::moved_tombstone`]) and of erasure
     /// markers, in any order. Omits a row's tombstone if its `dedup_until` is at or before `now`, and a marker if it
     /// has expired.
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage, StoreError>;

@@ -33,7 +33,7 @@ pub struct RecipientStatus {
 /// One provider event or one returned email.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MailReceipt {
-    /// The delivery mark, whose signature has not been verified yet.
+    /// The tracking mark, whose signature has not been verified yet.
     pub mark: Option<DeliveryMark>,
     /// The provider's message id.
     pub provider_ref: Option<String>,
@@ -60,7 +60,7 @@ pub struct SingleUseSignature {
 pub enum ReceiptPayload {
     /// Events verified as coming from the provider.
     Events(Vec<MailReceipt>, Option<SingleUseSignature>),
-    /// A returned email, authenticated only by its delivery mark.
+    /// A returned email, authenticated only by its tracking mark.
     Mail(MailReceipt),
     /// The provider asked to confirm its subscription, and Belfry confirmed it.
     Subscribed,
@@ -72,7 +72,7 @@ pub enum MailReceiptError {
     Unverified,
     /// Verified, but not in this provider's format; holds what was expected.
     Unreadable(&'static str),
-    /// A request to the provider is needed first, and the provider does not respond.
+    /// Handling the callback requires a request to the provider, which does not respond.
     ProviderUnavailable,
 }
 
@@ -120,7 +120,7 @@ pub enum ReceiptOutcome {
     Duplicate,
     /// About an email that Belfry sent, but with no new information.
     Ignored,
-    /// The receipt has no delivery mark from this installation.
+    /// The receipt has no tracking mark from this installation.
     Unmarked,
     /// The delivery is no longer stored, or never went to this provider.
     NotFound,
@@ -145,6 +145,6 @@ pub enum ReceiptEvent {
     Received(ReceiptOutcome),
     Rejected(MailReceiptError),
     Subscribed,
-    /// Whether the bounce mailbox can be read. Emitted on the first poll and on every change.
+    /// The bounce mailbox's error, or `None` if it is readable. Emitted on the first poll and on every change.
     Mailbox(Option<MailboxError>),
 }

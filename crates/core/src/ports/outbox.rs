@@ -42,7 +42,7 @@ pub fn fold_case(address: &str) -> String {
 
 #[async_trait]
 pub trait OutboxStore: Send + Sync + 'static {
-    /// Stores the message under the next `seq` and returns that. Beyond `max_messages`, the oldest is deleted.
+    /// Stores the message under the next `seq` and returns that `seq`. Keeps only the newest `max_messages`.
     async fn add(&self, message: OutboxMessage, max_messages: u32) -> Result<u64, StoreError>;
     /// Lists the newest messages whose `seq` is in `range`, newest first. `to` is compared case-insensitively.
     async fn list_range(

@@ -83,8 +83,8 @@ pub struct WaitingPage {
 /// Stores pauses. Its [`DueIndex`] finds the deliveries to resume when one is lifted.
 #[async_trait]
 pub trait PauseStore: DueIndex {
-    /// Stores a pause, replacing any with the same id. If the replaced pause was still in effect at the new pause's
-    /// `since`, its own `since` is kept. Durable on return and idempotent.
+    /// Stores a pause, replacing any with the same id. If the old pause was still in effect at the new pause's
+    /// `since`, the old `since` is kept. Durable on return and idempotent.
     async fn save_pause(&self, record: &PauseRecord) -> Result<PutPauseResult, StoreError>;
 
     /// Removes the pause and returns it, if it exists. Durable on return.
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_workflow_pause_is_stored_in_a_form_that_earlier_versions_can_read_and_lift() {
+    fn workflow_pause_is_stored_as_a_template_pause_for_older_versions() {
         let record = pause_record(PauseTarget::Workflow("comment".into()));
         let as_template = pause_record(PauseTarget::Template("workflow:comment".into()));
         let json = serde_json::to_value(&record).unwrap();

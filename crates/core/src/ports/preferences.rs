@@ -46,13 +46,13 @@ pub type PreferenceLookup = Result<Option<PreferenceRecord>, StoreError>;
 
 #[async_trait]
 pub trait PreferenceStore: Send + Sync + 'static {
-    /// Replaces `expected` with `next` (`None` deletes), and returns whether it did. Changes nothing if something else
-    /// is stored. Durable on return. A retry returns the same unless another write intervenes.
+    /// Replaces `expected` with `updated` (`None` deletes), and returns whether it did. Changes nothing if the stored
+    /// record is not `expected`. Durable on return. A retry returns the same result unless another write intervenes.
     async fn swap_preferences(
         &self,
         recipient: &RecipientRef,
         expected: Option<&PreferenceRecord>,
-        next: Option<&PreferenceRecord>,
+        updated: Option<&PreferenceRecord>,
     ) -> Result<bool, StoreError>;
 
     /// Returns one result per recipient, in order. Sees all writes acknowledged before the call. An unavailable shard

@@ -56,8 +56,8 @@ impl CallContext {
     }
 
     /// Must be called right before the first byte that could take effect (the request, or SMTP's final dot). On `Err`
-    /// the adapter stops and returns `NotAccepted` with [`LeaseLost`](belfry_domain::ReasonCode::LeaseLost). So a
-    /// worker that stalled past its lease sends nothing, nor does one whose message expired while it waited for a
+    /// the adapter stops and returns `NotAccepted` with [`LeaseLost`](belfry_domain::ReasonCode::LeaseLost). This
+    /// check stops a send if the worker stalled past its lease, or if the message expired during the wait for a
     /// connection.
     ///
     /// # Errors
@@ -177,8 +177,8 @@ pub trait Provider: Send + Sync + 'static {
         None
     }
 
-    /// Returns why the provider can never send this message to `address`, as a sentence that quotes neither. A request
-    /// for such a message is refused instead of accepted.
+    /// Returns why the provider can never send this message to `address`, as a sentence that quotes neither the
+    /// message nor the address. A request for such a message is refused.
     fn unsupported_content(&self, _message: &RenderedContent, _address: &Address) -> Option<String> {
         None
     }

@@ -20,7 +20,7 @@ pub const MAX_DEVICES: usize = 40;
 pub const MAX_PREVIOUS_TOKENS: usize = 3;
 /// Maximum number of dead tokens in one page.
 pub const MAX_DEAD_TOKEN_PAGE_SIZE: u16 = 500;
-/// How long a dead token stays on the list, in milliseconds.
+/// How long a dead token stays on the dead token list, in milliseconds.
 pub const DEAD_TOKEN_RETENTION_MS: i64 = 30 * 24 * 60 * 60 * 1000;
 
 /// A recipient's data other than devices. Its `Debug` output contains no address.
@@ -185,16 +185,16 @@ pub trait RecipientStore: Send + Sync + 'static {
         limit: u16,
     ) -> Result<RecipientPage, StoreError>;
 
-    /// Deletes the profile, devices and topic subscriptions, and returns whether a profile or device existed. Durable on
-    /// return; a retry after an error completes it.
+    /// Deletes the profile, devices and topic subscriptions, and returns whether a profile or device existed. Durable
+    /// on return; a retry after an error completes it.
     async fn remove_recipient(&self, owner: &Owner, recipient: &str) -> Result<bool, StoreError>;
 
     /// Registers a device, making it live under this token whatever its previous status. Any other device of the same
     /// owner (tenant, environment), `kind` and `app` that has the token is removed. The device's previous token, if
     /// different, becomes the newest of its previous tokens.
     ///
-    /// Durable on return. A retry after an error completes it; after a success it only advances `registered_at`. Of two
-    /// concurrent calls for one token, one is ordered last and gets the token.
+    /// Durable on return. A retry after an error completes the registration; a retry after a success only advances
+    /// `registered_at`. Concurrent calls for one token are serialised, and the last one gets the token.
     async fn register_device(
         &self,
         owner: &Owner,

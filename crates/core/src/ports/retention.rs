@@ -24,6 +24,7 @@ impl RecordVersion {
     }
 }
 
+/// The result of [`RetentionStore::purge_keeping_records`].
 #[derive(Clone, Debug, Default)]
 pub struct PartialPurge {
     /// The purge counts. Here, [`PurgeCounts::records`] counts the expired records that were retained, including

@@ -65,7 +65,7 @@ pub struct SchedulePause {
     pub paused_by: String,
 }
 
-/// The result of the latest slot at which a notification was to be sent.
+/// The result of the schedule's latest run. `slot` is the time at which the run was due.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRun {
     pub slot: UnixMs,
@@ -165,15 +165,15 @@ pub struct SchedulePage {
 
 #[async_trait]
 pub trait ScheduleStore: Send + Sync + 'static {
-    /// Replaces the schedule that was read as `expected` ([`ScheduleRecord::raw`]; `None` for no schedule) with `next`
-    /// (`None` deletes). The schedule becomes due at its [`Schedule::next_due`]. Durable on return. A retry returns the
-    /// same unless another write intervenes.
+    /// Replaces the schedule that was read as `expected` ([`ScheduleRecord::raw`]; `None` for no schedule) with
+    /// `updated` (`None` deletes). The schedule becomes due at its [`Schedule::next_due`]. Durable on return. A retry
+    /// returns the same result unless another write intervenes.
     async fn write_schedule(
         &self,
         owner: &Owner,
         name: &str,
         expected: Option<&str>,
-        next: Option<&Schedule>,
+        updated: Option<&Schedule>,
     ) -> Result<WriteScheduleResult, StoreError>;
 
     /// Returns the schedule. Sees all writes acknowledged before the call.

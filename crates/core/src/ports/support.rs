@@ -64,7 +64,7 @@ pub struct CapUsage {
 
 #[async_trait]
 pub trait SupportStore: Send + Sync + 'static {
-    /// Returns the latest [`MAX_STORED_DUPLICATES`] of the duplicates that the record counts, oldest first. They are
+    /// Returns the notification's latest [`MAX_STORED_DUPLICATES`] duplicate requests, oldest first. They are
     /// deleted with the record.
     async fn list_duplicates(&self, id: NotificationId) -> Result<Vec<DuplicateRequest>, StoreError>;
 

@@ -32,7 +32,7 @@ pub enum WorkQueue {
 impl WorkQueue {
     pub const ALL: [Self; 4] = [Self::Triggers, Self::Runs, Self::BulkTriggers, Self::BulkRuns];
 
-    /// Returns the number that identifies the queue in a store. Never change one.
+    /// Returns the number that identifies the queue in a store. These numbers are persisted and must never change.
     #[must_use]
     pub const fn number(self) -> u8 {
         match self {
@@ -84,8 +84,8 @@ pub struct RecordWrite {
     pub join_lists: Vec<ListMembership>,
 }
 
-/// Adds `delta` to the counter `name` of `group`. A counter that does not exist is zero, and one that becomes zero on
-/// its shard is deleted there.
+/// Adds `delta` to the counter `name` of `group`. A counter that does not exist is zero, and a shard deletes its
+/// part of a counter when that part reaches zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CounterChange {
     pub group: Key,

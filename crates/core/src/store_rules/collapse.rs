@@ -7,12 +7,12 @@ use super::search::address_hash_at_accept;
 use crate::ports::deliveries::CollapseGroup;
 
 /// Returns, for each delivery, the group within which versions are compared: one owner, collapse key, channel and
-/// address. `hash` is the keyed hash under the installation's secret.
+/// address. `keyed_hash` is the keyed hash under the installation's secret.
 #[must_use]
 pub fn collapse_groups_of(
     notification: &Notification,
     deliveries: &[Delivery],
-    hash: impl Fn(&[&[u8]]) -> [u8; 32],
+    keyed_hash: impl Fn(&[&[u8]]) -> [u8; 32],
 ) -> Vec<Option<CollapseGroup>> {
     let group_of = |delivery: &Delivery| {
         let collapse = notification.collapse.as_ref()?;
@@ -25,7 +25,7 @@ pub fn collapse_groups_of(
         };
         let (tenant, environment) = (notification.tenant.as_str(), notification.environment.as_str());
         let parts = ["collapse", tenant, environment, &collapse.key, delivery.channel.name(), &address];
-        Some(CollapseGroup { group: hex(&hash(&parts.map(str::as_bytes))[..16]), version })
+        Some(CollapseGroup { group: hex(&keyed_hash(&parts.map(str::as_bytes))[..16]), version })
     };
     deliveries.iter().map(group_of).collect()
 }

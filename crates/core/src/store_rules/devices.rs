@@ -24,7 +24,7 @@ pub fn apply_registration(existing: Option<&Device>, registration: &NewDevice, n
         compatible_device.into_iter().flat_map(|device| std::iter::once(&device.token).chain(&device.previous_tokens))
     {
         let is_duplicate = token.hash == registration.token.hash
-            || previous_tokens.iter().any(|kept_token| kept_token.hash == token.hash);
+            || previous_tokens.iter().any(|previous_token| previous_token.hash == token.hash);
         if !is_duplicate && previous_tokens.len() < MAX_PREVIOUS_TOKENS {
             previous_tokens.push(token);
         }
@@ -52,6 +52,7 @@ pub enum TokenInvalidation {
     Unchanged,
 }
 
+/// Computes how a dead token report changes a device.
 #[must_use]
 pub fn apply_invalidation(device: Device, report: &DeadToken) -> TokenInvalidation {
     if !is_about_current_token(report, &device)
@@ -59,7 +60,7 @@ pub fn apply_invalidation(device: Device, report: &DeadToken) -> TokenInvalidati
     {
         return TokenInvalidation::Unchanged;
     }
-    let new_status = status_after(report);
+    let new_status = status_from_report(report);
     match (device.status, new_status) {
         (current_status, new_status) if current_status == new_status => TokenInvalidation::AlreadyApplied,
         (DeviceStatus::Live, _) | (DeviceStatus::Quarantined { .. }, DeviceStatus::Dead { .. }) => {
@@ -68,9 +69,9 @@ pub fn apply_invalidation(device: Device, report: &DeadToken) -> TokenInvalidati
         // The later report replaces the earlier one in the dead token list, so the device's status must match the later
         // report. Otherwise neither report could be reverted.
         (
-            DeviceStatus::Quarantined { rejection: known_rejection, at },
+            DeviceStatus::Quarantined { rejection: stored_rejection, at },
             DeviceStatus::Quarantined { rejection, at: reported_at },
-        ) if known_rejection == rejection && reported_at > at => {
+        ) if stored_rejection == rejection && reported_at > at => {
             TokenInvalidation::Changed(Box::new(Device { status: new_status, ..device }))
         }
         (DeviceStatus::Quarantined { .. } | DeviceStatus::Dead { .. }, _) => TokenInvalidation::Unchanged,
@@ -80,11 +81,11 @@ pub fn apply_invalidation(device: Device, report: &DeadToken) -> TokenInvalidati
 /// Reverts a report: returns the device as live again if it still has the status that the report gave it.
 #[must_use]
 pub fn revert_invalidation(device: Device, report: &DeadToken) -> Option<Device> {
-    let applies = is_about_current_token(report, &device) && device.status == status_after(report);
+    let applies = is_about_current_token(report, &device) && device.status == status_from_report(report);
     applies.then_some(Device { status: DeviceStatus::Live, ..device })
 }
 
-fn status_after(report: &DeadToken) -> DeviceStatus {
+fn status_from_report(report: &DeadToken) -> DeviceStatus {
     DeviceStatus::from_rejection(report.rejection, report.since.unwrap_or(report.reported_at))
 }
 

@@ -62,7 +62,8 @@ impl SearchQuery {
         self.accepted_from.is_some_and(|from| accepted_at.plus(MAX_CLOCK_LAG) < from)
     }
 
-    /// Returns the requested state if it is one that is often searched for and rare, and so worth an index.
+    /// Returns the requested state if stores index it: few records have these states, but they are often
+    /// searched for.
     #[must_use]
     pub fn rare_state(&self) -> Option<StateName> {
         self.state.filter(|state| {

@@ -33,8 +33,8 @@ impl PagePlan {
     #[must_use]
     pub fn spread_over(limit: u16, shard_count: u16) -> Self {
         let plan = Self::new(limit);
-        let share = plan.scan_size.div_ceil(shard_count.max(1));
-        Self { scan_size: plan.scan_size.min(share + share / 4 + 16), ..plan }
+        let rows_per_shard = plan.scan_size.div_ceil(shard_count.max(1));
+        Self { scan_size: plan.scan_size.min(rows_per_shard + rows_per_shard / 4 + 16), ..plan }
     }
 
     /// Builds a page from scans of topic names, each with its number of subscribers on one shard.
@@ -57,8 +57,9 @@ impl PagePlan {
     /// topic and only waits to be purged.
     #[must_use]
     pub fn recipient_topics(self, subscriptions: Scan, mutes: Scan) -> TopicPage<RecipientTopic> {
-        let (rows, next_cursor) =
-            self.merge(vec![subscriptions, mutes], |flags: &mut [bool; 2], scan, flag| flags[scan] |= flag != 0);
+        let (rows, next_cursor) = self.merge(vec![subscriptions, mutes], |flags: &mut [bool; 2], scan_index, flag| {
+            flags[scan_index] |= flag != 0
+        });
         let items = rows
             .into_iter()
             .filter(|(_, flags)| flags.contains(&true))
@@ -66,12 +67,12 @@ impl PagePlan {
         TopicPage { items: items.collect(), next_cursor }
     }
 
-    /// Merges scans by name and returns the page's rows and next cursor. `add` receives a name's accumulated value, the
-    /// index of a scan that has the name, and that row's count or flag.
+    /// Merges scans by name and returns the page's rows and next cursor. `accumulate` receives a name's accumulated
+    /// value, the index of a scan that has the name, and that row's count or flag.
     fn merge<T: Default>(
         self,
         scans: Vec<Scan>,
-        add: impl Fn(&mut T, usize, u64),
+        accumulate: impl Fn(&mut T, usize, u64),
     ) -> (Vec<(String, T)>, Option<String>) {
         // A scan that hit the size limit may be followed by unread rows, so nothing after its last name is known to be
         // complete.
@@ -79,9 +80,9 @@ impl PagePlan {
         let complete_until = full_scans.filter_map(|scan| scan.last()).map(|(name, _)| name.clone()).min();
         let mut merged = BTreeMap::<String, T>::new();
         for (index, scan) in scans.into_iter().enumerate() {
-            for (name, number) in scan {
-                if complete_until.as_ref().is_none_or(|last| name <= *last) {
-                    add(merged.entry(name).or_default(), index, number);
+            for (name, count_or_flag) in scan {
+                if complete_until.as_ref().is_none_or(|last_name| name <= *last_name) {
+                    accumulate(merged.entry(name).or_default(), index, count_or_flag);
                 }
             }
         }
@@ -97,13 +98,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_ends_where_the_first_full_scan_ends() {
+    fn page_excludes_names_after_the_end_of_a_size_limited_scan() {
         let plan = PagePlan::spread_over(100, 50);
         let crowded_shard: Scan = (0..plan.scan_size).map(|number| (format!("a{number:03}"), 0)).collect();
-        let last_read = crowded_shard.last().unwrap().0.clone();
+        let last_scanned_name = crowded_shard.last().unwrap().0.clone();
         let page = plan.subscribers(vec![crowded_shard, vec![("a".into(), 1), ("b".into(), 0)]]);
         assert_eq!(page.items.len(), usize::from(plan.scan_size) + 1, "`b` may follow rows that were not read");
         assert_eq!(page.items[0], Subscriber { recipient: "a".into(), is_muted: true });
-        assert_eq!(page.next_cursor, Some(last_read));
+        assert_eq!(page.next_cursor, Some(last_scanned_name));
     }
 }
