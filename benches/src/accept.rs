@@ -9,8 +9,8 @@ use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
 use crate::requests::{email_request, scheduled};
 
-const SINGLE_COUNT: usize = 20_000;
-const BATCHED_COUNT: usize = 40_000;
+const SINGLE_REQUEST_COUNT: usize = 20_000;
+const BATCHED_NOTIFICATION_COUNT: usize = 40_000;
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let node = Installation::start(&plan.program, plan.store, "", &[]).await?;
@@ -30,14 +30,15 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         let load = HttpLoad {
             addresses: vec![node.address().to_owned()],
             connections: CONNECTIONS,
-            requests: (0..plan.scaled(SINGLE_COUNT)).map(build_request).collect(),
+            requests: (0..plan.scaled(SINGLE_REQUEST_COUNT)).map(build_request).collect(),
             expected_status: "202",
         };
         let result = load.run().await?;
         single_row.rounds.push((result.rate, 1.0));
         p99_row.rounds.push((result.p99_ms, 1.0));
         let key_prefix = format!("batch{round}");
-        let rate = accept_in_batches(node.address(), &key_prefix, plan.scaled(BATCHED_COUNT), build_email).await?;
+        let rate = accept_in_batches(node.address(), &key_prefix, plan.scaled(BATCHED_NOTIFICATION_COUNT), build_email)
+            .await?;
         batched_row.rounds.push((rate, 1.0));
     }
     report.add([single_row, p99_row, batched_row]);

@@ -17,7 +17,7 @@ use crate::webhook_sink::{INSTANT_PATH, WebhookSink};
 const BATCH_SIZE: usize = 100;
 /// Number of requests that [`accept_in_batches`] has in flight.
 const CONCURRENT_BATCHES: usize = 8;
-/// Number of notifications whose requests are in memory at once when [`fill`] sends many.
+/// Number of notifications whose requests are in memory at once when [`accept_in_chunks`] sends many.
 const CHUNK_SIZE: usize = 50_000;
 
 pub(crate) struct ApiClient {
@@ -66,8 +66,8 @@ impl ApiClient {
     }
 }
 
-/// Sends `count` notifications in batches, with keys that start with `key_prefix`. Returns accepts per second. The
-/// requests are built before the clock starts.
+/// Sends `count` notifications in batches, with keys that start with `key_prefix`. Returns how many were
+/// accepted per second. The requests are built before the clock starts.
 pub(crate) async fn accept_in_batches(
     address: &str,
     key_prefix: &str,
@@ -90,18 +90,18 @@ pub(crate) async fn accept_in_batches(
     Ok(per_second(count, started))
 }
 
-fn chunks(numbers: &Range<usize>) -> Vec<Range<usize>> {
+fn split_into_chunks(numbers: &Range<usize>) -> Vec<Range<usize>> {
     numbers.clone().step_by(CHUNK_SIZE).map(|start| start..numbers.end.min(start + CHUNK_SIZE)).collect()
 }
 
 /// Like [`accept_in_batches`], for any number of notifications and with progress output.
-pub(crate) async fn fill(
+pub(crate) async fn accept_in_chunks(
     address: &str,
     key_prefix: &str,
     numbers: Range<usize>,
     build_notification: impl Fn(usize) -> Value,
 ) -> Result<()> {
-    for chunk in chunks(&numbers) {
+    for chunk in split_into_chunks(&numbers) {
         let (start, chunk_prefix) = (chunk.start, format!("{key_prefix}{}", chunk.start));
         let rate =
             accept_in_batches(address, &chunk_prefix, chunk.len(), |index| build_notification(start + index)).await?;
@@ -115,10 +115,10 @@ pub(crate) async fn fill(
 /// Sends webhooks in batches and waits until all have arrived. Only one chunk is queued at a time.
 pub(crate) async fn deliver_webhooks(node: &Installation, sink: &WebhookSink, numbers: Range<usize>) -> Result<()> {
     let url = sink.url(INSTANT_PATH);
-    for chunk in chunks(&numbers) {
-        let (final_count, done_count) = (sink.received_count() + chunk.len(), chunk.end - numbers.start);
-        fill(node.address(), "order", chunk, |number| webhook_request("receipt", &url, number)).await?;
-        sink.wait_for_count(final_count).await?;
+    for chunk in split_into_chunks(&numbers) {
+        let (expected_count, done_count) = (sink.received_count() + chunk.len(), chunk.end - numbers.start);
+        accept_in_chunks(node.address(), "order", chunk, |number| webhook_request("receipt", &url, number)).await?;
+        sink.wait_for_count(expected_count).await?;
         if numbers.len() > CHUNK_SIZE {
             eprintln!("  {done_count} of {} sent", numbers.len());
         }

@@ -16,7 +16,7 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 /// The bootstrap admin key of every benchmarked server.
 pub(crate) const API_KEY: &str = "bench-0123456789abcdef0123456789abcdef";
 /// Timeout for startup and for graceful shutdown.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const START_STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct ChildServer {
     child: Child,
@@ -52,7 +52,7 @@ impl ChildServer {
         let mut server = Self::spawn(name, command.stdin(Stdio::null()).stdout(Stdio::piped()))?;
         let output = server.child.stdout.take().context("the child's stdout is not piped")?;
         let mut lines = BufReader::new(output).lines();
-        server.address = tokio::time::timeout(TIMEOUT, async {
+        server.address = tokio::time::timeout(START_STOP_TIMEOUT, async {
             while let Some(line) = lines.next_line().await? {
                 if let Some(address) = find_address(&line) {
                     return Ok(address);
@@ -77,7 +77,7 @@ impl ChildServer {
 
     /// Waits until `address` accepts connections. Fails if the child exits first.
     pub(crate) async fn wait_until_listening(&mut self, address: &str) -> Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + START_STOP_TIMEOUT;
         while TcpStream::connect(address).await.is_err() {
             if let Some(status) = self.child.try_wait()? {
                 bail!("the child exited with {status} before listening; see target/bench/*.log");
@@ -94,8 +94,8 @@ impl ChildServer {
     pub(crate) fn spawn(name: &str, command: &mut Command) -> Result<Self> {
         command.stderr(create_log(name)?).process_group(0);
         let child = command.spawn().with_context(|| format!("{command:?}"))?;
-        let id = child.id().context("the child has already exited")?;
-        let group = Pid::from_raw(i32::try_from(id)?).context("invalid process id")?;
+        let pid = child.id().context("the child has already exited")?;
+        let group = Pid::from_raw(i32::try_from(pid)?).context("invalid process id")?;
         Ok(Self { child, process_group: group, is_killed: false, address: String::new() })
     }
 
@@ -119,11 +119,11 @@ impl ChildServer {
         self.read_memory_mib("VmHWM:")
     }
 
-    fn read_memory_mib(&self, name: &'static str) -> Result<f64> {
-        let id = self.process_group.as_raw_nonzero();
-        let status = fs::read_to_string(format!("/proc/{id}/status"))?;
-        let line = status.lines().find(|line| line.starts_with(name)).context(name)?;
-        let kib: f64 = line.split_whitespace().nth(1).context(name)?.parse()?;
+    fn read_memory_mib(&self, field_name: &'static str) -> Result<f64> {
+        let pid = self.process_group.as_raw_nonzero();
+        let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+        let line = status.lines().find(|line| line.starts_with(field_name)).context(field_name)?;
+        let kib: f64 = line.split_whitespace().nth(1).context(field_name)?.parse()?;
         Ok(kib / 1024.0)
     }
 
@@ -131,17 +131,18 @@ impl ChildServer {
     /// those that have exited. Children are matched by parent too, because each Postgres child has its own process
     /// group.
     pub(crate) fn cpu_time(&self) -> Result<Duration> {
-        let id = self.process_group.as_raw_nonzero().get();
+        let pid = self.process_group.as_raw_nonzero().get();
         let mut total = Duration::ZERO;
         for entry in fs::read_dir("/proc")? {
             let path = entry?.path();
             let is_process_dir =
                 path.file_name().and_then(|name| name.to_str()).is_some_and(|text| text.parse::<u32>().is_ok());
-            // Skip a process that exits during the scan: it is not one of those being measured.
+            // Skip entries that are not processes, and processes that exit during the scan, which are not under test.
             let Some(stat) = is_process_dir.then(|| fs::read_to_string(path.join("stat")).ok()).flatten() else {
                 continue;
             };
-            if let Some(process) = parse_stat(&stat).filter(|process| process.group == id || process.parent == id) {
+            if let Some(process) = parse_stat(&stat).filter(|process| process.group == pid || process.parent_pid == pid)
+            {
                 total += process.own_cpu_time + process.exited_children_cpu_time;
             }
         }
@@ -156,12 +157,13 @@ impl ChildServer {
     /// Sends `signal` and waits for the child to exit, then kills its process group.
     pub(crate) async fn stop_with(&mut self, signal: Signal) -> Result<()> {
         kill_process(self.process_group, signal)?;
-        let exit_result = tokio::time::timeout(TIMEOUT, self.child.wait()).await;
+        let exit_result = tokio::time::timeout(START_STOP_TIMEOUT, self.child.wait()).await;
         self.kill_group();
         exit_result.context("timed out waiting for the child to exit")??;
         Ok(())
     }
 
+    /// Kills the process group with SIGKILL and waits for the child to exit.
     pub(crate) async fn stop(mut self) -> Result<()> {
         self.kill_group();
         self.child.wait().await?;
@@ -189,7 +191,7 @@ pub(crate) fn self_cpu_time() -> Result<Duration> {
 
 /// Fields of a process's `stat` file. The times are user plus system time.
 struct ProcessStat {
-    parent: i32,
+    parent_pid: i32,
     group: i32,
     own_cpu_time: Duration,
     exited_children_cpu_time: Duration,
@@ -203,7 +205,7 @@ fn parse_stat(stat: &str) -> Option<ProcessStat> {
         Some(Duration::from_millis(ticks * 1_000 / rustix::param::clock_ticks_per_second()))
     };
     Some(ProcessStat {
-        parent: fields.get(1)?.parse().ok()?,
+        parent_pid: fields.get(1)?.parse().ok()?,
         group: fields.get(2)?.parse().ok()?,
         own_cpu_time: cpu_time_at(11)?,
         exited_children_cpu_time: cpu_time_at(13)?,

@@ -13,11 +13,11 @@ use tokio::net::TcpStream;
 use crate::child::API_KEY;
 use crate::report::{Report, ReportRow};
 
-/// Longer than the overview's cache lifetime, so that every round reads it from the store.
+/// Longer than the overview's cache lifetime, so that every round reads the overview from the store.
 const ROUND_INTERVAL: Duration = Duration::from_millis(1_100);
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 const FIRST_PAINT_TARGET_MS: f64 = 100.0;
-const DUE_VIEW_PATHS: [&str; 2] =
+const STUCK_AND_RETRYING_PATHS: [&str; 2] =
     ["/admin/api/due/stuck?lane=outbox/normal", "/admin/api/due/retrying?lane=outbox/normal"];
 
 /// A request's method and path, and its body.
@@ -28,7 +28,7 @@ fn get(path: &str) -> Request {
 }
 
 /// Returns `first` followed by `later`, skipping requests that `first` already has, such as preloaded files.
-fn followed_by(first: &[Request], later: Vec<Request>) -> Vec<Request> {
+fn concat_without_duplicates(first: &[Request], later: Vec<Request>) -> Vec<Request> {
     first.iter().cloned().chain(later.into_iter().filter(|request| !first.contains(request))).collect()
 }
 
@@ -36,15 +36,15 @@ fn followed_by(first: &[Request], later: Vec<Request>) -> Vec<Request> {
 pub(crate) async fn measure(address: &str, store_label: &str, rounds: usize, report: &mut Report) -> Result<()> {
     let session = Session::sign_in(address).await?;
     let (first_paint, script) = session.first_paint_requests().await?;
-    let overview = followed_by(&first_paint, overview_requests(&script)?);
-    let activity = followed_by(&first_paint, session.activity_requests(&script).await?);
+    let overview = concat_without_duplicates(&first_paint, overview_requests(&script)?);
+    let activity = concat_without_duplicates(&first_paint, session.activity_requests(&script).await?);
     let new_row = |name: &str| ReportRow::informational(&format!("dashboard, {name}, with {store_label}"), "ms");
     let headers = format!("{}\r\nAccept-Encoding: gzip", session.headers);
     for (mut row, requests) in [
         (new_row("requests before first paint").at_most(FIRST_PAINT_TARGET_MS, FIRST_PAINT_TARGET_MS), first_paint),
         (new_row("whole overview"), overview),
         (new_row("first page of activity"), activity),
-        (new_row("stuck and retrying"), Vec::from(DUE_VIEW_PATHS.map(get))),
+        (new_row("stuck and retrying"), Vec::from(STUCK_AND_RETRYING_PATHS.map(get))),
     ] {
         for _ in 0..rounds {
             tokio::time::sleep(ROUND_INTERVAL).await;
@@ -82,7 +82,7 @@ impl Session {
         Ok(response.split_once("\r\n\r\n").context("the response has no body")?.1.to_owned())
     }
 
-    /// Returns the requests that the navigation needs: the page, the files that it links or preloads, their fonts, and
+    /// Returns the requests needed for the first paint: the page, the files that it links or preloads, their fonts, and
     /// the session. Also returns the page's script.
     async fn first_paint_requests(&self) -> Result<(Vec<Request>, String)> {
         let page = self.read(&get("/admin")).await?;
@@ -106,19 +106,19 @@ impl Session {
         if is_single_bundle(script) {
             return Ok(vec![get("/admin/api/live"), get("/v1/notifications")]);
         }
-        let list: Request = ("POST /admin/api/activity".to_owned(), "{}".to_owned());
-        let page: Value = serde_json::from_str(&self.read(&list).await?)?;
+        let list_request: Request = ("POST /admin/api/activity".to_owned(), "{}".to_owned());
+        let page: Value = serde_json::from_str(&self.read(&list_request).await?)?;
         let rows = page["data"].as_array().context("the activity list has no rows")?;
         let ids: Vec<&Value> = rows.iter().map(|row| &row["id"]).collect();
-        let content = ("POST /admin/api/activity/content".to_owned(), json!({"ids": ids}).to_string());
+        let content_request = ("POST /admin/api/activity/content".to_owned(), json!({"ids": ids}).to_string());
         let mut requests = chunk_requests(script, "Activity")?;
         requests.extend(["/admin/api/live", "/admin/api/choices", "/v1/templates"].map(get));
-        requests.extend([list, content]);
+        requests.extend([list_request, content_request]);
         Ok(requests)
     }
 }
 
-/// Whether this is the dashboard of version 0.1.0, which downloads no further scripts and has fewer routes.
+/// Whether `script` is from the dashboard of version 0.1.0, which downloads no further scripts and has fewer routes.
 fn is_single_bundle(script: &str) -> bool {
     !script.contains("./assets/")
 }
@@ -137,8 +137,8 @@ fn overview_requests(script: &str) -> Result<Vec<Request>> {
 /// the script with a table of files, and follows each dynamic import with the indexes of the files that the import
 /// needs.
 fn chunk_requests(script: &str, screen: &str) -> Result<Vec<Request>> {
-    let table = text_between(script, "=[", "]").context("the script has no table of files")?;
-    let files: Vec<String> = serde_json::from_str(&format!("[{table}]"))?;
+    let file_table = text_between(script, "=[", "]").context("the script has no table of files")?;
+    let files: Vec<String> = serde_json::from_str(&format!("[{file_table}]"))?;
     let mut needed_files = BTreeSet::new();
     for chunk in [screen, "Dialogs"] {
         let import = script.split_once(&format!("./assets/{chunk}-")).map(|(_, rest)| rest);

@@ -61,14 +61,15 @@ async fn send_first_email(node: &Installation, sink: &EmailApiSink) -> Result<()
     sink.wait_for_count(1).await
 }
 
-/// Returns emails per second. The sink answers nothing until all are queued, so that accepting them is not timed.
+/// Returns emails per second. The sink withholds its responses until all emails are queued, so that only sending is
+/// timed.
 async fn measure_delivery(node: &Installation, sink: &EmailApiSink, key_prefix: &str, count: usize) -> Result<f64> {
-    let final_count = sink.answered_count() + count;
-    let hold = sink.hold_responses().await;
+    let expected_count = sink.answered_count() + count;
+    let response_guard = sink.hold_responses().await;
     accept_in_batches(node.address(), key_prefix, count, build_email).await?;
     let started = Instant::now();
-    drop(hold);
-    sink.wait_for_count(final_count).await?;
+    drop(response_guard);
+    sink.wait_for_count(expected_count).await?;
     Ok(per_second(count, started))
 }
 

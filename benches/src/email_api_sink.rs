@@ -1,4 +1,4 @@
-//! A mock of the email providers' HTTP APIs. It answers every email with one provider's success response, and counts it.
+//! A mock of the email providers' HTTP APIs. Counts emails and answers each with one provider's success response.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -53,7 +53,7 @@ struct SinkState {
     in_flight_count: AtomicUsize,
     peak_in_flight_count: AtomicUsize,
     first_body: OnceLock<Bytes>,
-    watched_arrival: watch::Sender<Instant>,
+    watched_arrival_sender: watch::Sender<Instant>,
 }
 
 pub(crate) struct EmailApiSink {
@@ -73,7 +73,7 @@ impl EmailApiSink {
             in_flight_count: AtomicUsize::new(0),
             peak_in_flight_count: AtomicUsize::new(0),
             first_body: OnceLock::new(),
-            watched_arrival: watch::Sender::new(Instant::now()),
+            watched_arrival_sender: watch::Sender::new(Instant::now()),
         });
         let token = r#"{"access_token":"bench","token_type":"Bearer","expires_in":3600}"#;
         let router = Router::new()
@@ -87,7 +87,7 @@ impl EmailApiSink {
         Ok(Self { address, state, _server: server })
     }
 
-    /// Returns the configuration that sends all email here.
+    /// Returns the configuration that sends all email to this sink.
     pub(crate) fn config(&self) -> String {
         let (kind, address) = (self.state.api.kind, &self.address);
         let credentials = match kind {
@@ -133,7 +133,7 @@ impl EmailApiSink {
 
     /// Reports the arrival of each later email that contains [`WATCHED_MARKER`].
     pub(crate) fn watch_arrivals(&self) -> watch::Receiver<Instant> {
-        self.state.watched_arrival.subscribe()
+        self.state.watched_arrival_sender.subscribe()
     }
 }
 
@@ -145,7 +145,7 @@ const fn json_response(status: StatusCode, body: &'static str) -> JsonResponse {
 
 async fn receive_email(State(state): State<Arc<SinkState>>, body: Bytes) -> JsonResponse {
     if std::str::from_utf8(&body).is_ok_and(|text| text.contains(WATCHED_MARKER)) {
-        state.watched_arrival.send_replace(Instant::now());
+        state.watched_arrival_sender.send_replace(Instant::now());
     }
     state.first_body.get_or_init(|| body);
     let in_flight_count = state.in_flight_count.fetch_add(1, Ordering::Relaxed) + 1;

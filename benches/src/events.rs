@@ -17,7 +17,7 @@ use crate::sampling::{per_second, wait_for_count};
 
 const EVENT_COUNT: usize = 30_000;
 /// The name of the stream or table.
-const SOURCE: &str = "belfry_outbox";
+const SOURCE_NAME: &str = "belfry_outbox";
 /// A minimal template: a large one would hide the cost of the source.
 const TEMPLATE_FILES: [(&str, &str); 3] = [
     ("meta.toml", "description = 'Small.'\nlocale = 'en'\nchannels = ['email']"),
@@ -34,18 +34,25 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         let redis = RedisServer::start(Persistence::EverySecond).await?;
         let mut pipeline = redis::pipe();
         for number in 0..count {
-            pipeline.cmd("XADD").arg(SOURCE).arg("*").arg("data").arg(event(&number.to_string()).to_string()).ignore();
+            pipeline
+                .cmd("XADD")
+                .arg(SOURCE_NAME)
+                .arg("*")
+                .arg("data")
+                .arg(event(&number.to_string()).to_string())
+                .ignore();
         }
         pipeline.exec_async(&mut redis.connect().await?).await?;
-        redis_row.rounds.push((consume(plan, &redis.url(), count).await?, 1.0));
+        redis_row.rounds.push((measure_accept_rate(plan, &redis.url(), count).await?, 1.0));
         redis.stop().await?;
 
         let postgres = PostgresServer::start().await?;
-        let (schema, pattern) = (include_str!("../../docs/outbox.sql"), event("%1$s"));
+        let (schema, event_format) = (include_str!("../../docs/outbox.sql"), event("%1$s"));
         postgres.query(schema).await?;
-        let events = format!("SELECT format('{pattern}', number)::jsonb FROM generate_series(1, {count}) AS number");
-        postgres.query(&format!("INSERT INTO {SOURCE} (event) {events}")).await?;
-        postgres_row.rounds.push((consume(plan, &postgres.url(), count).await?, 1.0));
+        let select_events_sql =
+            format!("SELECT format('{event_format}', number)::jsonb FROM generate_series(1, {count}) AS number");
+        postgres.query(&format!("INSERT INTO {SOURCE_NAME} (event) {select_events_sql}")).await?;
+        postgres_row.rounds.push((measure_accept_rate(plan, &postgres.url(), count).await?, 1.0));
         postgres.stop().await?;
     }
     report.add([redis_row, postgres_row]);
@@ -58,9 +65,9 @@ fn event(id: &str) -> Value {
 }
 
 /// Starts a node that reads the `count` events at `url`, and returns its accepts per second.
-async fn consume(plan: &BenchPlan, url: &str, count: usize) -> Result<f64> {
+async fn measure_accept_rate(plan: &BenchPlan, url: &str, count: usize) -> Result<f64> {
     let config = format!(
-        "[transports.t]\nurl = '{url}'\n[sources.s]\ntransport = 't'\nfrom = '{SOURCE}'\n[routes.r]\ntype = 't'\n\
+        "[transports.t]\nurl = '{url}'\n[sources.s]\ntransport = 't'\nfrom = '{SOURCE_NAME}'\n[routes.r]\ntype = 't'\n\
          class = 'receipt'\ntemplate = 'order'\nto.email = '/data/email'\nsend_at = '{}'\n",
         due_in_a_month()
     );

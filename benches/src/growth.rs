@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use crate::api_client::{deliver_webhooks, fill};
+use crate::api_client::{accept_in_chunks, deliver_webhooks};
 use crate::installation::Installation;
 use crate::metrics::PURGED_RECORDS;
 use crate::plan::BenchPlan;
@@ -14,7 +14,7 @@ use crate::sampling::per_item;
 use crate::stores::{StoreBackend, StoreKind};
 use crate::webhook_sink::{WebhookSink, provider_config};
 
-/// Written with the key names of version 0.1.0, which every version accepts.
+/// Purges records after a second. Uses the configuration keys of version 0.1.0, which every version accepts.
 const SHORT_RETENTION_CONFIG: &str =
     "[engine]\npurge = \"1s\"\n[remember]\nrecord = \"1s\"\n[classes.receipt]\nkeep_content = \"0s\"\n";
 const MESSAGES_PER_SAMPLE: usize = 20_000;
@@ -44,19 +44,23 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         }
         report.add([compare_with_empty(plan, &sink, &mut store, &format!("{count} tombstones")).await?]);
     }
-    fill(store.installation.address(), "pending", 0..plan.backlog, |number| scheduled(email_request(number))).await?;
-    let contents = format!("{} tombstones, {} pending", store.tombstone_count, plan.backlog);
-    report.add([compare_with_empty(plan, &sink, &mut store, &contents).await?]);
+    accept_in_chunks(store.installation.address(), "pending", 0..plan.backlog, |number| {
+        scheduled(email_request(number))
+    })
+    .await?;
+    let contents_label = format!("{} tombstones, {} pending", store.tombstone_count, plan.backlog);
+    report.add([compare_with_empty(plan, &sink, &mut store, &contents_label).await?]);
     store.installation.stop().await
 }
 
+/// Compares the CPU time per message on `store` with that on a new, empty store.
 async fn compare_with_empty(
     plan: &BenchPlan,
     sink: &WebhookSink,
     store: &mut GrowingStore,
-    contents: &str,
+    contents_label: &str,
 ) -> Result<ReportRow> {
-    let label = format!("CPU per message, {contents}, {}", plan.store.name());
+    let label = format!("CPU per message, {contents_label}, {}", plan.store.name());
     let mut row = ReportRow::lower_is_better(&label, "µs", 1.5, 1.3).with_baseline("empty store");
     let count = plan.scaled(MESSAGES_PER_SAMPLE);
     for _ in 0..plan.rounds {

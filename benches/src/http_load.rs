@@ -39,7 +39,7 @@ pub(crate) struct HttpLoad {
     pub addresses: Vec<String>,
     pub connections: usize,
     pub requests: Arc<[Vec<u8>]>,
-    /// The status code of every response starts with this.
+    /// The required prefix of every response's status code, such as `202` or `2`.
     pub expected_status: &'static str,
 }
 
@@ -60,13 +60,18 @@ impl HttpLoad {
             streams.push(stream);
         }
         let (next_index, started) = (Arc::new(AtomicUsize::new(0)), Instant::now());
-        let mut callers = JoinSet::new();
+        let mut connection_tasks = JoinSet::new();
         for stream in streams {
-            callers.spawn(send_requests(stream, self.requests.clone(), next_index.clone(), self.expected_status));
+            connection_tasks.spawn(send_requests(
+                stream,
+                self.requests.clone(),
+                next_index.clone(),
+                self.expected_status,
+            ));
         }
         let mut latencies = Vec::with_capacity(self.requests.len());
-        while let Some(caller) = callers.join_next().await {
-            latencies.extend(caller??);
+        while let Some(task_result) = connection_tasks.join_next().await {
+            latencies.extend(task_result??);
         }
         let rate = per_second(self.requests.len(), started);
         Ok(LoadResult { started, rate, p99_ms: percentile_ms(&mut latencies, 99) })
@@ -100,7 +105,7 @@ pub(crate) async fn read_response(
     buffer.clear();
     loop {
         ensure!(stream.read_buf(buffer).await? > 0, "the server closed the connection");
-        if let Some(body_start) = find_complete_body(buffer)? {
+        if let Some(body_start) = find_body_offset(buffer)? {
             let is_expected = buffer["HTTP/1.1 ".len()..].starts_with(expected_status.as_bytes());
             ensure!(is_expected, "expected {expected_status}: {:.2000}", String::from_utf8_lossy(buffer));
             return Ok(body_start);
@@ -109,7 +114,7 @@ pub(crate) async fn read_response(
 }
 
 /// Returns the offset of the body, or `None` if the response is incomplete.
-fn find_complete_body(bytes: &[u8]) -> Result<Option<usize>> {
+fn find_body_offset(bytes: &[u8]) -> Result<Option<usize>> {
     let mut headers = [EMPTY_HEADER; MAX_HEADERS];
     let mut response = httparse::Response::new(&mut headers);
     let Status::Complete(body_start) = response.parse(bytes)? else { return Ok(None) };

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use crate::api_client::fill;
+use crate::api_client::accept_in_chunks;
 use crate::installation::Installation;
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
@@ -17,7 +17,7 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     for _ in 0..plan.rounds {
         idle_memory_row.rounds.push((measure_restart(&mut installation).await?.1, 1.0));
     }
-    fill(installation.address(), "pending", 0..count, |number| scheduled(email_request(number))).await?;
+    accept_in_chunks(installation.address(), "pending", 0..count, |number| scheduled(email_request(number))).await?;
     let mut startup_row =
         ReportRow::lower_is_better(&format!("start to ready with {count} records, {store}"), "s", 2.0, 1.0);
     let mut pending_memory_row =
@@ -40,7 +40,7 @@ async fn measure_restart(installation: &mut Installation) -> Result<(f64, f64)> 
     let started = Instant::now();
     installation.add_node().await?;
     let seconds = started.elapsed().as_secs_f64();
-    // Long enough for any startup work to finish.
+    // Let any startup work finish before reading the memory use.
     tokio::time::sleep(Duration::from_secs(2)).await;
     Ok((seconds, installation.nodes[0].resident_mib()?))
 }

@@ -13,10 +13,10 @@ use crate::redis_server::{Persistence, RedisServer};
 use crate::stores::{StoreBackend, StoreKind};
 use crate::webhook_sink::{SIGNING_KEY, SIGNING_KEY_FILE};
 
-/// A file in the server's working directory that providers can name as their secret.
+/// A file in the server's working directory that providers can use as their credentials file.
 pub(crate) const SECRET_FILE: &str = "secret";
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Long enough for Redis to finish resizing its tables and writing its log.
+/// Delay before reading Redis's memory use, so that Redis can finish resizing its tables and writing its log.
 const REDIS_STABILIZE_DELAY: Duration = Duration::from_secs(3);
 
 pub(crate) struct Installation {

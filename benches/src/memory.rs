@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use crate::api_client::{deliver_webhooks, fill};
+use crate::api_client::{accept_in_chunks, deliver_webhooks};
 use crate::installation::Installation;
 use crate::metrics::{ENDED, MOVED, Metric, PURGED_CONTENTS};
 use crate::plan::BenchPlan;
@@ -18,10 +18,10 @@ use crate::webhook_sink::{INSTANT_PATH, WebhookSink, provider_config};
 const SAMPLE_SIZE: usize = 100_000;
 /// Number of notifications sent before the first memory reading, so that scripts and shared keys are not counted.
 const WARM_UP_COUNT: usize = 200;
-/// Written with the key names of version 0.1.0, which every version accepts.
+/// Purges content right after sending. Uses the configuration keys of version 0.1.0, which every version accepts.
 const NO_CONTENT_CONFIG: &str = "[engine]\npurge = \"1s\"\n[classes.receipt]\nkeep_content = \"0s\"\n";
 
-const PROJECTED_RATE: f64 = 10.0;
+const PROJECTED_RATE_PER_SECOND: f64 = 10.0;
 // The defaults in config/default.toml, in seconds. Tombstones last as long as records.
 const CONTENT_RETENTION: f64 = 3.0 * 86_400.0;
 const RECORD_RETENTION: f64 = 15.0 * 86_400.0;
@@ -29,9 +29,9 @@ const MOVE_AFTER: f64 = 60.0;
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled(SAMPLE_SIZE);
-    let pending_bytes = bytes_per_pending(plan, count).await?;
-    let finished_bytes = bytes_per_sent(plan, "", ENDED, count).await?;
-    let record_bytes = bytes_per_sent(plan, NO_CONTENT_CONFIG, PURGED_CONTENTS, count).await?;
+    let pending_bytes = bytes_per_pending_webhook(plan, count).await?;
+    let finished_bytes = bytes_per_sent_webhook(plan, "", ENDED, count).await?;
+    let record_bytes = bytes_per_sent_webhook(plan, NO_CONTENT_CONFIG, PURGED_CONTENTS, count).await?;
     report.add([
         ReportRow::lower_is_better("Redis memory per pending notification", "bytes", 2_000.0, 1_400.0)
             .with_values([pending_bytes]),
@@ -47,10 +47,10 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 }
 
 pub(crate) async fn measure_with_history(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let finished_bytes = bytes_per_sent(plan, "", ENDED, plan.scaled(SAMPLE_SIZE)).await?;
+    let finished_bytes = bytes_per_sent_webhook(plan, "", ENDED, plan.scaled(SAMPLE_SIZE)).await?;
     let postgres = PostgresServer::start().await?;
     let count = plan.backlog;
-    let moved_bytes = bytes_per_sent(plan, &postgres.history_config(), MOVED, count).await?;
+    let moved_bytes = bytes_per_sent_webhook(plan, &postgres.history_config(), MOVED, count).await?;
     let postgres_bytes = per_item(postgres.table_bytes().await?, WARM_UP_COUNT + count);
     let label = format!("Redis memory per finished notification, with history, of {count}");
     report.add([
@@ -62,39 +62,39 @@ pub(crate) async fn measure_with_history(plan: &BenchPlan, report: &mut Report) 
     postgres.stop().await
 }
 
-/// Each stage is a notification's size in bytes and the seconds for which it has that size.
-fn projection_row(setup: &str, stages: [(f64, f64); 2]) -> ReportRow {
-    let bytes: f64 = stages.iter().map(|(bytes, seconds)| bytes * seconds * PROJECTED_RATE).sum();
-    let label = format!("Redis memory projected at {PROJECTED_RATE} a second, {setup}");
+/// Projects Redis memory at a steady send rate. Each stage is a notification's (size in bytes, seconds at that size).
+fn projection_row(setup_label: &str, stages: [(f64, f64); 2]) -> ReportRow {
+    let bytes: f64 = stages.iter().map(|(bytes, seconds)| bytes * seconds * PROJECTED_RATE_PER_SECOND).sum();
+    let label = format!("Redis memory projected at {PROJECTED_RATE_PER_SECOND} a second, {setup_label}");
     ReportRow::informational(&label, "GB").with_values([bytes / 1e9])
 }
 
-async fn start(plan: &BenchPlan, config: &str) -> Result<Installation> {
+async fn start_node(plan: &BenchPlan, config: &str) -> Result<Installation> {
     let store = StoreBackend::new(StoreKind::Redis, Persistence::Disabled).await?;
     Installation::start_on(&plan.program, store, &format!("{}{config}", provider_config()), &[]).await
 }
 
-async fn bytes_per_pending(plan: &BenchPlan, count: usize) -> Result<f64> {
-    let (sink, node) = (WebhookSink::start()?, start(plan, "").await?);
+async fn bytes_per_pending_webhook(plan: &BenchPlan, count: usize) -> Result<f64> {
+    let (sink, node) = (WebhookSink::start()?, start_node(plan, "").await?);
     let url = sink.url(INSTANT_PATH);
     let build_request = |number: usize| scheduled(webhook_request("receipt", &url, number));
-    fill(node.address(), "order", 0..WARM_UP_COUNT, build_request).await?;
+    accept_in_chunks(node.address(), "order", 0..WARM_UP_COUNT, build_request).await?;
     let bytes_before = node.redis_bytes().await?;
-    fill(node.address(), "order", WARM_UP_COUNT..WARM_UP_COUNT + count, build_request).await?;
+    accept_in_chunks(node.address(), "order", WARM_UP_COUNT..WARM_UP_COUNT + count, build_request).await?;
     let added_bytes = node.redis_bytes().await? - bytes_before;
     node.stop().await?;
     Ok(per_item(added_bytes, count))
 }
 
-/// Sends `count` webhooks, waits until the counter `stage` includes all of them, and returns the bytes that Redis grew
-/// by per webhook.
-async fn bytes_per_sent(plan: &BenchPlan, config: &str, stage: Metric, count: usize) -> Result<f64> {
-    let (sink, node) = (WebhookSink::start()?, start(plan, config).await?);
+/// Sends `count` webhooks, waits until `stage_counter` has counted them all, and returns Redis's growth in bytes per
+/// webhook.
+async fn bytes_per_sent_webhook(plan: &BenchPlan, config: &str, stage_counter: Metric, count: usize) -> Result<f64> {
+    let (sink, node) = (WebhookSink::start()?, start_node(plan, config).await?);
     let mut readings = Vec::new();
     for numbers in [0..WARM_UP_COUNT, WARM_UP_COUNT..WARM_UP_COUNT + count] {
         let total = numbers.end;
         deliver_webhooks(&node, &sink, numbers).await?;
-        node.wait_for_counter(stage, total).await?;
+        node.wait_for_counter(stage_counter, total).await?;
         readings.push(node.redis_bytes().await?);
     }
     node.stop().await?;

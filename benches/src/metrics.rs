@@ -13,7 +13,7 @@ const SCRAPE_INTERVAL: Duration = Duration::from_millis(100);
 /// Longer than the interval at which a node updates its queue depth gauges.
 const GAUGE_REFRESH_TIME: Duration = Duration::from_secs(6);
 
-/// The series of one metric that have the given label, or all its series if the label is empty.
+/// Selects the series of metric `name` that have `label`, or all of its series if `label` is empty.
 #[derive(Clone, Copy)]
 pub(crate) struct Metric {
     name: &'static str,
@@ -31,8 +31,8 @@ pub(crate) const CLAIMED_AT_ACCEPT: Metric = all_series("belfry_deliveries_claim
 pub(crate) const MOVED: Metric = all_series("belfry_history_moved_records_total");
 pub(crate) const PURGED_CONTENTS: Metric = Metric { name: "belfry_purged_total", label: "age=\"content\"" };
 pub(crate) const PURGED_RECORDS: Metric = Metric { name: "belfry_purged_total", label: "age=\"record\"" };
-const UNKNOWN: Metric = all_series("belfry_unknown_deliveries");
-const OPEN: [Metric; 3] =
+const UNKNOWN_OUTCOMES: Metric = all_series("belfry_unknown_deliveries");
+const UNFINISHED_GAUGES: [Metric; 3] =
     [all_series("belfry_lane_due"), all_series("belfry_lane_waiting"), all_series("belfry_lane_sending")];
 
 impl Metric {
@@ -76,15 +76,15 @@ impl Installation {
     /// Returns the number of unfinished deliveries in the store, as of a few seconds ago.
     pub(crate) async fn open_count(&self) -> Result<usize> {
         let scrape = scrape(self.address()).await?;
-        OPEN.iter().map(|metric| metric.sum_in(&scrape)).sum()
+        UNFINISHED_GAUGES.iter().map(|metric| metric.sum_in(&scrape)).sum()
     }
 
     /// Returns the number of deliveries with an unknown outcome, as of a few seconds ago.
     pub(crate) async fn unknown_count(&self) -> Result<usize> {
-        UNKNOWN.sum_in(&scrape(self.address()).await?)
+        UNKNOWN_OUTCOMES.sum_in(&scrape(self.address()).await?)
     }
 
-    /// Waits until gauges that were updated after this call show no unfinished delivery.
+    /// Waits for the queue depth gauges to refresh, and then until they show no unfinished delivery.
     pub(crate) async fn wait_until_drained(&self) -> Result<()> {
         tokio::time::sleep(GAUGE_REFRESH_TIME).await;
         let total = self.open_count().await?;

@@ -38,8 +38,8 @@ pub(crate) struct BenchPlan {
     pub is_quick: bool,
     /// The store for benchmarks that support either one.
     pub store: StoreKind,
-    /// Number of queued messages, broadcast rows, sleeping workflow runs, and notifications moved to history in the
-    /// memory benchmark.
+    /// Size of the large data sets. Depending on the benchmark, it counts queued messages, broadcast rows, sleeping
+    /// workflow runs or notifications moved to history.
     pub backlog: usize,
     /// Tombstone counts at which growth is measured, in ascending order.
     pub growth_sizes: Vec<usize>,
@@ -73,17 +73,18 @@ impl BenchPlan {
                 other => bail!("unknown argument {other}: expected an option or one of {}", BENCHMARKS.join(", ")),
             }
         }
-        let default = |quick: usize, full: usize| if is_quick { quick } else { full };
-        let growth_sizes = growth_sizes.unwrap_or_else(|| vec![default(2_000, 100_000), default(20_000, 1_000_000)]);
+        let size_for_mode = |quick: usize, full: usize| if is_quick { quick } else { full };
+        let growth_sizes =
+            growth_sizes.unwrap_or_else(|| vec![size_for_mode(2_000, 100_000), size_for_mode(20_000, 1_000_000)]);
         ensure!(growth_sizes.is_sorted(), "--growth: sizes must be in ascending order");
         Ok(Self {
             program: Program::locate(program)?,
-            rounds: rounds.unwrap_or(default(1, 5)),
+            rounds: rounds.unwrap_or(size_for_mode(1, 5)),
             is_quick,
             store,
-            backlog: backlog.unwrap_or(default(20_000, 1_000_000)),
+            backlog: backlog.unwrap_or(size_for_mode(20_000, 1_000_000)),
             growth_sizes,
-            history_records: history_records.unwrap_or(default(50_000, 10_000_000)),
+            history_records: history_records.unwrap_or(size_for_mode(50_000, 10_000_000)),
             bullmq,
             selected_benchmarks,
         })

@@ -12,7 +12,7 @@ use tokio::process::Command;
 use crate::child::{ChildServer, free_port};
 
 /// Postgres refuses to run as root, so root runs it as this user and group.
-const NOBODY: u32 = 65_534;
+const NOBODY_ID: u32 = 65_534;
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Sizes for a small production server. Everything else, including `fsync`, has its default.
 const SETTINGS: [&str; 3] = ["shared_buffers=1GB", "max_wal_size=4GB", "dynamic_shared_memory_type=mmap"];
@@ -26,10 +26,10 @@ impl PostgresServer {
     pub(crate) async fn start() -> Result<Self> {
         let folder = tempfile::tempdir()?;
         if rustix::process::geteuid().is_root() {
-            std::os::unix::fs::chown(folder.path(), Some(NOBODY), Some(NOBODY))?;
+            std::os::unix::fs::chown(folder.path(), Some(NOBODY_ID), Some(NOBODY_ID))?;
         }
         let mut initdb = server_command("initdb", folder.path());
-        run(initdb.args(["-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C", "--no-sync"])).await?;
+        run_command(initdb.args(["-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C", "--no-sync"])).await?;
         let port = free_port()?.to_string();
         let mut command = server_command("postgres", folder.path());
         command.args(["-h", "127.0.0.1", "-p", &port, "-k", ""]);
@@ -47,15 +47,16 @@ impl PostgresServer {
         format!("postgres://postgres@{}/postgres", self.server.address)
     }
 
-    /// Returns the configuration that moves records here. They move after a second instead of a minute, so that a run
-    /// spends its time working rather than waiting.
+    /// Returns the configuration that moves finished records to this server. They move after a second instead of a
+    /// minute, so that a run spends its time working rather than waiting.
     pub(crate) fn history_config(&self) -> String {
         format!("[history]\nurl = \"{}\"\nmove_after = \"1s\"\n", self.url())
     }
 
     /// Runs SQL statements in one transaction, and returns their rows as lines.
     pub(crate) async fn query(&self, sql: &str) -> Result<String> {
-        run(Command::new(find_program("psql")).args(["-qAtX", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.url()])).await
+        run_command(Command::new(find_program("psql")).args(["-qAtX", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.url()]))
+            .await
     }
 
     /// Returns the size of all tables with their indexes.
@@ -85,13 +86,13 @@ fn server_command(name: &str, folder: &Path) -> Command {
     let mut command = Command::new(find_program(name));
     command.current_dir(folder).args(["-D", "data"]);
     if rustix::process::geteuid().is_root() {
-        command.uid(NOBODY).gid(NOBODY);
+        command.uid(NOBODY_ID).gid(NOBODY_ID);
     }
     command
 }
 
 /// Runs a command and returns its trimmed output.
-async fn run(command: &mut Command) -> Result<String> {
+async fn run_command(command: &mut Command) -> Result<String> {
     let program = command.as_std().get_program().display().to_string();
     let output = command.kill_on_drop(true).output().await.with_context(|| format!("cannot run {program}"))?;
     ensure!(output.status.success(), "{program} failed: {}", String::from_utf8_lossy(&output.stderr));

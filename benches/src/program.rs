@@ -13,7 +13,7 @@ use crate::stores::StoreKind;
 #[derive(Clone)]
 pub(crate) struct Program {
     pub path: PathBuf,
-    /// Whether it was named with `--program`, and may therefore be an older version.
+    /// Whether the binary was named with `--program`, and may therefore be an older version.
     is_explicit: bool,
 }
 

@@ -35,12 +35,12 @@ impl RedisServer {
 
     async fn spawn(folder: &TempDir, persistence: Persistence, port: u16) -> Result<ChildServer> {
         let mut command = tokio::process::Command::new("redis-server");
-        let aof = if persistence == Persistence::EverySecond { "yes" } else { "no" };
+        let append_only = if persistence == Persistence::EverySecond { "yes" } else { "no" };
         let port_text = port.to_string();
         command.current_dir(folder.path()).args(["--bind", "127.0.0.1", "--port", &port_text]);
-        command.args(["--save", "", "--appendonly", aof, "--appendfsync", "everysec"]);
+        command.args(["--save", "", "--appendonly", append_only, "--appendfsync", "everysec"]);
         command.args(["--maxmemory-policy", "noeviction", "--logfile", "redis.log"]);
-        // Disable AOF rewrites: one would slow down whichever round is running when the log has grown.
+        // Disable AOF rewrites: a rewrite would slow down whichever round is running when the log has grown.
         command.args(["--auto-aof-rewrite-percentage", "0"]);
         ChildServer::start_at("redis", &mut command, format!("127.0.0.1:{port}")).await
     }

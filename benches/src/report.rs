@@ -20,12 +20,15 @@ pub(crate) enum BetterDirection {
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ReportRow {
+    /// The row's label.
     pub what: String,
     pub unit: &'static str,
     pub better: Option<BetterDirection>,
     /// Name of the baseline, or `None` for an absolute measurement.
     pub baseline: Option<String>,
+    /// The limit that the median ratio to the baseline must meet.
     pub target: Option<f64>,
+    /// The stricter, long-term limit.
     pub goal: Option<f64>,
     /// Per round: Belfry's value and the baseline's (1 for an absolute measurement).
     pub rounds: Vec<(f64, f64)>,
@@ -106,12 +109,12 @@ impl ReportRow {
     }
 
     fn verdict(&self) -> &'static str {
-        let reaches = |limit: f64| match self.better {
+        let meets_limit = |limit: f64| match self.better {
             Some(BetterDirection::Higher) => self.ratio() >= limit,
             Some(BetterDirection::Lower) | None => self.ratio() <= limit,
         };
         match (self.target, self.goal) {
-            (Some(target), Some(goal)) => match (reaches(target), reaches(goal)) {
+            (Some(target), Some(goal)) => match (meets_limit(target), meets_limit(goal)) {
                 (_, true) => "goal met",
                 (true, false) => "met",
                 (false, false) => "MISSED",

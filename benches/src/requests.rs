@@ -46,6 +46,6 @@ pub(crate) fn scheduled(mut request: Value) -> Value {
 
 /// Returns a due time 30 days from now, at day precision.
 pub(crate) fn due_in_a_month() -> &'static str {
-    static DUE: LazyLock<String> = LazyLock::new(|| utc_midnight(30));
-    &DUE
+    static DUE_AT: LazyLock<String> = LazyLock::new(|| utc_midnight(30));
+    &DUE_AT
 }

@@ -1,4 +1,4 @@
-//! Waiting for progress, running work concurrently, and rates and percentiles.
+//! Helpers that wait for progress, run work concurrently, and compute rates and percentiles.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -42,12 +42,12 @@ impl SmtpSink {
         server.address = address;
         let mut output = server.take_stdout().context("cannot read the output of smtp-sink")?;
         let received_count = Arc::new(AtomicUsize::new(0));
-        let count = received_count.clone();
+        let task_received_count = received_count.clone();
         tokio::spawn(async move {
             let mut buffer = [0; 4096];
             while let Ok(length @ 1..) = output.read(&mut buffer).await {
                 if let Some(received) = parse_last_count(&buffer[..length]) {
-                    count.store(received, Ordering::Relaxed);
+                    task_received_count.store(received, Ordering::Relaxed);
                 }
             }
         });

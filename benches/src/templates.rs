@@ -16,7 +16,7 @@ use crate::requests::{due_in_a_month, receipt_request};
 use crate::sampling::{per_item, percentile_ms, run_concurrently};
 
 /// The name under which both servers have a copy of the built-in receipt.
-const RECEIPT_COPY: &str = "shop_receipt";
+const RECEIPT_COPY_NAME: &str = "shop_receipt";
 const RECEIPT_FILES: [(&str, &str); 7] = [
     ("meta.toml", include_str!("../../templates/receipt/meta.toml")),
     ("subject.txt", include_str!("../../templates/receipt/subject.txt")),
@@ -41,11 +41,11 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
     eprintln!("templates: CPU time per email");
     let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
-    let files = RECEIPT_FILES.map(|(name, content)| (format!("templates/{RECEIPT_COPY}/{name}"), content));
+    let files = RECEIPT_FILES.map(|(name, content)| (format!("templates/{RECEIPT_COPY_NAME}/{name}"), content));
     let folder_node = Installation::start(&plan.program, plan.store, &sink.config(), &files).await?;
     let stored_node = Installation::start(&plan.program, plan.store, &sink.config(), &[]).await?;
     let mut client = stored_node.connect().await?;
-    publish(&mut client, RECEIPT_COPY, json!(BTreeMap::from(RECEIPT_FILES))).await?;
+    publish(&mut client, RECEIPT_COPY_NAME, json!(BTreeMap::from(RECEIPT_FILES))).await?;
     let brand = json!({"name": "Acme", "color": "#0f766e", "logo_url": "https://acme.example/logo.png",
         "reply_to": "support@acme.example", "footer": "Acme Ltd, 1 Main Street, Springfield"});
     client.put("/v1/brands/acme", &brand).await?;
@@ -53,15 +53,15 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
     // Returns the microseconds of CPU time that accepting and sending an email takes.
     let cpu_per_email = async |node: &Installation, brand: Option<&str>, key_prefix: &str, count| {
         let build_email = |number| {
-            let mut request = receipt_request(RECEIPT_COPY, number);
+            let mut request = receipt_request(RECEIPT_COPY_NAME, number);
             if let Some(brand) = brand {
                 request["brand"] = brand.into();
             }
             request
         };
-        let (cpu_before, final_count) = (node.cpu_time()?, sink.answered_count() + count);
+        let (cpu_before, expected_count) = (node.cpu_time()?, sink.answered_count() + count);
         accept_in_batches(node.address(), key_prefix, count, build_email).await?;
-        sink.wait_for_count(final_count).await?;
+        sink.wait_for_count(expected_count).await?;
         anyhow::Ok(per_item((node.cpu_time()? - cpu_before).as_secs_f64() * 1e6, count))
     };
     let label = format!("CPU per email, stored template and brand, {}", plan.store.name());
@@ -94,7 +94,7 @@ impl Operation {
     }
 
     /// Sends request `number` for a template, and returns its latency.
-    async fn time(self, client: &mut ApiClient, template_number: usize, number: usize) -> Result<Duration> {
+    async fn measure_request(self, client: &mut ApiClient, template_number: usize, number: usize) -> Result<Duration> {
         let (name, data) = (template_name(template_number), json!({"name": "Ada", "order": number}));
         let started = Instant::now();
         match self {
@@ -111,9 +111,9 @@ impl Operation {
 
 async fn measure_latency(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let template_count = plan.scaled_steeply(MANY_TEMPLATES);
-    let few_node = start_with_templates(plan, FEW_TEMPLATES).await?;
-    let many_node = start_with_templates(plan, template_count).await?;
-    let (mut few_client, mut many_client) = (few_node.connect().await?, many_node.connect().await?);
+    let small_node = start_with_templates(plan, FEW_TEMPLATES).await?;
+    let large_node = start_with_templates(plan, template_count).await?;
+    let (mut small_node_client, mut large_node_client) = (small_node.connect().await?, large_node.connect().await?);
     let mut request_numbers = 0..;
     for operation in [Operation::Accept, Operation::Preview] {
         let label = format!("{} with {template_count} stored templates, {}", operation.name(), plan.store.name());
@@ -123,29 +123,32 @@ async fn measure_latency(plan: &BenchPlan, report: &mut Report) -> Result<()> {
         let mut first_use_row =
             ReportRow::informational(&format!("{label}, another each time: p50"), "ms").with_baseline(&baseline);
         for _ in 0..plan.rounds {
-            let (mut few_latencies, mut repeated_latencies, mut first_use_latencies) =
+            let (mut baseline_latencies, mut repeated_latencies, mut first_use_latencies) =
                 (Vec::new(), Vec::new(), Vec::new());
             for number in request_numbers.by_ref().take(plan.scaled(REQUESTS_PER_SAMPLE)) {
-                few_latencies.push(operation.time(&mut few_client, number % FEW_TEMPLATES, 2 * number).await?);
-                repeated_latencies.push(operation.time(&mut many_client, number % FEW_TEMPLATES, 2 * number).await?);
-                first_use_latencies
-                    .push(operation.time(&mut many_client, number % template_count, 2 * number + 1).await?);
+                baseline_latencies
+                    .push(operation.measure_request(&mut small_node_client, number % FEW_TEMPLATES, 2 * number).await?);
+                repeated_latencies
+                    .push(operation.measure_request(&mut large_node_client, number % FEW_TEMPLATES, 2 * number).await?);
+                first_use_latencies.push(
+                    operation.measure_request(&mut large_node_client, number % template_count, 2 * number + 1).await?,
+                );
             }
-            let few_p50 = percentile_ms(&mut few_latencies, 50);
-            repeated_row.rounds.push((percentile_ms(&mut repeated_latencies, 50), few_p50));
-            first_use_row.rounds.push((percentile_ms(&mut first_use_latencies, 50), few_p50));
+            let baseline_p50 = percentile_ms(&mut baseline_latencies, 50);
+            repeated_row.rounds.push((percentile_ms(&mut repeated_latencies, 50), baseline_p50));
+            first_use_row.rounds.push((percentile_ms(&mut first_use_latencies, 50), baseline_p50));
         }
         report.add([repeated_row, first_use_row]);
     }
-    few_node.stop().await?;
-    many_node.stop().await
+    small_node.stop().await?;
+    large_node.stop().await
 }
 
 /// Starts a server and publishes `count` small email templates, all different.
 async fn start_with_templates(plan: &BenchPlan, count: usize) -> Result<Installation> {
     let node = Installation::start(&plan.program, plan.store, "", &[]).await?;
     let (address, started) = (node.address().to_owned(), Instant::now());
-    let publish_one = move |number: usize| {
+    let publish_template = move |number: usize| {
         let address = address.clone();
         async move {
             let files = json!({
@@ -161,7 +164,7 @@ async fn start_with_templates(plan: &BenchPlan, count: usize) -> Result<Installa
             Ok(())
         }
     };
-    run_concurrently((0..count).collect(), CONCURRENT_PUBLISHERS, publish_one).await?;
+    run_concurrently((0..count).collect(), CONCURRENT_PUBLISHERS, publish_template).await?;
     Ok(node)
 }
 

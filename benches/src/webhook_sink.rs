@@ -15,11 +15,11 @@ use tokio::task::JoinSet;
 use crate::http_load::{MAX_HEADERS, content_length};
 use crate::sampling::wait_for_count;
 
-/// Answered immediately.
+/// Requests to this path are answered immediately.
 pub(crate) const INSTANT_PATH: &str = "/now";
-/// Answered after 20 ms.
+/// Requests to this path are answered after 20 ms.
 pub(crate) const SLOW_PATH: &str = "/slow";
-/// Answered immediately, and the arrival time is reported.
+/// Requests to this path are answered immediately, and their arrival time is reported.
 pub(crate) const WATCHED_PATH: &str = "/watched";
 const SLOW_RESPONSE_DELAY: Duration = Duration::from_millis(20);
 
@@ -38,7 +38,7 @@ pub(crate) fn provider_config() -> String {
 struct SinkState {
     received_count: AtomicUsize,
     unsigned_count: AtomicUsize,
-    watched_arrival: watch::Sender<Instant>,
+    watched_arrival_sender: watch::Sender<Instant>,
 }
 
 pub(crate) struct WebhookSink {
@@ -56,7 +56,7 @@ impl WebhookSink {
         let state = Arc::new(SinkState {
             received_count: AtomicUsize::new(0),
             unsigned_count: AtomicUsize::new(0),
-            watched_arrival: watch::Sender::new(Instant::now()),
+            watched_arrival_sender: watch::Sender::new(Instant::now()),
         });
         let (stop, stop_receiver) = oneshot::channel();
         let listen_future = listen(listener, state.clone());
@@ -91,7 +91,7 @@ impl WebhookSink {
 
     /// Reports the arrival of each later request for [`WATCHED_PATH`].
     pub(crate) fn watch_arrivals(&self) -> watch::Receiver<Instant> {
-        self.state.watched_arrival.subscribe()
+        self.state.watched_arrival_sender.subscribe()
     }
 }
 
@@ -110,7 +110,7 @@ async fn serve_connection(mut stream: TcpStream, state: Arc<SinkState>) -> Resul
     let mut buffer = Vec::with_capacity(8 * 1024);
     // No sender pipelines its requests, so the buffer never holds more than one.
     while stream.read_buf(&mut buffer).await? > 0 {
-        let Some(delay) = state.receive(&buffer)? else { continue };
+        let Some(delay) = state.record_request(&buffer)? else { continue };
         buffer.clear();
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
@@ -122,7 +122,7 @@ async fn serve_connection(mut stream: TcpStream, state: Arc<SinkState>) -> Resul
 
 impl SinkState {
     /// Counts the request and returns how long to delay the response, or returns `None` if the request is incomplete.
-    fn receive(&self, bytes: &[u8]) -> Result<Option<Duration>> {
+    fn record_request(&self, bytes: &[u8]) -> Result<Option<Duration>> {
         let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let mut request = httparse::Request::new(&mut headers);
         let Status::Complete(body_start) = request.parse(bytes)? else { return Ok(None) };
@@ -133,7 +133,7 @@ impl SinkState {
             self.unsigned_count.fetch_add(1, Ordering::Relaxed);
         }
         if request.path == Some(WATCHED_PATH) {
-            self.watched_arrival.send_replace(Instant::now());
+            self.watched_arrival_sender.send_replace(Instant::now());
         }
         self.received_count.fetch_add(1, Ordering::Relaxed);
         Ok(Some(if request.path == Some(SLOW_PATH) { SLOW_RESPONSE_DELAY } else { Duration::ZERO }))

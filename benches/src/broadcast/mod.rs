@@ -36,19 +36,20 @@ struct BroadcastBench {
     relay: Arc<Relay>,
     code_arrivals: mpsc::Receiver<Instant>,
     /// Counter that gives each code request a unique key.
-    code_number: usize,
+    last_code_number: usize,
 }
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let (arrival_sender, code_arrivals) = mpsc::channel(16);
-    let mut bench = BroadcastBench { relay: Relay::new(plan.backlog, arrival_sender), code_arrivals, code_number: 0 };
+    let mut bench =
+        BroadcastBench { relay: Relay::new(plan.backlog, arrival_sender), code_arrivals, last_code_number: 0 };
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?.to_string();
     let relay_task = tokio::spawn(bench.relay.clone().listen(listener));
     let mut nodes = Nodes::start(&plan.program, &address).await?;
-    let path = create_broadcast(&nodes, plan.backlog).await?;
-    report.add(bench.measure_code_latency(plan, &nodes, &path).await?);
-    report.add(bench.finish_with_kills(plan.backlog, &mut nodes, &path).await?);
+    let broadcast_path = create_broadcast(&nodes, plan.backlog).await?;
+    report.add(bench.measure_code_latency(plan, &nodes, &broadcast_path).await?);
+    report.add(bench.finish_with_kills(plan.backlog, &mut nodes, &broadcast_path).await?);
     relay_task.abort();
     nodes.stop().await
 }
@@ -57,21 +58,27 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 async fn create_broadcast(nodes: &Nodes, row_count: usize) -> Result<String> {
     let notification = json!({"class": "marketing", "channels": ["email"], "template": "order_shipped"});
     let response = nodes.post("/v1/broadcasts", &json!({"name": "sale", "notification": notification}), "201").await?;
-    let path = format!("/v1/broadcasts/{}", response["id"].as_str().context("the response has no broadcast id")?);
+    let broadcast_path =
+        format!("/v1/broadcasts/{}", response["id"].as_str().context("the response has no broadcast id")?);
     let mut audience_csv = "id,email,order\n".to_owned();
     audience_csv.extend(
         (0..row_count)
             .chain((0..row_count).step_by(DUPLICATE_ROW_INTERVAL))
             .map(|index| format!("{index},row{index}@example.com,A-{index}\n")),
     );
-    nodes.put_csv(&format!("{path}/audience"), &audience_csv).await?;
-    Ok(path)
+    nodes.put_csv(&format!("{broadcast_path}/audience"), &audience_csv).await?;
+    Ok(broadcast_path)
 }
 
 impl BroadcastBench {
     /// Measures code latency in each round: while idle, during a broadcast throttled by a slow relay, and during a
     /// broadcast at full speed.
-    async fn measure_code_latency(&mut self, plan: &BenchPlan, nodes: &Nodes, path: &str) -> Result<[ReportRow; 3]> {
+    async fn measure_code_latency(
+        &mut self,
+        plan: &BenchPlan,
+        nodes: &Nodes,
+        broadcast_path: &str,
+    ) -> Result<[ReportRow; 3]> {
         let mut idle_row = ReportRow::lower_is_better("login code by email, two nodes, idle: p99", "ms", 20.0, 10.0);
         let mut throttled_row =
             ReportRow::lower_is_better("login code during a broadcast, 20 ms relay: p99", "ms", 2.0, 1.5)
@@ -84,12 +91,14 @@ impl BroadcastBench {
             idle_row.rounds.push((idle_p99, 1.0));
             self.relay.is_slow.store(true, Ordering::Relaxed);
             let delivered_before = self.relay.count_rows_with_emails(1);
-            nodes.post(&format!("{path}/{}", if round == 0 { "start" } else { "resume" }), &json!({}), "200").await?;
+            nodes
+                .post(&format!("{broadcast_path}/{}", if round == 0 { "start" } else { "resume" }), &json!({}), "200")
+                .await?;
             self.wait_until(async || Ok(self.relay.count_rows_with_emails(1) > delivered_before)).await?;
             throttled_row.rounds.push((self.code_latency_p99(nodes, code_count).await?, idle_p99));
             self.relay.is_slow.store(false, Ordering::Relaxed);
             full_speed_row.rounds.push((self.code_latency_p99(nodes, code_count).await?, idle_p99));
-            let pause_result = nodes.post(&format!("{path}/pause"), &json!({}), "200").await;
+            let pause_result = nodes.post(&format!("{broadcast_path}/pause"), &json!({}), "200").await;
             pause_result.context("the broadcast finished before all codes were sent; use a larger --backlog")?;
             nodes.installation.wait_until_drained().await?;
         }
@@ -100,8 +109,8 @@ impl BroadcastBench {
     async fn code_latency_p99(&mut self, nodes: &Nodes, code_count: usize) -> Result<f64> {
         let (mut stream, mut buffer, mut latencies) = (nodes.connect().await?, Vec::new(), Vec::new());
         for _ in 0..code_count {
-            self.code_number += 1;
-            let key = format!("code{}", self.code_number);
+            self.last_code_number += 1;
+            let key = format!("code{}", self.last_code_number);
             let body = json!({"class": "code", "channels": ["email"], "to": {"email": format!("{key}@example.com")},
                 "template": "login_code", "data": {"code": "482913", "valid_until": "14:35 UTC"}});
             let request = build_post_request("/v1/notifications", &key, &body.to_string());
@@ -119,17 +128,22 @@ impl BroadcastBench {
 
     /// Runs the rest of the broadcast while killing nodes. Fails if any recipient got two emails, or if more recipients
     /// got none than there are `unknown` deliveries.
-    async fn finish_with_kills(&self, row_count: usize, nodes: &mut Nodes, path: &str) -> Result<[ReportRow; 2]> {
+    async fn finish_with_kills(
+        &self,
+        row_count: usize,
+        nodes: &mut Nodes,
+        broadcast_path: &str,
+    ) -> Result<[ReportRow; 2]> {
         let (delivered_before, started) = (self.relay.count_rows_with_emails(1), Instant::now());
-        nodes.post(&format!("{path}/resume"), &json!({}), "200").await?;
+        nodes.post(&format!("{broadcast_path}/resume"), &json!({}), "200").await?;
         for kill_number in 1..=KILL_COUNT {
             let threshold = delivered_before + (row_count - delivered_before) * kill_number / (KILL_COUNT + 2);
             self.wait_until(async || Ok(self.relay.count_rows_with_emails(1) >= threshold)).await?;
-            nodes.kill_one().await?;
+            nodes.kill_and_replace_oldest().await?;
             eprintln!("broadcast: {threshold} of {row_count} delivered, {kill_number} of {KILL_COUNT} nodes killed");
         }
         self.wait_until(async || {
-            Ok(nodes.get(path).await?["state"] == "done" && nodes.installation.open_count().await? == 0)
+            Ok(nodes.get(broadcast_path).await?["state"] == "done" && nodes.installation.open_count().await? == 0)
         })
         .await?;
         let rate = per_second(self.relay.count_rows_with_emails(1) - delivered_before, started);

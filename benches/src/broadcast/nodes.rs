@@ -20,15 +20,15 @@ pub(super) struct Nodes {
 
 impl Nodes {
     /// Starts two nodes with the default configuration, except for the store and the relay.
-    pub(super) async fn start(program: &Program, relay_address: &str) -> Result<Self> {
+    pub(super) async fn start(server_binary: &Program, relay_address: &str) -> Result<Self> {
         let mut installation =
-            Installation::start(program, StoreKind::Redis, &provider_config(relay_address), &[]).await?;
+            Installation::start(server_binary, StoreKind::Redis, &provider_config(relay_address), &[]).await?;
         installation.add_node().await?;
         Ok(Self { installation, peak_resident_mib: 0.0 })
     }
 
     /// Kills the older node with `kill -9` and starts a replacement.
-    pub(super) async fn kill_one(&mut self) -> Result<()> {
+    pub(super) async fn kill_and_replace_oldest(&mut self) -> Result<()> {
         self.peak_resident_mib = self.peak_resident_mib()?;
         self.installation.nodes.remove(0).stop().await?;
         self.installation.add_node().await

@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-/// Delay per broadcast email while the relay is in slow mode.
+/// Response delay per broadcast email while the relay is in slow mode.
 const SLOW_MODE_DELAY: Duration = Duration::from_millis(20);
 
 pub(super) struct Relay {
@@ -22,9 +22,9 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(rows: usize, code_arrivals: mpsc::Sender<Instant>) -> Arc<Self> {
+    pub(super) fn new(row_count: usize, code_arrivals: mpsc::Sender<Instant>) -> Arc<Self> {
         Arc::new(Self {
-            email_count_by_row: (0..rows).map(|_| AtomicU8::new(0)).collect(),
+            email_count_by_row: (0..row_count).map(|_| AtomicU8::new(0)).collect(),
             code_arrivals,
             is_slow: AtomicBool::new(true),
         })
@@ -47,7 +47,7 @@ impl Relay {
     async fn serve_connection(self: Arc<Self>, stream: TcpStream) -> Result<()> {
         stream.set_nodelay(true)?;
         let mut stream = BufReader::new(stream);
-        let (mut line, mut email, mut row) = (String::new(), Vec::with_capacity(64 << 10), None);
+        let (mut line, mut email, mut row_index) = (String::new(), Vec::with_capacity(64 << 10), None);
         let mut replies = "220 relay\r\n".to_owned();
         loop {
             // Pipelined commands are answered in one write (RFC 2920).
@@ -62,8 +62,9 @@ impl Relay {
                 replies += "250-relay\r\n250-PIPELINING\r\n250 8BITMIME\r\n";
                 continue;
             }
-            if let Some(to) = line.strip_prefix("RCPT TO:<") {
-                row = to.strip_prefix("row").and_then(|rest| rest.split('@').next()?.parse::<usize>().ok());
+            if let Some(recipient) = line.strip_prefix("RCPT TO:<") {
+                row_index =
+                    recipient.strip_prefix("row").and_then(|rest| rest.split('@').next()?.parse::<usize>().ok());
             } else if line.starts_with("DATA") {
                 stream.write_all((std::mem::take(&mut replies) + "354 go on\r\n").as_bytes()).await?;
                 email.clear();
@@ -72,18 +73,18 @@ impl Relay {
                         return Ok(());
                     }
                 }
-                self.record_arrival(row).await?;
+                self.record_arrival(row_index).await?;
             }
             replies += "250 ok\r\n";
         }
     }
 
-    async fn record_arrival(&self, row: Option<usize>) -> Result<()> {
-        match row {
-            Some(row) => drop(self.email_count_by_row[row].fetch_add(1, Ordering::Relaxed)),
+    async fn record_arrival(&self, row_index: Option<usize>) -> Result<()> {
+        match row_index {
+            Some(row_index) => drop(self.email_count_by_row[row_index].fetch_add(1, Ordering::Relaxed)),
             None => self.code_arrivals.send(Instant::now()).await?,
         }
-        if row.is_some() && self.is_slow.load(Ordering::Relaxed) {
+        if row_index.is_some() && self.is_slow.load(Ordering::Relaxed) {
             tokio::time::sleep(SLOW_MODE_DELAY).await;
         }
         Ok(())

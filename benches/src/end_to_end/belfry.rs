@@ -79,9 +79,9 @@ impl System for Belfry {
         Ok(load.run().await?.started)
     }
 
-    async fn finish(&self, total: usize) -> Result<()> {
+    async fn wait_for_background_work(&self, total_messages: usize) -> Result<()> {
         if self.postgres.is_some() {
-            self.installation.wait_for_counter(MOVED, total).await?;
+            self.installation.wait_for_counter(MOVED, total_messages).await?;
         }
         Ok(())
     }

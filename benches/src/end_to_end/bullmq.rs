@@ -46,10 +46,10 @@ impl FromStr for Tuning {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let count = |part: &str| part.parse().ok().map(NonZeroUsize::get);
+        let parse_count = |part: &str| part.parse().ok().map(NonZeroUsize::get);
         text.split_once('x')
             .and_then(|(workers, concurrency)| {
-                Some(Self { workers: count(workers)?, concurrency: count(concurrency)? })
+                Some(Self { workers: parse_count(workers)?, concurrency: parse_count(concurrency)? })
             })
             .with_context(|| format!("expected WORKERSxCONCURRENCY, such as 1x200, found {text}"))
     }

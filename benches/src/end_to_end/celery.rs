@@ -51,8 +51,8 @@ struct Celery {
     worker: ChildServer,
     producer: ChildServer,
     redis: RedisServer,
-    commands: ChildStdin,
-    replies: Lines<BufReader<ChildStdout>>,
+    producer_stdin: ChildStdin,
+    producer_stdout: Lines<BufReader<ChildStdout>>,
 }
 
 pub(super) async fn run(sink: &Sink, tuning: Tuning, count: usize) -> Result<RunResult> {
@@ -65,8 +65,10 @@ pub(super) async fn run(sink: &Sink, tuning: Tuning, count: usize) -> Result<Run
     let mut producer = python_command(&redis, sink, tuning);
     producer.arg("produce.py").stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut producer = ChildServer::spawn("celery-producer", &mut producer)?;
-    let (commands, replies) = producer.take_pipes().context("the producer's stdin and stdout are not piped")?;
-    let mut celery = Celery { worker, producer, redis, commands, replies: BufReader::new(replies).lines() };
+    let (producer_stdin, producer_stdout) =
+        producer.take_pipes().context("the producer's stdin and stdout are not piped")?;
+    let mut celery =
+        Celery { worker, producer, redis, producer_stdin, producer_stdout: BufReader::new(producer_stdout).lines() };
     celery.expect_reply("ready").await?;
     let result = measure(&mut celery, sink, count).await?;
     celery.producer.stop().await?;
@@ -86,8 +88,11 @@ fn python_command(redis: &RedisServer, sink: &Sink, tuning: Tuning) -> Command {
 
 impl Celery {
     async fn expect_reply(&mut self, expected: &str) -> Result<()> {
-        let line =
-            self.replies.next_line().await?.context("the producer exited; see target/bench/celery-producer.log")?;
+        let line = self
+            .producer_stdout
+            .next_line()
+            .await?
+            .context("the producer exited; see target/bench/celery-producer.log")?;
         ensure!(line == expected, "unexpected reply from the producer: {line}");
         Ok(())
     }
@@ -103,7 +108,7 @@ impl System for Celery {
 
     async fn submit(&mut self, line: &Self::Messages) -> Result<Instant> {
         let started = Instant::now();
-        self.commands.write_all(line.as_bytes()).await?;
+        self.producer_stdin.write_all(line.as_bytes()).await?;
         self.expect_reply("queued").await?;
         Ok(started)
     }

@@ -1,7 +1,7 @@
-//! End-to-end benchmarks: one HTTP request per notification comes in, and a signed webhook or an email goes out.
+//! End-to-end benchmarks: each HTTP request creates one notification, which is sent as a signed webhook or an email.
 //!
 //! Belfry is the shipped binary with default settings. It is compared with what a team would build itself: BullMQ
-//! behind fastify, and Celery fed directly by a producer, which is its cheapest option. Every system gets the same
+//! behind fastify, and Celery fed directly by a producer (Celery's fastest setup). Every system gets the same
 //! requests, a new Redis server with the same settings, and the same receiver, and signs its webhooks in the same way.
 //!
 //! The comparison favours BullMQ and Celery, which do less: requests are not authenticated or validated, an idempotency
@@ -77,7 +77,7 @@ impl Rounds {
         self.row("Redis CPU per message", "µs", |result| result.redis_micros)
     }
 
-    fn claimed_row(&self) -> ReportRow {
+    fn claimed_at_accept_row(&self) -> ReportRow {
         self.absolute_row("claimed at accept", "%", |result| result.claimed_at_accept_percent)
     }
 }
@@ -103,20 +103,20 @@ async fn run_against_bullmq(plan: &BenchPlan, sink: &Sink, label: &str) -> Resul
 }
 
 pub(crate) async fn compare_with_bullmq(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (rounds, tuning) = run_against_bullmq(plan, &Sink::for_webhooks()?, "webhooks").await?;
+    let (rounds, tuning_note) = run_against_bullmq(plan, &Sink::for_webhooks()?, "webhooks").await?;
     report.add([
-        rounds.rate_row().at_least(3.0, 5.0).with_note(tuning),
+        rounds.rate_row().at_least(3.0, 5.0).with_note(tuning_note),
         rounds.cpu_row().at_most(0.30, 0.20),
         rounds.redis_cpu_row().at_most(0.30, 0.20),
-        rounds.claimed_row(),
+        rounds.claimed_at_accept_row(),
         rounds.row("load generator and receiver CPU", "µs", |result| result.benchmark_micros),
     ]);
     Ok(())
 }
 
 pub(crate) async fn compare_email_with_bullmq(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (rounds, tuning) = run_against_bullmq(plan, &Sink::for_email().await?, "email over SMTP").await?;
-    report.add([rounds.rate_row().with_note(tuning), rounds.cpu_row(), rounds.redis_cpu_row()]);
+    let (rounds, tuning_note) = run_against_bullmq(plan, &Sink::for_email().await?, "email over SMTP").await?;
+    report.add([rounds.rate_row().with_note(tuning_note), rounds.cpu_row(), rounds.redis_cpu_row()]);
     Ok(())
 }
 
@@ -158,7 +158,7 @@ pub(crate) async fn measure_history(plan: &BenchPlan, report: &mut Report) -> Re
 pub(crate) async fn measure_sqlite(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let (rounds, setup) = (Rounds::new("SQLite", Some("Redis")), Setup { store: StoreKind::Sqlite, ..Setup::DEFAULT });
     let rounds = run_against_default(plan, rounds, setup, plan.scaled(MESSAGE_COUNT)).await?;
-    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_row()]);
+    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
     Ok(())
 }
 
@@ -166,7 +166,7 @@ pub(crate) async fn measure_endpoint(plan: &BenchPlan, report: &mut Report) -> R
     let rounds = Rounds::new("registered endpoint", Some("plain URL"));
     let setup = Setup { has_endpoint: true, ..Setup::DEFAULT };
     let rounds = run_against_default(plan, rounds, setup, plan.scaled(MESSAGE_COUNT)).await?;
-    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_row()]);
+    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
     Ok(())
 }
 
@@ -184,7 +184,7 @@ pub(crate) async fn measure_nodes(plan: &BenchPlan, report: &mut Report) -> Resu
         }
     }
     for rounds in std::iter::once(single_node_rounds).chain(multi_node_rounds.map(|(_, rounds)| rounds)) {
-        report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row(), rounds.claimed_row()]);
+        report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row(), rounds.claimed_at_accept_row()]);
     }
     Ok(())
 }

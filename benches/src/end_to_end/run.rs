@@ -73,7 +73,7 @@ pub(super) struct RunResult {
     pub postgres_micros: f64,
     /// CPU time of the load generator and the webhook receiver, which are not part of the system.
     pub benchmark_micros: f64,
-    /// Always zero for systems other than Belfry.
+    /// Share of messages that the accepting node sent directly, without queueing them. Zero for other systems.
     pub claimed_at_accept_percent: f64,
 }
 
@@ -107,12 +107,12 @@ pub(super) trait System {
     /// Submits the messages and waits until all are accepted. Returns the time at which the first was submitted.
     async fn submit(&mut self, messages: &Self::Messages) -> Result<Instant>;
 
-    /// Waits for follow-up work, such as moving records to history. `total` is the number of messages since startup.
-    async fn finish(&self, _total: usize) -> Result<()> {
+    /// Waits for follow-up work, such as moving records to history. `total_messages` counts from startup.
+    async fn wait_for_background_work(&self, _total_messages: usize) -> Result<()> {
         Ok(())
     }
 
-    /// Returns how many messages were claimed at accept since the system started.
+    /// Returns how many messages the accepting node sent directly, without queueing them, since startup.
     async fn claimed_at_accept_count(&self) -> Result<usize> {
         Ok(0)
     }
@@ -128,33 +128,39 @@ pub(super) async fn measure(system: &mut impl System, sink: &Sink, count: usize)
 }
 
 async fn run_once(system: &mut impl System, sink: &Sink, numbers: Range<usize>) -> Result<RunResult> {
-    let (count, total) = (numbers.len(), numbers.end);
-    let (messages, final_count) = (system.prepare(sink, numbers), sink.received_count() + count);
+    let (count, total_messages) = (numbers.len(), numbers.end);
+    let (messages, expected_count) = (system.prepare(sink, numbers), sink.received_count() + count);
     let claimed_before = system.claimed_at_accept_count().await?;
-    let (before, benchmark_before) = (system.cpu_times()?, self_cpu_time()?);
+    let (cpu_before, benchmark_before) = (system.cpu_times()?, self_cpu_time()?);
     let started = system.submit(&messages).await?;
-    sink.wait_for_count(final_count).await?;
-    system.finish(total).await?;
+    sink.wait_for_count(expected_count).await?;
+    system.wait_for_background_work(total_messages).await?;
     let rate = per_second(count, started);
     tokio::time::sleep(COOLDOWN_DELAY).await;
-    let (benchmark_after, after) = (self_cpu_time()?, system.cpu_times()?);
-    ensure!(sink.received_count() == final_count, "some messages arrived twice");
+    let (benchmark_after, cpu_after) = (self_cpu_time()?, system.cpu_times()?);
+    ensure!(sink.received_count() == expected_count, "some messages arrived twice");
     let claimed_count = u32::try_from(system.claimed_at_accept_count().await? - claimed_before)?;
-    let micros = |from: Duration, to: Duration| per_item(to.saturating_sub(from).as_secs_f64() * 1e6, count);
+    let micros_per_message =
+        |from: Duration, to: Duration| per_item(to.saturating_sub(from).as_secs_f64() * 1e6, count);
     Ok(RunResult {
         rate,
-        server_micros: micros(before.server, after.server),
-        redis_micros: micros(before.redis, after.redis),
-        postgres_micros: micros(before.postgres, after.postgres),
-        benchmark_micros: micros(benchmark_before, benchmark_after),
+        server_micros: micros_per_message(cpu_before.server, cpu_after.server),
+        redis_micros: micros_per_message(cpu_before.redis, cpu_after.redis),
+        postgres_micros: micros_per_message(cpu_before.postgres, cpu_after.postgres),
+        benchmark_micros: micros_per_message(benchmark_before, benchmark_after),
         claimed_at_accept_percent: per_item(f64::from(claimed_count) * 100.0, count),
     })
 }
 
 /// Builds one HTTP request per notification. Belfry and BullMQ get the same bytes.
-pub(super) fn http_load(addresses: Vec<String>, numbers: Range<usize>, build: impl Fn(usize) -> Value) -> HttpLoad {
-    let build_request =
-        |number: usize| build_post_request("/v1/notifications", &format!("order-{number}"), &build(number).to_string());
+pub(super) fn http_load(
+    addresses: Vec<String>,
+    numbers: Range<usize>,
+    build_notification: impl Fn(usize) -> Value,
+) -> HttpLoad {
+    let build_request = |number: usize| {
+        build_post_request("/v1/notifications", &format!("order-{number}"), &build_notification(number).to_string())
+    };
     let requests = numbers.map(build_request).collect();
     HttpLoad { addresses, connections: CONNECTIONS, requests, expected_status: "202" }
 }

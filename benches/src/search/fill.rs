@@ -16,32 +16,33 @@ use crate::sampling::per_second;
 
 /// The default record retention, in days.
 pub(super) const DAYS: usize = 15;
-const COPIES_PER_STEP: usize = 100_000;
+const COPIES_PER_CHUNK: usize = 100_000;
 
 /// Returns the idempotency key of a notification in the sample.
-pub(super) fn sample_key(number: usize, per_day: usize) -> String {
-    format!("day{}/{}", number / per_day, number % per_day)
+pub(super) fn sample_key(number: usize, records_per_day: usize) -> String {
+    format!("day{}/{}", number / records_per_day, number % records_per_day)
 }
 
-/// Sends `per_day` notifications for each retention from 1 to [`DAYS`] days, and waits until they are in Postgres.
+/// Sends `records_per_day` notifications for each record retention from 1 to [`DAYS`] days, so that each daily
+/// partition gets some. Waits until they are in Postgres.
 pub(super) async fn send_sample(
     node: &mut Installation,
     config: &str,
-    per_day: usize,
+    records_per_day: usize,
     build_notification: impl Fn(usize) -> Value,
 ) -> Result<()> {
     for day in 0..DAYS {
         node.restart_with(&format!("{config}[retention]\nrecord = \"{}d\"\n", day + 1)).await?;
-        let build_for_day = |index: usize| build_notification(day * per_day + index);
-        accept_in_batches(node.address(), &format!("day{day}"), per_day, build_for_day).await?;
-        node.wait_for_counter(MOVED, per_day).await?;
-        eprintln!("  {} of {} sample records moved", (day + 1) * per_day, DAYS * per_day);
+        let build_for_day = |index: usize| build_notification(day * records_per_day + index);
+        accept_in_batches(node.address(), &format!("day{day}"), records_per_day, build_for_day).await?;
+        node.wait_for_counter(MOVED, records_per_day).await?;
+        eprintln!("  {} of {} sample records moved", (day + 1) * records_per_day, DAYS * records_per_day);
     }
     Ok(())
 }
 
-/// Adds `count` copies, spread evenly over the days.
-pub(super) async fn copy_sample(postgres: &PostgresServer, per_day: usize, count: usize) -> Result<()> {
+/// Adds `count` copies of the sample records, spread evenly over the days.
+pub(super) async fn copy_sample(postgres: &PostgresServer, records_per_day: usize, count: usize) -> Result<()> {
     postgres.query(include_str!("seed.sql")).await?;
     let first_position: usize = postgres.query("SELECT min(position) FROM belfry_records").await?.parse()?;
     ensure!(first_position > count, "there is no room for {count} records before position {first_position}");
@@ -52,11 +53,11 @@ pub(super) async fn copy_sample(postgres: &PostgresServer, per_day: usize, count
         )
         .await?;
     let insert = async |numbers: Range<usize>| {
-        postgres.query(&copy_statement(&unchanged_columns, &numbers, per_day, count)).await
+        postgres.query(&copy_statement(&unchanged_columns, &numbers, records_per_day, count)).await
     };
     let started = Instant::now();
-    for start in (0..count).step_by(COPIES_PER_STEP) {
-        let end = count.min(start + COPIES_PER_STEP);
+    for start in (0..count).step_by(COPIES_PER_CHUNK) {
+        let end = count.min(start + COPIES_PER_CHUNK);
         let middle = start.midpoint(end);
         tokio::try_join!(insert(start..middle), insert(middle..end))?;
         eprintln!("  {end} of {count} records copied, {:.0}/s", per_second(end, started));
@@ -69,7 +70,7 @@ pub(super) async fn copy_sample(postgres: &PostgresServer, per_day: usize, count
 }
 
 /// Returns the statement that inserts the copies with the given numbers, out of `total`.
-fn copy_statement(columns: &str, numbers: &Range<usize>, per_day: usize, total: usize) -> String {
+fn copy_statement(columns: &str, numbers: &Range<usize>, records_per_day: usize, total: usize) -> String {
     let Range { start, end } = numbers;
     format!(
         "WITH inserted AS (
@@ -77,7 +78,7 @@ fn copy_statement(columns: &str, numbers: &Range<usize>, per_day: usize, total: 
             SELECT substr(decode(md5(n::text), 'hex'), 1, length(id)), first_position - {total} + n,
                    shared_keys || ARRAY(SELECT hashint8extended(key, n + 1) FROM unnest(own_keys) key), {columns}
             FROM generate_series({start}::bigint, {end} - 1) n
-            JOIN bench_sample ON sample_number = n * {DAYS} / {total} * {per_day} + n % {per_day}
+            JOIN bench_sample ON sample_number = n * {DAYS} / {total} * {records_per_day} + n % {records_per_day}
             RETURNING expires_at, keys, position, id
         )
         INSERT INTO belfry_record_keys (expires_at, key, position, id)

@@ -27,17 +27,17 @@ const SEARCHES_PER_SAMPLE: usize = 100;
 const STRIDE: usize = 7_919;
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (per_day, total) = (plan.scaled(SAMPLE_SIZE_PER_DAY), plan.history_records);
-    let sample_size = DAYS * per_day;
-    ensure!(total >= sample_size, "--history-records: expected at least {sample_size}");
-    let (webhooks, emails) = (WebhookSink::start()?, EmailApiSink::start(RESEND, Duration::ZERO).await?);
+    let (records_per_day, total_records) = (plan.scaled(SAMPLE_SIZE_PER_DAY), plan.history_records);
+    let sample_size = DAYS * records_per_day;
+    ensure!(total_records >= sample_size, "--history-records: expected at least {sample_size}");
+    let (webhook_sink, email_sink) = (WebhookSink::start()?, EmailApiSink::start(RESEND, Duration::ZERO).await?);
     let postgres = PostgresServer::start().await?;
-    let config = format!("{}{}{}", provider_config(), emails.config(), postgres.history_config());
+    let config = format!("{}{}{}", provider_config(), email_sink.config(), postgres.history_config());
     let mut node = Installation::start(&plan.program, StoreKind::Redis, &config, &[]).await?;
-    let url = webhooks.url(INSTANT_PATH);
-    send_sample(&mut node, &config, per_day, |number| build_notification(&url, number)).await?;
+    let url = webhook_sink.url(INSTANT_PATH);
+    send_sample(&mut node, &config, records_per_day, |number| build_notification(&url, number)).await?;
     node.stop_nodes().await?;
-    copy_sample(&postgres, per_day, total - sample_size).await?;
+    copy_sample(&postgres, records_per_day, total_records - sample_size).await?;
     node.add_node().await?;
 
     let mut client = node.connect().await?;
@@ -47,14 +47,14 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         eprintln!("  searching, round {}", round + 1);
         let mut latencies = Vec::new();
         for number in email_numbers.by_ref().take(plan.scaled(SEARCHES_PER_SAMPLE)) {
-            let searches = build_searches(&mut client, number, per_day).await?;
+            let searches = build_searches(&mut client, number, records_per_day).await?;
             latencies.resize(searches.len(), Vec::new());
             for (index, search) in searches.iter().enumerate() {
                 if index == rows.len() {
-                    let label = format!("search in {total} records, {}: p95", search.name);
+                    let label = format!("search in {total_records} records, {}: p95", search.name);
                     rows.push(ReportRow::lower_is_better(&label, "ms", 50.0, 50.0));
                 }
-                latencies[index].push(search.time(&mut client).await?);
+                latencies[index].push(search.measure_latency(&mut client).await?);
             }
         }
         for (row, latencies) in rows.iter_mut().zip(&mut latencies) {
@@ -92,7 +92,7 @@ impl Search {
     }
 
     /// Returns the latency of the first page. Fails if the presence of results contradicts `has_match`.
-    async fn time(&self, client: &mut ApiClient) -> Result<Duration> {
+    async fn measure_latency(&self, client: &mut ApiClient) -> Result<Duration> {
         let started = Instant::now();
         let page = client.post(SEARCH_PATH, &self.filters).await?;
         let latency = started.elapsed();
@@ -102,10 +102,10 @@ impl Search {
     }
 }
 
-/// Returns a search for each kind of filter. Those that have a match are built from the email `number`.
-async fn build_searches(client: &mut ApiClient, number: usize, per_day: usize) -> Result<Vec<Search>> {
+/// Returns a search for each kind of filter. The matching searches use the values of sample email `number`.
+async fn build_searches(client: &mut ApiClient, number: usize, records_per_day: usize) -> Result<Vec<Search>> {
     // Read the values that Belfry assigns from another email, so that the email searched for is not yet cached.
-    let page = client.post(SEARCH_PATH, &json!({"keys": [sample_key(number ^ 2, per_day)]})).await?;
+    let page = client.post(SEARCH_PATH, &json!({"keys": [sample_key(number ^ 2, records_per_day)]})).await?;
     let other_email = page["data"].get(0).context("a sample record was not found by its key")?;
     let created_second =
         other_email["created_at"].as_str().and_then(|time| time.split('.').next()).context("no created_at")?;
@@ -115,7 +115,7 @@ async fn build_searches(client: &mut ApiClient, number: usize, per_day: usize) -
         json!({"address": format!("customer{number}@example.com")}),
         json!({"recipient": format!("user-{number}")}),
         json!({"group": format!("cart-{number}")}),
-        json!({"keys": [sample_key(number, per_day)]}),
+        json!({"keys": [sample_key(number, records_per_day)]}),
         json!({"state": "accepted"}),
         json!({"class": "receipt"}),
         json!({"except_classes": ["receipt"]}),

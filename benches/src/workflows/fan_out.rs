@@ -1,7 +1,7 @@
 //! Benchmarks the fan-out of a trigger against batches of the same notifications to the same recipients.
 //!
 //! A fan-out creates notifications only as fast as they are sent, whereas batches queue them without limit. So the two
-//! are compared once with notifications that are not yet due, and once up to the last delivery.
+//! are compared once with notifications that are not yet due, and once timed until the last delivery ends.
 
 use std::time::Instant;
 
@@ -38,8 +38,9 @@ async fn send_batches(node: &WorkflowNode, key: &str, count: usize, notification
     accept_in_batches(node.installation.address(), key, count, build_notification).await
 }
 
-/// A fan-out starts slowly and doubles its rate while the queue stays short. That takes a few seconds whatever the
-/// audience's size, so the target applies to the rate after the first third.
+/// Report rows for a fan-out's steady and overall rates. A fan-out starts slowly and doubles its rate while the queue
+/// stays short. That ramp-up takes a few seconds for any audience size, so the target applies to the rate after the
+/// first third of the runs.
 struct FanOutRows {
     steady: ReportRow,
     overall: ReportRow,
@@ -107,7 +108,7 @@ async fn measure_delivered(plan: &BenchPlan, report: &mut Report) -> Result<()> 
 }
 
 /// Waits until a third of the `count` runs have completed. Returns how many are left, and the current time.
-async fn wait_for_first_third(node: &mut WorkflowNode, trigger: &str, count: usize) -> Result<(usize, Instant)> {
-    let completed_count = node.wait_for_runs(trigger, "completed", count / 3).await?;
+async fn wait_for_first_third(node: &mut WorkflowNode, trigger_id: &str, count: usize) -> Result<(usize, Instant)> {
+    let completed_count = node.wait_for_runs(trigger_id, "completed", count / 3).await?;
     Ok((count.saturating_sub(completed_count), Instant::now()))
 }

@@ -63,7 +63,8 @@ pub(super) async fn measure_small_trigger(plan: &BenchPlan, report: &mut Report)
     node.stop().await
 }
 
-/// Triggers a new topic, and returns the time until the inbox API has shown the message for every subscriber.
+/// Triggers the inbox workflow for a new topic, and returns the time until the inbox API has shown the message for
+/// every subscriber.
 async fn time_small_trigger(node: &mut WorkflowNode, number: usize) -> Result<Duration> {
     let (topic, recipients) = (format!("doc-{number}"), number * SMALL_TOPIC_SIZE..(number + 1) * SMALL_TOPIC_SIZE);
     node.subscribe(&topic, recipients.clone()).await?;
@@ -101,7 +102,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         eprintln!("workflows: login codes, round {}", round + 1);
         let mut idle_latencies = time_codes(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
         let idle_p99 = percentile_ms(&mut idle_latencies, 99);
-        for (load, row, slowest_row, rate_row) in &mut loads {
+        for (load, p99_row, slowest_row, rate_row) in &mut loads {
             // Wait out the throttling caused by earlier codes, so that the fan-out is at its full rate when the next
             // codes start.
             sleep(THROTTLE_PERIOD).await;
@@ -111,18 +112,18 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
             let (count_before, started) =
                 (node.wait_for_runs(&trigger, "completed", ramp_up_count).await?, Instant::now());
             let mut latencies = time_codes(&mut node.client, &sink, &key, code_count).await?;
-            row.rounds.push((percentile_ms(&mut latencies, 99), idle_p99));
+            p99_row.rounds.push((percentile_ms(&mut latencies, 99), idle_p99));
             slowest_row.rounds.push((latencies.iter().max().map_or(0.0, |slowest| slowest.as_secs_f64() * 1e3), 1.0));
             let count_after = node.wait_for_runs(&trigger, "completed", count_before).await?;
             rate_row.rounds.push((per_second(count_after - count_before, started), 1.0));
             let path = format!("/v1/workflows/{}/cancel", load.workflow);
             if node.client.post(&path, &json!({"cancel_key": key})).await?["unfinished_fan_outs"] != 1 {
-                row.note = Some("too favourable, because a fan-out ended before the last code".into());
+                p99_row.note = Some("too favourable, because a fan-out ended before the last code".into());
             }
             node.installation.wait_until_drained().await?;
         }
     }
-    report.add(loads.into_iter().flat_map(|(_, row, slowest_row, rate_row)| [row, slowest_row, rate_row]));
+    report.add(loads.into_iter().flat_map(|(_, p99_row, slowest_row, rate_row)| [p99_row, slowest_row, rate_row]));
     node.stop().await
 }
 
@@ -130,11 +131,11 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
 async fn store_recipients(address: &str, count: usize) -> Result<()> {
     const CONNECTIONS: usize = 16;
     let address = address.to_owned();
-    let store_partition = move |first: usize| {
+    let store_partition = move |first_number: usize| {
         let address = address.clone();
         async move {
             let mut client = ApiClient::connect(&address).await?;
-            for number in (first..count).step_by(CONNECTIONS) {
+            for number in (first_number..count).step_by(CONNECTIONS) {
                 let recipient = json!({"email": format!("customer{number}@example.com")});
                 client.put(&format!("/v1/recipients/{}", recipient_id(number)), &recipient).await?;
             }

@@ -25,7 +25,7 @@ pub(super) struct WorkflowNode {
     pub client: ApiClient,
 }
 
-/// Returns an id in the form of a UUID, since a stored run's size depends on the id's length.
+/// Returns a UUID-shaped recipient id. The length is realistic, because it affects the size of a stored run.
 pub(super) fn recipient_id(number: usize) -> String {
     format!("7c9e6679-7425-40de-944b-{number:012}")
 }
@@ -40,11 +40,11 @@ impl WorkflowNode {
         let installation =
             Installation::start(&plan.program, StoreKind::Redis, &format!("{INBOX_CONFIG}{config}"), &[]).await?;
         let mut client = installation.connect().await?;
-        let send = |channel| json!({"name": "notify", "send": {"channels": [channel], "template": "comment"}});
+        let send_step = |channel| json!({"name": "notify", "send": {"channels": [channel], "template": "comment"}});
         for (name, steps) in [
-            (INBOX_WORKFLOW, json!([send("inbox")])),
-            (EMAIL_WORKFLOW, json!([send("email")])),
-            (DELAYED_WORKFLOW, json!([{"name": "wait", "delay": "30d"}, send("inbox")])),
+            (INBOX_WORKFLOW, json!([send_step("inbox")])),
+            (EMAIL_WORKFLOW, json!([send_step("email")])),
+            (DELAYED_WORKFLOW, json!([{"name": "wait", "delay": "30d"}, send_step("inbox")])),
         ] {
             client.put(&format!("/v1/workflows/{name}"), &json!({"class": "transactional", "steps": steps})).await?;
         }
@@ -72,13 +72,13 @@ impl WorkflowNode {
     }
 
     pub(super) async fn post_trigger(&mut self, path: &str, key: &str, request: &Value) -> Result<String> {
-        let receipt = self.client.post_with_key(path, key, request).await?;
-        Ok(receipt["id"].as_str().context("the response has no trigger id")?.to_owned())
+        let response = self.client.post_with_key(path, key, request).await?;
+        Ok(response["id"].as_str().context("the response has no trigger id")?.to_owned())
     }
 
     /// Waits until at least `count` of a trigger's runs are in `state`, and returns their number.
-    pub(super) async fn wait_for_runs(&mut self, trigger: &str, state: &str, count: usize) -> Result<usize> {
-        let path = format!("/v1/triggers/{trigger}");
+    pub(super) async fn wait_for_runs(&mut self, trigger_id: &str, state: &str, count: usize) -> Result<usize> {
+        let path = format!("/v1/triggers/{trigger_id}");
         let count_runs = async || {
             let status = self.client.get(&path).await?;
             let is_healthy = status["runs"]["failed"].is_null() && status["runs_without_address"] == 0;

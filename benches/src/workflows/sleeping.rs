@@ -30,10 +30,10 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 
     let unit = "ms per second";
     let label = format!("idle CPU with {count} sleeping runs");
-    let mut total_row = ReportRow::informational(&label, unit).with_baseline("none");
+    let mut total_cpu_row = ReportRow::informational(&label, unit).with_baseline("none");
     // CPU time is counted in ticks of 10 ms, too coarse for a ratio on idle servers, so the target is on the
     // difference.
-    let mut added_row = ReportRow::lower_is_better(&format!("{label}, minus with none"), unit, 5.0, 2.0);
+    let mut cpu_difference_row = ReportRow::lower_is_better(&format!("{label}, minus with none"), unit, 5.0, 2.0);
     let (full_installation, empty_installation) = (&node.installation, &empty_node.installation);
     for _ in 0..plan.rounds {
         let (full_before, empty_before, started) =
@@ -42,10 +42,10 @@ pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
         let ms_per_second = |cpu_time: Duration| cpu_time.div_duration_f64(started.elapsed()) * 1e3;
         let full_cpu = ms_per_second(full_installation.cpu_time()? - full_before);
         let empty_cpu = ms_per_second(empty_installation.cpu_time()? - empty_before);
-        total_row.rounds.push((full_cpu, empty_cpu));
-        added_row.rounds.push((full_cpu - empty_cpu, 1.0));
+        total_cpu_row.rounds.push((full_cpu, empty_cpu));
+        cpu_difference_row.rounds.push((full_cpu - empty_cpu, 1.0));
     }
-    report.add([total_row, added_row]);
+    report.add([total_cpu_row, cpu_difference_row]);
     empty_node.stop().await?;
     node.stop().await
 }

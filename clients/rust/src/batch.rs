@@ -34,7 +34,7 @@ struct PendingItem {
     failure_count: u32,
 }
 
-type Results = Vec<Result<Accepted, Error>>;
+type ItemResults = Vec<Result<Accepted, Error>>;
 
 impl Client {
     /// Sends up to 1,000 intents, each under its own idempotency key, and returns their results in the same order.
@@ -43,7 +43,7 @@ impl Client {
     ///
     /// # Errors
     /// A key is invalid; nothing was sent.
-    pub async fn send_batch<K: AsRef<str>>(&self, items: &[(K, Intent)]) -> Result<Results, Error> {
+    pub async fn send_batch<K: AsRef<str>>(&self, items: &[(K, Intent)]) -> Result<ItemResults, Error> {
         items.iter().try_for_each(|(key, _)| check_key(key.as_ref()))?;
         let mut results = BTreeMap::new();
         let mut pending_by_region: BTreeMap<String, Vec<PendingItem>> = BTreeMap::new();
@@ -55,7 +55,7 @@ impl Client {
             let mut max_delay = Duration::ZERO;
             for (region_url, pending_items) in std::mem::take(&mut pending_by_region) {
                 let (responding_region, item_results) =
-                    match self.at(&region_url)?.send_pending(items, &pending_items).await {
+                    match self.at(&region_url)?.send_pending_items(items, &pending_items).await {
                         Ok(response) => response,
                         Err(error) => {
                             results.extend(pending_items.iter().map(|item| (item.index, Err(error.clone()))));
@@ -100,11 +100,11 @@ impl Client {
     }
 
     /// Sends the pending items in one request. Returns the URL of the responding region and the result of each item.
-    async fn send_pending<K: AsRef<str>>(
+    async fn send_pending_items<K: AsRef<str>>(
         &self,
         items: &[(K, Intent)],
         pending_items: &[PendingItem],
-    ) -> Result<(String, Results), Error> {
+    ) -> Result<(String, ItemResults), Error> {
         let keys_and_intents = || {
             pending_items
                 .iter()

@@ -135,7 +135,7 @@ impl Request {
         self
     }
 
-    /// Sets the `Idempotency-Key`, for endpoints that take one. This makes a `POST` retryable.
+    /// Sets the `Idempotency-Key` header, for endpoints that take one. This makes a `POST` retryable.
     pub fn key(mut self, key: &str) -> Self {
         self.idempotency_key = Some(key.to_owned());
         self.repeatable()
@@ -182,7 +182,7 @@ impl Answer {
     /// # Errors
     /// The body cannot be deserialized as `T`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        // Avoid serde's error message, because it quotes values.
+        // Omit serde's error message, because it quotes values from the body, which may be personal data.
         serde_json::from_slice(&self.body)
             .map_err(|error| Error::Unreadable(format!("unexpected JSON at column {}", error.column())))
     }

@@ -108,11 +108,13 @@ impl Problem {
 }
 
 impl std::fmt::Display for Problem {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.code.is_empty() {
-            return write!(out, "status {} from a server or proxy other than Belfry", self.status);
+            return write!(formatter, "status {} from a server or proxy other than Belfry", self.status);
         }
-        write!(out, "{} {}: {}", self.status, self.code, self.detail)?;
-        self.errors.iter().try_for_each(|field_error| write!(out, "; {}: {}", field_error.pointer, field_error.detail))
+        write!(formatter, "{} {}: {}", self.status, self.code, self.detail)?;
+        self.errors
+            .iter()
+            .try_for_each(|field_error| write!(formatter, "; {}: {}", field_error.pointer, field_error.detail))
     }
 }

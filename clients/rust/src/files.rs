@@ -31,12 +31,12 @@ impl FileStore {
     /// The folder cannot be created.
     pub fn open(folder: impl AsRef<Path>) -> io::Result<Self> {
         let folder = std::path::absolute(folder)?;
-        let missing_count = folder.ancestors().take_while(|ancestor| !ancestor.exists()).count();
+        let missing_folder_count = folder.ancestors().take_while(|ancestor| !ancestor.exists()).count();
         let mut builder = fs::DirBuilder::new();
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
         builder.recursive(true).create(&folder)?;
-        folder.ancestors().skip(1).take(missing_count).try_for_each(sync_dir)?;
+        folder.ancestors().skip(1).take(missing_folder_count).try_for_each(sync_dir)?;
         Ok(Self { folder: folder.into() })
     }
 
@@ -151,7 +151,7 @@ fn ignore_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// Syncs a directory to disk. Only Unix supports and requires this.
+/// Syncs a directory's entries to disk. Does nothing outside Unix, where that is neither supported nor required.
 fn sync_dir(folder: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
 }

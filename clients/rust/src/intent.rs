@@ -89,7 +89,7 @@ impl Intent {
 
 /// Omits addresses and content, which must not be logged.
 impl std::fmt::Debug for Intent {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.debug_struct("Intent").field("class", &self.0.get("class")).finish_non_exhaustive()
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Intent").field("class", &self.0.get("class")).finish_non_exhaustive()
     }
 }

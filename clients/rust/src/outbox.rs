@@ -24,6 +24,7 @@ pub struct Mailbox {
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct OutboxMessage {
+    /// Sequence number, which increases with each message in the outbox.
     pub seq: u64,
     pub notification: String,
     pub delivery: String,

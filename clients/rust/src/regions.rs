@@ -14,7 +14,7 @@ pub(crate) const MAX_REDIRECTS: u32 = 3;
 #[derive(Clone, Debug)]
 pub(crate) struct Region {
     pub url: Url,
-    /// Marked sensitive, so that it is not printed.
+    /// The `Authorization` header value. Marked sensitive, so that it is not printed.
     pub bearer: HeaderValue,
 }
 
@@ -88,9 +88,9 @@ impl Regions {
 
 fn parse_base_url(text: &str) -> Option<Url> {
     let url = Url::parse(text.trim_end_matches('/')).ok()?;
-    let is_bare =
+    let has_only_host_and_path =
         url.username().is_empty() && url.password().is_none() && url.query().is_none() && url.fragment().is_none();
-    (is_bare && matches!(url.scheme(), "http" | "https")).then_some(url)
+    (has_only_host_and_path && matches!(url.scheme(), "http" | "https")).then_some(url)
 }
 
 fn is_loopback(url: &Url) -> bool {

@@ -45,6 +45,7 @@ pub struct Delivery {
     pub state: State,
     /// Human-readable reason for the state.
     pub reason: String,
+    /// The number of the current send, from 1. A retry keeps the number; `send-again` increments it.
     pub send: u32,
     pub attempts: u32,
     pub ended: bool,

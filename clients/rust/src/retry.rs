@@ -11,7 +11,9 @@ use crate::{Error, system};
 pub struct Retry {
     /// Maximum number of attempts, including the first. Region redirects do not count.
     pub attempts: u32,
+    /// The maximum backoff before the first retry.
     pub base: Duration,
+    /// The upper limit on the backoff.
     pub cap: Duration,
     /// The longest `Retry-After` to wait for. A longer one is not shortened: the call fails, and its error says how
     /// long to wait.

@@ -16,6 +16,7 @@ pub trait SendStore: Send + Sync {
     /// Stores `body` unless `key` already has one, and returns the body now stored. That body must be durable on
     /// return, and concurrent callers must get the same one.
     async fn keep(&self, key: &str, body: &str) -> io::Result<String>;
+    /// Returns the request body stored under `key`.
     async fn body(&self, key: &str) -> io::Result<Option<String>>;
     /// Removes an entry. A missing key is not an error. The removal need not be durable.
     async fn forget(&self, key: &str) -> io::Result<()>;
@@ -32,6 +33,7 @@ pub struct Sent {
     pub fate: Fate,
 }
 
+/// The outcome of a stored send.
 #[derive(Debug)]
 pub enum Fate {
     Accepted(Accepted),
@@ -41,6 +43,7 @@ pub enum Fate {
     Pending(Error),
 }
 
+/// Stores each intent before sending it, so that the send can be resumed after a crash.
 #[derive(Debug)]
 pub struct Sender<S> {
     client: Client,
@@ -111,6 +114,7 @@ impl<S: SendStore> Sender<S> {
         Ok(Some(self.deliver(key, body).await))
     }
 
+    /// Sends a stored body, and removes the entry if the server's response is final.
     async fn deliver(&self, key: String, body: String) -> Sent {
         let fate = match self.client.send_raw(&key, body).await {
             Ok(accepted) => Fate::Accepted(accepted),

@@ -26,6 +26,7 @@ pub enum TokenScope {
 pub struct RecipientToken {
     pub recipient: String,
     pub token: String,
+    /// The token's permissions.
     pub can: Vec<TokenScope>,
     pub expires_at: Timestamp,
 }

@@ -21,7 +21,7 @@ pub struct Subscriber {
 }
 
 #[derive(Deserialize)]
-struct SubscribersChanged {
+struct SubscriberChangeCounts {
     added: u64,
     removed: u64,
 }
@@ -43,7 +43,7 @@ impl Client {
         Ok(self.change_subscribers(topic, &json!({ "remove": recipients })).await?.removed)
     }
 
-    async fn change_subscribers(&self, topic: &str, changes: &Value) -> Result<SubscribersChanged, Error> {
+    async fn change_subscribers(&self, topic: &str, changes: &Value) -> Result<SubscriberChangeCounts, Error> {
         let request = Request::new(Method::POST, &["topics", topic, "subscribers"]).repeatable();
         self.call(&request.json(changes)).await?.json()
     }

@@ -14,6 +14,7 @@ use crate::{Error, system};
 /// Maximum number of signatures checked. Each costs a pass over the body, and anyone can send a long list.
 const MAX_SIGNATURES: usize = 16;
 
+/// Verifies the signature and timestamp of incoming webhooks.
 #[derive(Clone)]
 pub struct Verifier {
     keys: Vec<VerificationKey>,
@@ -26,6 +27,7 @@ enum VerificationKey {
     Ed25519(Vec<u8>),
 }
 
+/// The reason that a webhook failed verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unverified {
     #[error("the header {0} is missing or invalid")]
@@ -72,11 +74,11 @@ impl Verifier {
     /// # Errors
     /// Same as [`Self::verify`].
     pub fn verify_at<'a>(&self, headers: &'a HeaderMap, body: &[u8], now: SystemTime) -> Result<&'a str, Unverified> {
-        let header = |name: &'static str| {
+        let read_header = |name: &'static str| {
             headers.get(name).and_then(|value| value.to_str().ok()).ok_or(Unverified::Header(name))
         };
-        let (id, timestamp) = (header("webhook-id")?, header("webhook-timestamp")?);
-        let signatures = header("webhook-signature")?;
+        let (id, timestamp) = (read_header("webhook-id")?, read_header("webhook-timestamp")?);
+        let signatures = read_header("webhook-signature")?;
         let timestamp_secs: u64 = timestamp.parse().map_err(|_| Unverified::Header("webhook-timestamp"))?;
         if now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().abs_diff(timestamp_secs)
             > self.tolerance.as_secs()
@@ -118,7 +120,7 @@ impl VerificationKey {
 }
 
 impl std::fmt::Debug for Verifier {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.debug_struct("Verifier").field("tolerance", &self.tolerance).finish_non_exhaustive()
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Verifier").field("tolerance", &self.tolerance).finish_non_exhaustive()
     }
 }

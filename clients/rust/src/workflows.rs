@@ -68,11 +68,12 @@ impl Trigger {
 
     /// Omits empty lists, as the other SDKs do, so that the server deduplicates the same trigger across SDKs.
     fn to_json(&self) -> Value {
-        let list = |name: &str, ids: &[String]| (!ids.is_empty()).then(|| (name.to_owned(), json!(ids)));
-        let audience = list("topics", &self.topics).into_iter().chain(list("recipients", &self.recipients));
+        let non_empty_field = |name: &str, ids: &[String]| (!ids.is_empty()).then(|| (name.to_owned(), json!(ids)));
+        let audience =
+            non_empty_field("topics", &self.topics).into_iter().chain(non_empty_field("recipients", &self.recipients));
         let mut body = self.fields.clone();
         body.insert("to".to_owned(), Value::Object(audience.collect()));
-        body.extend(list("exclude", &self.excluded));
+        body.extend(non_empty_field("exclude", &self.excluded));
         Value::Object(body)
     }
 }
@@ -131,7 +132,7 @@ pub struct RunStep {
     pub notification: Option<String>,
 }
 
-/// What a cancellation did.
+/// The result of cancelling a workflow's runs.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[non_exhaustive]
 pub struct WorkflowCancellation {

@@ -21,7 +21,7 @@ const MAX_SLOTS_READ: u16 = 128;
 /// Maximum number of digest slots shown for one tenant.
 const MAX_SLOTS_SHOWN: usize = 25;
 /// No digest slot ends further in the future than this.
-const SLOT_HORIZON: Duration = Duration::from_secs(400 * 86_400);
+const MAX_SLOT_LOOKAHEAD: Duration = Duration::from_secs(400 * 86_400);
 
 #[derive(Default, Serialize)]
 pub struct Backlog {
@@ -84,6 +84,7 @@ impl Backlog {
 }
 
 impl Admin {
+    /// Counts the deliveries waiting for `provider` by class, stopping early if there are too many.
     pub async fn backlog(&self, provider: &str) -> Result<Backlog> {
         let (clock, mut backlog, mut cursor) = (&self.deps.clock, Backlog::default(), None);
         let deadline = clock.monotonic() + COUNT_TIMEOUT;
@@ -97,18 +98,23 @@ impl Admin {
         }
     }
 
-    /// Returns the owner's open digests that will be sent next.
+    /// Returns the owner's open digests, limited to those that are due soonest.
     pub async fn open_digests(&self, owner: &Owner) -> Result<OpenDigests> {
-        let slots =
-            self.deps.digests.due_digest_slots(self.deps.clock.now().plus(SLOT_HORIZON), MAX_SLOTS_READ).await?.slots;
+        let slots = self
+            .deps
+            .digests
+            .due_digest_slots(self.deps.clock.now().plus(MAX_SLOT_LOOKAHEAD), MAX_SLOTS_READ)
+            .await?
+            .slots;
         let is_sample = slots.len() == usize::from(MAX_SLOTS_READ)
             || slots.iter().filter(|due_slot| due_slot.owner == *owner).count() > MAX_SLOTS_SHOWN;
         let owner_slots = slots.into_iter().filter(|due_slot| due_slot.owner == *owner).take(MAX_SLOTS_SHOWN);
-        let digests = futures::future::try_join_all(owner_slots.map(|due_slot| self.open_digest_in(due_slot))).await?;
+        let digests =
+            futures::future::try_join_all(owner_slots.map(|due_slot| self.load_open_digest(due_slot))).await?;
         Ok(OpenDigests { data: digests.into_iter().flatten().collect(), is_sample })
     }
 
-    async fn open_digest_in(&self, DueSlot { slot, .. }: DueSlot) -> Result<Option<OpenDigest>> {
+    async fn load_open_digest(&self, DueSlot { slot, .. }: DueSlot) -> Result<Option<OpenDigest>> {
         let mut items = self.deps.deliveries.load(self.deps.digests.digest_slot_items(slot).await?).await?;
         items.retain(|item| item.pending_digest().is_some());
         Ok(items.iter().min_by_key(|item| item.created_at).map(|oldest_item| OpenDigest {

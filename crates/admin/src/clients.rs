@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 /// Maximum number of clients that a node tracks. Further clients share one entry.
 const MAX_TRACKED_CLIENTS: usize = 4_096;
 /// How long after a wrong password a client's attempts go to the hashing queue for clients with recent failures.
-const FAILURE_MEMORY: Duration = Duration::from_secs(15 * 60);
+const RECENT_FAILURE_WINDOW: Duration = Duration::from_secs(15 * 60);
 
 /// An IPv4 address, or the /48 network of an IPv6 address, since one site can use every address in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,32 +61,33 @@ impl TrustedProxies {
     }
 }
 
-struct Client {
+struct ClientState {
     /// A per-client lock, held while one of the client's sign-in attempts is checked.
     semaphore: Arc<Semaphore>,
     failed_at: Option<MonotonicTime>,
 }
 
-impl Client {
+impl ClientState {
     fn has_failed_recently(&self, now: MonotonicTime) -> bool {
-        self.failed_at.is_some_and(|failed_at| now < failed_at + FAILURE_MEMORY)
+        self.failed_at.is_some_and(|failed_at| now < failed_at + RECENT_FAILURE_WINDOW)
     }
 }
 
 /// The clients that are signing in on this node, or recently failed to.
 #[derive(Default)]
-pub(super) struct Clients(BTreeMap<ClientAddress, Client>);
+pub(super) struct Clients(BTreeMap<ClientAddress, ClientState>);
 
 impl Clients {
-    fn entry(&mut self, address: ClientAddress, now: MonotonicTime) -> &mut Client {
+    /// Returns the client's state, creating it if needed. A new client may evict idle ones.
+    fn entry(&mut self, address: ClientAddress, now: MonotonicTime) -> &mut ClientState {
         if !self.0.contains_key(&address) {
             self.0.retain(|_, client| Arc::strong_count(&client.semaphore) > 1 || client.has_failed_recently(now));
         }
         if self.0.len() >= MAX_TRACKED_CLIENTS && !self.0.contains_key(&address) {
-            let is_idle = |client: &Client| Arc::strong_count(&client.semaphore) == 1;
+            let is_idle = |client: &ClientState| Arc::strong_count(&client.semaphore) == 1;
             let idle_clients = self.0.iter().filter(|(_, client)| is_idle(client));
-            match idle_clients.min_by_key(|(_, client)| client.failed_at).map(|(oldest, _)| *oldest) {
-                Some(oldest) => drop(self.0.remove(&oldest)),
+            match idle_clients.min_by_key(|(_, client)| client.failed_at).map(|(oldest_address, _)| *oldest_address) {
+                Some(oldest_address) => drop(self.0.remove(&oldest_address)),
                 None => return self.0.entry(ClientAddress::UNKNOWN).or_default(),
             }
         }
@@ -108,7 +109,7 @@ impl Clients {
     }
 }
 
-impl Default for Client {
+impl Default for ClientState {
     fn default() -> Self {
         Self { semaphore: Arc::new(Semaphore::new(1)), failed_at: None }
     }
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_waits_only_for_its_own_attempts_and_its_failures_are_forgotten() {
+    fn attempts_are_serialized_per_client_and_failures_expire() {
         let (mut clients, now) = (Clients::default(), MonotonicTime::ZERO);
         let (guesser, colleague) = (client("192.0.2.1"), client("192.0.2.2"));
         let _attempt = clients.semaphore(guesser, now).try_acquire_owned().unwrap();
@@ -147,6 +148,6 @@ mod tests {
         assert!(clients.semaphore(guesser, now).try_acquire_owned().is_err());
         clients.record_failure(guesser, now);
         assert_eq!([guesser, colleague].map(|address| clients.has_failed_recently(address, now)), [true, false]);
-        assert!(!clients.has_failed_recently(guesser, now + FAILURE_MEMORY));
+        assert!(!clients.has_failed_recently(guesser, now + RECENT_FAILURE_WINDOW));
     }
 }

@@ -72,17 +72,18 @@ impl Admin {
     /// Audits a user's view of the personal data named in `description`. Call this before returning the data, so that
     /// nothing is shown if the audit entry cannot be written.
     pub async fn audit_view(&self, user: &str, owner: &Owner, description: &str) -> Result<()> {
-        let key = (user.to_owned(), format!("viewed {description} in {}/{}", owner.tenant, owner.environment));
+        let view_key = (user.to_owned(), format!("viewed {description} in {}/{}", owner.tenant, owner.environment));
         let now = self.deps.clock.monotonic();
-        if lock(&self.content_views).0.get(&key).is_some_and(|audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL) {
+        if lock(&self.content_views).0.get(&view_key).is_some_and(|audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL)
+        {
             return Ok(());
         }
-        let mut line = self.new_log_line(user, &key.1, "Recorded automatically, once every 15 minutes.");
+        let mut line = self.new_log_line(user, &view_key.1, "Recorded automatically, once every 15 minutes.");
         line.status = Some(200);
         self.write_log(LogKind::Audit, &line).await?;
         let mut views = lock(&self.content_views);
         views.0.retain(|_, audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL);
-        views.0.insert(key, now);
+        views.0.insert(view_key, now);
         Ok(())
     }
 
@@ -131,9 +132,9 @@ impl Admin {
         let subject = match &inputs.source {
             ContentSource::Inline(inline) if delivery.channel == ChannelKind::Email => inline.subject.clone(),
             // One message that cannot be rendered must not hide the others.
-            _ => self.render_without_attachments(delivery, inputs).await.ok().flatten().and_then(subject_of),
+            _ => self.render_without_attachments(delivery, inputs).await.ok().flatten().and_then(extract_subject),
         };
-        Ok(ContentSummary { to, name, subject: subject.as_deref().map(shorten), hidden: None })
+        Ok(ContentSummary { to, name, subject: subject.as_deref().map(truncate_to_one_line), hidden: None })
     }
 
     /// Renders a delivery's message without loading its attachments. Returns `None` for a login code.
@@ -152,7 +153,7 @@ impl Admin {
     }
 }
 
-fn subject_of(message: RenderedContent) -> Option<String> {
+fn extract_subject(message: RenderedContent) -> Option<String> {
     match message {
         RenderedContent::Email(email) => Some(email.subject),
         RenderedContent::Sms { text, .. } | RenderedContent::Chat { text } => Some(text),
@@ -165,7 +166,7 @@ fn subject_of(message: RenderedContent) -> Option<String> {
 }
 
 /// Returns the text on one line of at most [`MAX_SUBJECT_CHARS`] characters.
-fn shorten(text: &str) -> String {
+fn truncate_to_one_line(text: &str) -> String {
     let line = Vec::from_iter(text.split_whitespace().take(MAX_SUBJECT_CHARS)).join(" ");
     match line.chars().nth(MAX_SUBJECT_CHARS) {
         None => line,
@@ -186,9 +187,9 @@ mod tests {
             (push(r#"{"data":{"silent":"1"}}"#), None),
             (RenderedContent::Webhook { body: r#"{"title":"private"}"#.into() }, None),
         ] {
-            assert_eq!(subject_of(message).as_deref(), expected);
+            assert_eq!(extract_subject(message).as_deref(), expected);
         }
-        assert_eq!(shorten(" Order 7\n\nhas shipped "), "Order 7 has shipped");
-        assert_eq!(shorten(&"ä".repeat(141)), format!("{}…", "ä".repeat(139)));
+        assert_eq!(truncate_to_one_line(" Order 7\n\nhas shipped "), "Order 7 has shipped");
+        assert_eq!(truncate_to_one_line(&"ä".repeat(141)), format!("{}…", "ä".repeat(139)));
     }
 }

@@ -13,7 +13,8 @@ use tokio::sync::mpsc;
 
 use crate::{Admin, Result, document_key, with_timeout};
 
-/// The drill's hop names, duplicated here because server code must not depend on the drill module.
+/// The stages of the delivery path that a drill can test. Duplicated here because server code must not depend on the
+/// drill module.
 pub const HOPS: [&str; 8] = ["app", "balancer", "api", "queue", "worker", "provider", "device", "callback"];
 /// A run with no heartbeat for this long is assumed to have died with its node.
 const LEASE_DURATION: Duration = Duration::from_secs(20);
@@ -31,6 +32,7 @@ pub struct DrillProcess {
 /// The most recent drill run.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct DrillRun {
+    /// A random id that distinguishes this run from a later one.
     nonce: u32,
     #[serde(rename = "by")]
     started_by: String,
@@ -38,8 +40,9 @@ pub struct DrillRun {
     started_at: UnixMs,
     #[serde(rename = "heard_at")]
     heartbeat_at: UnixMs,
-    /// The seed and the scenarios to run.
+    /// The drill's random seed and the scenarios to run.
     plan: Value,
+    /// The result lines that the drill has printed so far.
     rows: Vec<Value>,
     #[serde(rename = "end")]
     outcome: Option<DrillOutcome>,
@@ -104,11 +107,11 @@ impl Admin {
             rows: Vec::new(),
             outcome: None,
         };
-        let acquire = |stored: &mut Option<DrillRun>| {
+        let acquire_lease = |stored: &mut Option<DrillRun>| {
             stored.take_if(|previous| !previous.is_running(now));
             stored.get_or_insert_with(|| run.clone()).nonce == run.nonce
         };
-        let was_acquired = self.deps.vault.update(document_key("drill", "").into(), acquire).await?;
+        let was_acquired = self.deps.vault.update(document_key("drill", "").into(), acquire_lease).await?;
         if was_acquired {
             self.deps.tasks.spawn("drill", Box::pin(Arc::clone(self).monitor_drill(run, hop)));
         }
@@ -141,8 +144,8 @@ impl Admin {
         }
     }
 
-    /// Saves the run and renews its lease. Returns whether the run may continue: another may have started once the
-    /// lease expired.
+    /// Saves the run and renews its lease. Returns whether the run may continue: another run may have started once
+    /// the lease expired.
     async fn save_drill_run(&self, run: &mut DrillRun) -> bool {
         let now = self.deps.clock.now();
         let renewed_run = DrillRun { heartbeat_at: now, ..run.clone() };

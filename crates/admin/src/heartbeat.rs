@@ -46,6 +46,7 @@ struct CircuitStatus {
     cause: String,
 }
 
+/// The state of an event source or sink.
 #[derive(Clone, Serialize, Deserialize)]
 struct FlowState {
     side: String,
@@ -79,7 +80,8 @@ pub(super) struct HeartbeatState {
     counters: Counters,
     /// Log lines not yet stored. They are buffered through a store outage, which is when they tend to be produced.
     pending_lines: Vec<(LogKind, LogLine)>,
-    refused_sample: Option<LogLine>,
+    /// One rejected send request, to be logged with the next heartbeat.
+    refused_request_sample: Option<LogLine>,
     unauthenticated_throttle: LogThrottle<()>,
 }
 
@@ -89,12 +91,12 @@ fn heartbeat_key(node: &str) -> DocumentKey {
 
 impl Admin {
     pub async fn run_heartbeats(self: Arc<Self>) {
-        let (clock, mut last_reload) = (&self.deps.clock, None);
+        let (clock, mut last_reload_nonce) = (&self.deps.clock, None);
         let started_at = clock.now();
         for heartbeat_number in 1_u64.. {
             let (heartbeat, outcomes) = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
-            with_timeout(self.publish_heartbeat(heartbeat, &mut last_reload)).await.ok();
+            with_timeout(self.publish_heartbeat(heartbeat, &mut last_reload_nonce)).await.ok();
             // Not retried: a write whose reply was lost would be counted twice. The charts then miss one interval.
             self.add_outcomes(outcomes).await.ok();
             if heartbeat_number.is_multiple_of(20) {
@@ -108,8 +110,11 @@ impl Admin {
         let (deps, mut state, now) = (&self.deps, lock(&self.heartbeat_state), self.deps.clock.now());
         let Tally { mut counters, annotations, gauges, outcomes } = deps.node_services.take_tally();
         counters.add_all(&std::mem::take(&mut state.counters));
-        let refused_line =
-            state.refused_sample.take().filter(|_| state.pending_lines.is_empty()).map(|line| (LogKind::Refused, line));
+        let refused_line = state
+            .refused_request_sample
+            .take()
+            .filter(|_| state.pending_lines.is_empty())
+            .map(|line| (LogKind::Refused, line));
         state.pending_lines.extend(
             annotations
                 .iter()
@@ -151,6 +156,8 @@ impl Admin {
         (state.heartbeat.insert(heartbeat).clone(), outcomes)
     }
 
+    /// Checks for a reload request, then stores the heartbeat, its counters and the pending log lines.
+    /// `last_reload_nonce` is `None` until the nonce has been read once.
     async fn publish_heartbeat(
         &self,
         heartbeat: Heartbeat,
@@ -167,8 +174,8 @@ impl Admin {
         }
         self.add_counters(&heartbeat.counters).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
-        for (log, line) in pending_lines {
-            self.write_log(log, &line).await?;
+        for (log_kind, line) in pending_lines {
+            self.write_log(log_kind, &line).await?;
             lock(&self.heartbeat_state).pending_lines.remove(0);
         }
         Ok(())
@@ -194,7 +201,7 @@ impl Admin {
         Ok(heartbeats)
     }
 
-    /// Removes this node's heartbeat; call after the last one. If the removal fails, the node is shown as silent.
+    /// Removes this node's heartbeat; call after the last heartbeat. If the removal fails, the node is shown as silent.
     pub async fn deregister(&self) {
         if self.deps.store.is_shared {
             with_timeout(self.deps.vault.remove(heartbeat_key(&self.deps.node))).await.ok();
@@ -215,9 +222,9 @@ impl Admin {
         // Unauthenticated requests must neither displace authenticated ones nor trigger an alert.
         if line.status != Some(401) {
             state.counters.add("refused", 1);
-            state.refused_sample = Some(line);
+            state.refused_request_sample = Some(line);
         } else if state.unauthenticated_throttle.should_log((), self.deps.clock.monotonic()) {
-            state.refused_sample.get_or_insert(line);
+            state.refused_request_sample.get_or_insert(line);
         }
     }
 

@@ -124,7 +124,7 @@ mod tests {
 
     /// Returns the accept rate for a day that is idle except for its last `busy_minutes`, which each have one `receipt`
     /// notification a second.
-    fn rate_after(busy_minutes: usize) -> f64 {
+    fn accept_rate_with_busy_minutes(busy_minutes: usize) -> f64 {
         let mut buckets = vec![Counters::default(); 24 * 60];
         for bucket in buckets.iter_mut().rev().take(busy_minutes) {
             bucket.add("in/receipt", 60);
@@ -146,6 +146,9 @@ mod tests {
 
     #[test]
     fn a_rate_is_averaged_from_the_first_count_and_over_at_least_an_hour() {
-        assert_eq!([6, 120, 24 * 60].map(|minutes| format!("{:.2}", rate_after(minutes))), ["0.10", "1.00", "1.00"]);
+        assert_eq!(
+            [6, 120, 24 * 60].map(|minutes| format!("{:.2}", accept_rate_with_busy_minutes(minutes))),
+            ["0.10", "1.00", "1.00"]
+        );
     }
 }

@@ -45,13 +45,15 @@ type Result<T> = std::result::Result<T, StoreError>;
 /// Node-level information and actions that only the application wiring can provide.
 #[async_trait]
 pub trait NodeServices: Send + Sync + 'static {
+    /// Returns the statistics that this node has collected since the previous call.
     fn take_tally(&self) -> Tally;
     fn open_circuits(&self) -> Vec<OpenCircuit>;
+    /// Returns the status of each event source and sink.
     fn flow_statuses(&self) -> FlowStatuses;
     fn template_catalog(&self) -> Arc<TemplateCatalog>;
     /// Returns the names of all environments, `live` first.
     fn environments(&self) -> Vec<String>;
-    /// Starts a drill of one hop, or of all hops, isolated from this node.
+    /// Starts a drill (fault-injection test) of one hop, or of all hops, in a process isolated from this node.
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<drill::DrillProcess>;
     /// Describes problems with the store's servers and any data that they have lost.
     async fn store_findings(&self) -> Result<Vec<String>>;

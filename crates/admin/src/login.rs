@@ -1,6 +1,6 @@
 //! Password checks and login throttling. Wrong passwords count against the client that sent them, never against the
-//! user, so nobody can lock another user out. A client is a browser that holds the token of an earlier sign-in under
-//! that name, or else a network address.
+//! user, so nobody can lock another user out. A client is identified by its browser token, if it has one from an
+//! earlier sign-in as the same user, and otherwise by its network address.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ pub const BROWSER_TOKEN_TTL: Duration = Duration::from_secs(365 * 86_400);
 /// The limit per client and user name, across all nodes.
 const CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 5, window: Duration::from_secs(60) };
 /// The limit on failed attempts for one user name, summed over all unknown browsers. Exceeding it suggests guessing
-/// from many addresses, so [`STRICT_CLIENT_LIMIT`] then applies to each of them.
-const NAME_LIMIT: AttemptLimit = AttemptLimit { count: 30, window: Duration::from_secs(3_600) };
+/// from many addresses, so [`STRICT_CLIENT_LIMIT`] then applies to each address.
+const USER_NAME_LIMIT: AttemptLimit = AttemptLimit { count: 30, window: Duration::from_secs(3_600) };
 const STRICT_CLIENT_LIMIT: AttemptLimit = AttemptLimit { count: 1, window: Duration::from_secs(15 * 60) };
 
 /// A maximum number of failed attempts in a time window that begins with the first of them.
@@ -46,8 +46,9 @@ impl Document for FailedAttempts {
 impl AttemptLimit {
     /// Returns the time left in the window, if the limit is reached.
     fn retry_after(self, attempts: Option<&FailedAttempts>, now: UnixMs) -> Option<Duration> {
-        let blocking = attempts.filter(|attempts| attempts.count >= self.count && now < attempts.window_ends_at);
-        blocking.map(|attempts| attempts.window_ends_at.since(now))
+        let blocking_attempts =
+            attempts.filter(|attempts| attempts.count >= self.count && now < attempts.window_ends_at);
+        blocking_attempts.map(|attempts| attempts.window_ends_at.since(now))
     }
 
     fn add_failure(self, attempts: &mut Option<FailedAttempts>, now: UnixMs) {
@@ -76,7 +77,7 @@ pub(super) enum HashQueue {
 }
 
 /// One password check.
-struct Attempt<'a> {
+struct LoginAttempt<'a> {
     name: &'a str,
     password: String,
     /// `None` if no user with a password has the name.
@@ -125,28 +126,28 @@ impl Admin {
         let stored_hash = self.password_hash(name).await?;
         let token_key = browser_token_key(name, stored_hash.as_deref().unwrap_or_default());
         let (limit, queue, actor) = (CLIENT_LIMIT, HashQueue::Known, DeniedActor::User(name));
-        let attempt = Attempt { name, password, stored_hash, client: "trusted".into(), limit, queue, actor };
+        let attempt = LoginAttempt { name, password, stored_hash, client: "trusted".into(), limit, queue, actor };
         let LoginRequester::Visitor(address, token) = requester else { return self.check_attempt(attempt).await };
         match token.and_then(|token| self.deps.vault.open_token::<(u64, UnixMs)>(token_key, token)) {
             Some((browser_id, expires_at)) if self.deps.clock.now() < expires_at => {
-                self.check_attempt(Attempt { client: browser_id.to_string(), ..attempt }).await
+                self.check_attempt(LoginAttempt { client: browser_id.to_string(), ..attempt }).await
             }
             _ => self.check_unknown_browser(address, attempt).await,
         }
     }
 
-    async fn check_unknown_browser(&self, address: ClientAddress, attempt: Attempt<'_>) -> Result<LoginResult> {
+    async fn check_unknown_browser(&self, address: ClientAddress, attempt: LoginAttempt<'_>) -> Result<LoginResult> {
         let (vault, clock) = (&self.deps.vault, &self.deps.clock);
         let semaphore = lock(&self.clients).semaphore(address, clock.monotonic());
         let _permit = semaphore.acquire_owned().await;
         let name_key = document_key("name tries", attempt.name);
         let name_failures = vault.get::<FailedAttempts>(name_key).await?;
-        let is_being_guessed = NAME_LIMIT.retry_after(name_failures.as_ref(), clock.now()).is_some();
-        let has_failed = lock(&self.clients).has_failed_recently(address, clock.monotonic());
-        let attempt = Attempt {
+        let is_being_guessed = USER_NAME_LIMIT.retry_after(name_failures.as_ref(), clock.now()).is_some();
+        let has_failed_recently = lock(&self.clients).has_failed_recently(address, clock.monotonic());
+        let attempt = LoginAttempt {
             client: address.0.to_string(),
             limit: if is_being_guessed { STRICT_CLIENT_LIMIT } else { CLIENT_LIMIT },
-            queue: if has_failed { HashQueue::RecentlyFailed } else { HashQueue::Unknown },
+            queue: if has_failed_recently { HashQueue::RecentlyFailed } else { HashQueue::Unknown },
             actor: DeniedActor::Client(address),
             ..attempt
         };
@@ -154,14 +155,14 @@ impl Admin {
         if matches!(result, LoginResult::WrongPassword) {
             lock(&self.clients).record_failure(address, clock.monotonic());
             let now = clock.now();
-            let add_failure = |attempts: &mut Option<FailedAttempts>| NAME_LIMIT.add_failure(attempts, now);
+            let add_failure = |attempts: &mut Option<FailedAttempts>| USER_NAME_LIMIT.add_failure(attempts, now);
             vault.update(name_key.into(), add_failure).await?;
         }
         Ok(result)
     }
 
-    async fn check_attempt(&self, attempt: Attempt<'_>) -> Result<LoginResult> {
-        let Attempt { name, password, stored_hash, client, limit, queue, actor } = attempt;
+    async fn check_attempt(&self, attempt: LoginAttempt<'_>) -> Result<LoginResult> {
+        let LoginAttempt { name, password, stored_hash, client, limit, queue, actor } = attempt;
         let (vault, attempts_key) = (&self.deps.vault, document_key("tries", &format!("{client} {name}")));
         let earlier_failures = vault.get::<FailedAttempts>(attempts_key).await?;
         if let Some(retry_after) = limit.retry_after(earlier_failures.as_ref(), self.deps.clock.now()) {

@@ -21,7 +21,7 @@ const DENIAL_WINDOW: Duration = Duration::from_secs(3_600);
 const MAX_TRACKED_USERS: usize = 256;
 /// Maximum number of API keys, and of client addresses, whose denials are counted separately. It is low because an
 /// attacker can obtain any number of either.
-const MAX_TRACKED_OTHERS: usize = 8;
+const MAX_TRACKED_KEYS_OR_CLIENTS: usize = 8;
 
 /// The party whose request was denied.
 #[derive(Clone, Copy)]
@@ -39,6 +39,7 @@ pub enum DeniedActor<'a> {
 struct ActorCounts(BTreeMap<String, (u32, MonotonicTime)>);
 
 impl ActorCounts {
+    /// Counts a denial and returns the actor's count. Actors beyond `max_actors` share the entry `""`.
     fn increment(&mut self, actor: &str, max_actors: usize, now: MonotonicTime) -> u32 {
         self.0.retain(|_, (_, since)| now.saturating_sub(*since) < DENIAL_WINDOW);
         let actor = if self.0.len() < max_actors || self.0.contains_key(actor) { actor } else { "" };
@@ -60,9 +61,11 @@ impl DenialCounts {
     fn increment(&mut self, actor: DeniedActor<'_>, now: MonotonicTime) -> u32 {
         match actor {
             DeniedActor::User(name) => self.users.increment(name, MAX_TRACKED_USERS, now),
-            DeniedActor::ApiKey(id) => self.api_keys.increment(id, MAX_TRACKED_OTHERS, now),
-            DeniedActor::Client(address) => self.clients.increment(&address.0.to_string(), MAX_TRACKED_OTHERS, now),
-            DeniedActor::Unauthenticated => self.clients.increment("", MAX_TRACKED_OTHERS, now),
+            DeniedActor::ApiKey(id) => self.api_keys.increment(id, MAX_TRACKED_KEYS_OR_CLIENTS, now),
+            DeniedActor::Client(address) => {
+                self.clients.increment(&address.0.to_string(), MAX_TRACKED_KEYS_OR_CLIENTS, now)
+            }
+            DeniedActor::Unauthenticated => self.clients.increment("", MAX_TRACKED_KEYS_OR_CLIENTS, now),
         }
     }
 }
@@ -74,7 +77,7 @@ const UNAUTHENTICATED_ACTOR: &str = "a stranger";
 #[derive(Clone, Copy, Debug)]
 pub enum LogKind {
     Audit,
-    /// Starts, reloads, pauses, circuits, failovers and notes.
+    /// Operational events: node starts, reloads, pauses, circuit changes, failovers and notes.
     Annotations,
     /// Send requests that received a 4xx response.
     Refused,
@@ -193,12 +196,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_denials_from_many_addresses_is_bounded_and_hides_no_other_kind() {
+    fn denial_logging_is_bounded_separately_per_actor_kind() {
         let (mut counts, now) = (DenialCounts::default(), MonotonicTime::ZERO);
         let client =
             |number: u32| DeniedActor::Client(ClientAddress(std::net::Ipv4Addr::from_bits(number % 100).into()));
-        let logged = (0..10_000).filter(|number| counts.increment(client(*number), now) <= MAX_LOGGED_DENIALS).count();
-        assert_eq!(logged, 270);
+        let logged_count =
+            (0..10_000).filter(|number| counts.increment(client(*number), now) <= MAX_LOGGED_DENIALS).count();
+        assert_eq!(logged_count, 270);
         assert_eq!(counts.increment(DeniedActor::User("ada"), now), 1);
         assert_eq!(counts.increment(DeniedActor::ApiKey("key_1"), now), 1);
         assert_eq!(counts.increment(client(99), now + DENIAL_WINDOW), 1);

@@ -66,7 +66,7 @@ struct ExtraClaims {
 impl AdditionalClaims for ExtraClaims {}
 
 /// Formats an error with its whole chain of causes.
-fn error_chain(error: impl std::error::Error) -> String {
+fn format_error_chain(error: impl std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.fold(error.to_string(), |message, cause| format!("{message}: {cause}"))
 }
@@ -86,7 +86,7 @@ impl OidcHttpClient {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs.into_iter().chain(extra_roots));
         let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(error_chain)?
+            .map_err(format_error_chain)?
             .with_root_certificates(roots)
             .with_no_client_auth();
         let client = reqwest::Client::builder()
@@ -95,7 +95,7 @@ impl OidcHttpClient {
             .redirect(reqwest::redirect::Policy::none())
             .timeout(HTTP_TIMEOUT);
         Ok(Self {
-            client: client.build().map_err(error_chain)?,
+            client: client.build().map_err(format_error_chain)?,
             allow_plain_http: registration.issuer.starts_with("http:"),
         })
     }
@@ -104,11 +104,12 @@ impl OidcHttpClient {
         if !self.allow_plain_http && request.uri().scheme_str() != Some("https") {
             return Err("the identity provider specifies an endpoint without TLS".into());
         }
-        let mut response = self.client.execute(request.try_into().map_err(error_chain)?).await.map_err(error_chain)?;
+        let mut response =
+            self.client.execute(request.try_into().map_err(format_error_chain)?).await.map_err(format_error_chain)?;
         let mut buffered_response = HttpResponse::default();
         (*buffered_response.status_mut(), *buffered_response.headers_mut()) =
             (response.status(), response.headers().clone());
-        while let Some(chunk) = response.chunk().await.map_err(error_chain)? {
+        while let Some(chunk) = response.chunk().await.map_err(format_error_chain)? {
             buffered_response.body_mut().extend_from_slice(&chunk);
             if buffered_response.body().len() > MAX_RESPONSE_BYTES {
                 return Err("the response is larger than 1 MiB".into());
@@ -128,7 +129,7 @@ impl<'c> AsyncHttpClient<'c> for OidcHttpClient {
 }
 
 impl OidcClient {
-    /// Makes no request yet, so an unavailable identity provider does not delay startup.
+    /// Creates the client without making a request, so an unavailable identity provider does not delay startup.
     #[must_use]
     pub fn new(registration: OidcRegistration, clock: Arc<dyn Clock>) -> Self {
         let discovery_cache = Mutex::new((MonotonicTime::ZERO, Err(String::new())));
@@ -148,9 +149,10 @@ impl OidcClient {
     async fn metadata(&self) -> Result<CoreProviderMetadata, String> {
         let mut cache = self.discovery_cache.lock().await;
         if self.clock.monotonic() >= cache.0 {
-            let issuer = IssuerUrl::new(self.registration.issuer.clone()).map_err(error_chain)?;
+            let issuer = IssuerUrl::new(self.registration.issuer.clone()).map_err(format_error_chain)?;
             let discovery_result = CoreProviderMetadata::discover_async(issuer, self.http_client()?).await;
-            let discovery_result = discovery_result.map_err(|error| format!("discovery: {}", error_chain(error)));
+            let discovery_result =
+                discovery_result.map_err(|error| format!("discovery: {}", format_error_chain(error)));
             *cache = (
                 self.clock.monotonic()
                     + if discovery_result.is_ok() { DISCOVERY_SUCCESS_TTL } else { DISCOVERY_FAILURE_TTL },
@@ -162,14 +164,14 @@ impl OidcClient {
 
     async fn build_client(&self, attempt: &SignInAttempt) -> Result<Client, String> {
         let metadata = self.metadata().await?;
-        let supports_basic = metadata
+        let supports_basic_auth = metadata
             .token_endpoint_auth_methods_supported()
             .is_none_or(|methods| methods.contains(&CoreClientAuthMethod::ClientSecretBasic));
         let secret =
             self.registration.client_secret.as_ref().map(|secret| ClientSecret::new(secret.expose_secret().into()));
         Ok(CoreClient::from_provider_metadata(metadata, ClientId::new(self.registration.client_id.clone()), secret)
-            .set_auth_type(if supports_basic { AuthType::BasicAuth } else { AuthType::RequestBody })
-            .set_redirect_uri(RedirectUrl::new(attempt.redirect_uri.clone()).map_err(error_chain)?))
+            .set_auth_type(if supports_basic_auth { AuthType::BasicAuth } else { AuthType::RequestBody })
+            .set_redirect_uri(RedirectUrl::new(attempt.redirect_uri.clone()).map_err(format_error_chain)?))
     }
 
     /// Validates the ID token's signature, issuer, audience, expiry and nonce, and returns its subject.
@@ -178,7 +180,7 @@ impl OidcClient {
         let claims = token
             .claims(&client.id_token_verifier(), &Nonce::new(attempt.nonce.clone()))
             .map(|verified| verified.subject());
-        claims.cloned().map_err(|error| format!("ID token verification: {}", error_chain(error)))
+        claims.cloned().map_err(|error| format!("ID token verification: {}", format_error_chain(error)))
     }
 
     async fn fetch_user_info(
@@ -191,8 +193,8 @@ impl OidcClient {
         let user_claims: UserInfoClaims<ExtraClaims, CoreGenderClaim> = request
             .request_async(self.http_client()?)
             .await
-            .map_err(|error| format!("user info: {}", error_chain(error)))?;
-        serde_json::to_value(user_claims).map_err(error_chain)
+            .map_err(|error| format!("user info: {}", format_error_chain(error)))?;
+        serde_json::to_value(user_claims).map_err(format_error_chain)
     }
 }
 
@@ -222,12 +224,12 @@ impl IdentityProvider for OidcClient {
     ) -> Result<Value, String> {
         let _permit = self.exchange_permits.acquire().await;
         let client = self.build_client(attempt).await?;
-        let request = client.exchange_code(AuthorizationCode::new(code.into())).map_err(error_chain)?;
+        let request = client.exchange_code(AuthorizationCode::new(code.into())).map_err(format_error_chain)?;
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(attempt.verifier.clone()));
         let tokens = request
             .request_async(self.http_client()?)
             .await
-            .map_err(|error| format!("authorization code exchange: {}", error_chain(error)))?;
+            .map_err(|error| format!("authorization code exchange: {}", format_error_chain(error)))?;
         let token = tokens.id_token().ok_or("the identity provider returned no ID token")?;
         let subject = match self.verify_id_token(token, attempt).await {
             Ok(subject) => subject,

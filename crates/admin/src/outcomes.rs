@@ -97,12 +97,12 @@ struct Totals {
 }
 
 impl Series {
-    /// Sums the groups for whose name `includes` returns true.
-    fn new(name: &str, buckets: &[&OutcomeGroups], includes: impl Fn(&str) -> bool) -> Self {
+    /// Sums the groups for whose name `includes_group` returns true.
+    fn new(name: &str, buckets: &[&OutcomeGroups], includes_group: impl Fn(&str) -> bool) -> Self {
         let mut total = OutcomeCounts::default();
         let mut points = vec![OutcomeCounts::default(); buckets.len()];
         for (point, groups) in points.iter_mut().zip(buckets) {
-            groups.0.iter().filter(|(name, _)| includes(name)).for_each(|(_, counts)| point.add_all(counts));
+            groups.0.iter().filter(|(name, _)| includes_group(name)).for_each(|(_, counts)| point.add_all(counts));
             total.add_all(point);
         }
         let counts_of = |outcome| Vec::from_iter(points.iter().map(|point| point.count(outcome)));
@@ -121,7 +121,8 @@ impl Series {
         }
     }
 
-    /// Returns a series for each of a dimension's largest groups, largest first, and one for the rest.
+    /// Returns a series for each of the largest groups (channels, providers or templates), largest first, and one
+    /// series for the rest.
     fn by_group(buckets: &[&OutcomeGroups]) -> Vec<Self> {
         let mut totals = OutcomeGroups::default();
         buckets.iter().for_each(|groups| totals.add_all(groups));
@@ -165,10 +166,10 @@ impl Admin {
         let templates = self.find_templates(ids_by_tenant).await;
         for (outcome, pending) in &pending_templates {
             // Only a sample was read, so split the total count evenly among the sampled messages.
-            let mut uncounted = pending.count;
+            let mut remaining_count = pending.count;
             for (index, (_, id)) in pending.sample.iter().enumerate() {
-                let share = uncounted / (pending.sample.len() - index) as u64;
-                uncounted -= share;
+                let share = remaining_count / (pending.sample.len() - index) as u64;
+                remaining_count -= share;
                 let template = templates.get(id).map_or(OTHER_GROUPS, String::as_str);
                 outcomes.templates.update(template, |counts| counts.add(*outcome, share));
             }
@@ -176,6 +177,7 @@ impl Admin {
         outcomes
     }
 
+    /// Returns the template name of each notification that can be read within [`LOOKUP_BUDGET`].
     async fn find_templates(
         &self,
         ids_by_tenant: BTreeMap<&str, BTreeSet<NotificationId>>,
@@ -185,8 +187,8 @@ impl Admin {
             // A delivery does not record its environment, so try each.
             for environment in self.deps.node_services.environments() {
                 let query = SearchQuery::for_owner(Owner { tenant: tenant.to_owned(), environment });
-                let unknown_ids = Vec::from_iter(ids.iter().copied().filter(|id| !templates.contains_key(id)));
-                for page_ids in unknown_ids.chunks(query.limit.into()) {
+                let unresolved_ids = Vec::from_iter(ids.iter().copied().filter(|id| !templates.contains_key(id)));
+                for page_ids in unresolved_ids.chunks(query.limit.into()) {
                     if self.deps.clock.monotonic() >= deadline {
                         return templates;
                     }

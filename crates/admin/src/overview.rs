@@ -72,27 +72,27 @@ impl Admin {
     }
 
     async fn read_overview(&self) -> Result<Overview> {
-        let QueueDepths { lanes, unknown_count: unknown, parked_count: parked, restored_at, on_hold_count, .. } =
+        let QueueDepths { lanes, unknown_count, parked_count, restored_at, on_hold_count, .. } =
             self.deps.deliveries.queue_depths().await?;
-        let lane = |LaneDepth { lane, due, waiting, sending, oldest_due_at: oldest_due }| LaneOverview {
+        let to_lane_overview = |LaneDepth { lane, due, waiting, sending, oldest_due_at }| LaneOverview {
             provider: lane.provider,
             priority: lane.priority.name(),
             due_count: due,
             waiting_count: waiting,
             sending_count: sending,
-            oldest_due_at: oldest_due,
+            oldest_due_at,
         };
         let mut recent_counters = Counters::default();
-        self.history(15).await?.buckets.iter().for_each(|step| recent_counters.add_all(step));
+        self.history(15).await?.buckets.iter().for_each(|bucket| recent_counters.add_all(bucket));
         Ok(Overview {
             cached_until: MonotonicTime::ZERO,
             read_at: Some(self.deps.clock.now()),
             store_error: None,
             write_problems: self.deps.deliveries.probe().await.unwrap_or_else(|error| vec![error.to_string()]),
             store_findings: self.deps.node_services.store_findings().await?,
-            lanes: lanes.into_iter().map(lane).collect(),
-            unknown_count: unknown,
-            parked_count: parked,
+            lanes: lanes.into_iter().map(to_lane_overview).collect(),
+            unknown_count,
+            parked_count,
             restored_at,
             on_hold_count,
             recent_counters,

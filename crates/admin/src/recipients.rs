@@ -90,10 +90,10 @@ impl Admin {
         owner: &Owner,
         search: &RecipientSearch,
     ) -> Result<Vec<(String, Option<Profile>)>> {
-        let latest = || SearchQuery { limit: NOTIFICATIONS_PER_ADDRESS, ..SearchQuery::for_owner(owner.clone()) };
-        let mut queries = vec![SearchQuery { recipient: Some(search.recipient.clone()), limit: 1, ..latest() }];
+        let base_query = || SearchQuery { limit: NOTIFICATIONS_PER_ADDRESS, ..SearchQuery::for_owner(owner.clone()) };
+        let mut queries = vec![SearchQuery { recipient: Some(search.recipient.clone()), limit: 1, ..base_query() }];
         for hash in &search.address_hashes {
-            queries.push(SearchQuery { address_hash: Some(hash.clone()), ..latest() });
+            queries.push(SearchQuery { address_hash: Some(hash.clone()), ..base_query() });
         }
         let mut notified_ids = BTreeSet::new();
         for query in queries {

@@ -13,7 +13,7 @@ use crate::content::is_login_code;
 use crate::{Admin, Result};
 
 /// Notifications that were accepted further apart than this are not compared.
-const WINDOW: Duration = Duration::from_secs(24 * 3_600);
+const COMPARISON_WINDOW: Duration = Duration::from_secs(24 * 3_600);
 const MAX_ADDRESSES: usize = 3;
 const MAX_PAGES_PER_ADDRESS: usize = 3;
 const MAX_RESULTS: usize = 20;
@@ -56,14 +56,14 @@ impl Admin {
         let (notification, mut other_requests) = (&record.notification, Vec::<OtherRequest>::new());
         // Skip login codes: their stored content is identical although the codes differ, so they would look like
         // copies.
-        let deliveries = Vec::from_iter(arrived_deliveries(record).filter(|_| !is_login_code(notification)));
+        let deliveries = Vec::from_iter(possibly_arrived_deliveries(record).filter(|_| !is_login_code(notification)));
         let mut is_complete = deliveries.len() <= MAX_ADDRESSES;
         for delivery in deliveries.into_iter().take(MAX_ADDRESSES) {
             let mut query = SearchQuery {
                 address_hash: Some(address_hash(delivery).to_owned()),
                 class: Some(notification.class.clone()),
-                accepted_from: Some(notification.created_at.minus(WINDOW)),
-                accepted_until: Some(notification.created_at.plus(WINDOW)),
+                accepted_from: Some(notification.created_at.minus(COMPARISON_WINDOW)),
+                accepted_until: Some(notification.created_at.plus(COMPARISON_WINDOW)),
                 ..SearchQuery::for_owner(Owner::from_notification(notification))
             };
             for _ in 0..MAX_PAGES_PER_ADDRESS {
@@ -90,7 +90,7 @@ impl Admin {
 }
 
 /// Returns the deliveries that may have reached the recipient, leaving out Cc and Bcc copies.
-fn arrived_deliveries(record: &NotificationRecord) -> impl Iterator<Item = &Delivery> {
+fn possibly_arrived_deliveries(record: &NotificationRecord) -> impl Iterator<Item = &Delivery> {
     record.deliveries.iter().filter(|delivery| delivery.may_have_arrived() && !delivery.is_cc_or_bcc())
 }
 
@@ -98,6 +98,7 @@ fn address_hash(delivery: &Delivery) -> &str {
     delivery.original_address_hash.as_ref().unwrap_or(&delivery.address_hash)
 }
 
+/// Whether `other` is a different notification that may have sent the same content to `delivery`'s address.
 fn is_copy(notification: &Notification, delivery: &Delivery, other: &NotificationRecord) -> bool {
     let has_same_message = |other_delivery: &Delivery| {
         (!delivery.content_hash.is_empty() && other_delivery.content_hash == delivery.content_hash)
@@ -107,7 +108,7 @@ fn is_copy(notification: &Notification, delivery: &Delivery, other: &Notificatio
     };
     other.notification.id != notification.id
         && other.notification.scope == notification.scope
-        && arrived_deliveries(other).any(|other_delivery| {
+        && possibly_arrived_deliveries(other).any(|other_delivery| {
             other_delivery.channel == delivery.channel
                 && address_hash(other_delivery) == address_hash(delivery)
                 && has_same_message(other_delivery)
@@ -117,13 +118,13 @@ fn is_copy(notification: &Notification, delivery: &Delivery, other: &Notificatio
 /// Whether two requests had the same content, according to their field hashes, which are still stored after the content
 /// is purged. Returns `false` if the hashes do not cover the content.
 fn requests_same_content(notification: &Notification, other: &Notification) -> bool {
-    let is_under =
+    let is_under_any_member =
         |pointer: &str, members: &[&str]| pointer.split('/').nth(1).is_some_and(|name| members.contains(&name));
     notification.digest_items.is_empty()
-        && notification.fingerprint.field_hashes.keys().any(|pointer| is_under(pointer, &CONTENT_MEMBERS))
+        && notification.fingerprint.field_hashes.keys().any(|pointer| is_under_any_member(pointer, &CONTENT_MEMBERS))
         && notification
             .fingerprint
             .differing_fields(&other.fingerprint)
             .iter()
-            .all(|pointer| is_under(pointer, &ROUTING_MEMBERS))
+            .all(|pointer| is_under_any_member(pointer, &ROUTING_MEMBERS))
 }

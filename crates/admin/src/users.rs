@@ -1,5 +1,5 @@
-//! Dashboard users and their sessions. All are stored in one document, which guarantees that there is only one first
-//! user and that the last admin cannot be removed.
+//! Dashboard users and their sessions. All are stored in one document, so that the first admin can be created only
+//! once and the last admin cannot be removed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -259,9 +259,9 @@ impl Admin {
 
     /// Returns a token for creating the first admin, as long as there is no admin.
     pub async fn first_admin_token(&self) -> Result<Option<String>> {
-        let token =
+        let issue_token =
             || self.deps.vault.seal_token(document_key("first", ""), &self.deps.clock.now().plus(FIRST_ADMIN_LINK_TTL));
-        Ok((!self.read_users().await?.has_admin()).then(token))
+        Ok((!self.read_users().await?.has_admin()).then(issue_token))
     }
 
     #[must_use]
@@ -346,6 +346,7 @@ impl Admin {
         .await
     }
 
+    /// Runs `work` on a blocking thread once `queue`'s permit is free. A result of `None` becomes an error.
     pub(super) async fn run_hashing<T: Send + 'static>(
         &self,
         queue: HashQueue,

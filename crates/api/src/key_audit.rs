@@ -18,6 +18,7 @@ use crate::state::{Api, SharedApi};
 /// Prefixes of the routes whose handlers can use [`KeyAudit`].
 pub const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
 
+/// An extractor that lets a handler record an API key's action in the audit log.
 pub struct KeyAudit {
     /// `None` if the session middleware already audits the request, or the node has no audit log.
     admin: Option<Arc<Admin>>,

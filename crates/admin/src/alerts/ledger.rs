@@ -1,5 +1,5 @@
-//! The installation's incidents and which targets have been notified of each. All nodes update this one document by
-//! compare-and-swap. No I/O.
+//! The alert ledger: the installation's incidents, and which alert targets have been notified of each. All nodes update
+//! this one document by compare-and-swap. This module does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,20 +11,20 @@ use serde::{Deserialize, Serialize};
 
 use super::AlertPlan;
 
-/// How long a node has to send a notice that it claimed before another node may claim it.
+/// How long a node's claim on a notice lasts. After that, another node may claim and send the notice.
 pub const NOTICE_LEASE: Duration = Duration::from_secs(60);
 /// Maximum number of notices that a node claims at once.
 const MAX_CLAIMED_NOTICES: usize = 16;
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// How long after an incident ends its notices are still retried for unreachable targets.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
+const NOTICE_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AlertLedger {
     /// The monitoring nodes, longest-serving first, each with the time of its last check.
     nodes: Vec<(String, UnixMs)>,
-    /// Bounded by the configuration, since every subject is a configured name.
+    /// The number of incidents is bounded, since every subject is a name from the configuration.
     incidents: Vec<TrackedIncident>,
 }
 
@@ -40,7 +40,7 @@ struct TrackedIncident {
     kind: String,
     #[serde(rename = "about")]
     subject: String,
-    /// Fixed once the incident fires, so that a resent notice is the same message.
+    /// No longer updated once the incident fires, so that a resent notice is the same message.
     summary: String,
     since: UnixMs,
     #[serde(rename = "seen_at")]
@@ -60,13 +60,13 @@ struct NoticeProgress {
     firing_sent: bool,
     #[serde(rename = "ended")]
     resolved_sent: bool,
-    /// Set while a node is sending the notice, or during the backoff after a failure.
+    /// The earliest time at which the notice may be claimed: the end of a node's lease, or of the retry backoff.
     not_before: Option<UnixMs>,
     #[serde(rename = "failures")]
     failure_count: u32,
 }
 
-/// One message to one target.
+/// One message to one alert target, saying that an incident has started or ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlertNotice {
     pub target: String,
@@ -111,7 +111,7 @@ impl TrackedIncident {
 
 impl AlertLedger {
     /// Records that `node` is alive and drops nodes that have been silent for too long. Returns how many nodes rank
-    /// ahead of it.
+    /// ahead of `node`.
     pub fn register_node(&mut self, node: &str, now: UnixMs, max_silence: Duration) -> u32 {
         self.nodes.retain(|(name, last_check)| name == node || now.since(*last_check) < max_silence);
         let rank = self.nodes.iter().position(|(name, _)| name == node).unwrap_or(self.nodes.len());
@@ -144,15 +144,16 @@ impl AlertLedger {
                 tracked.has_fired && unseen_for(tracked) > plan.fire_after.max(plan.max_check_interval());
         }
         self.incidents.retain(|tracked| {
-            let has_pending = tracked.kind().is_none()
+            let has_pending_notice = tracked.kind().is_none()
                 || plan.targets.keys().any(|target| tracked.pending_notice(target, plan).is_some());
-            !tracked.is_resolved || has_pending && unseen_for(tracked) < GIVE_UP_AFTER.saturating_add(plan.fire_after)
+            !tracked.is_resolved
+                || has_pending_notice && unseen_for(tracked) < NOTICE_RETRY_PERIOD.saturating_add(plan.fire_after)
         });
     }
 
     fn record_incident(&mut self, Incident { kind, subject, summary }: &Incident, now: UnixMs, plan: &AlertPlan) {
         let index = self.incidents.iter().position(|incident| incident.is_open_for(*kind, subject));
-        // A backlog behind a provider that is known to be failing is not a second incident.
+        // A stuck lane is not reported separately if its provider already has an open-circuit incident.
         let caused_by_open_circuit = *kind == IncidentKind::LaneStuck
             && self.incidents.iter().any(|incident| incident.is_open_for(IncidentKind::CircuitOpen, subject));
         if index.is_none() {
@@ -211,7 +212,7 @@ impl AlertLedger {
 
     /// Records whether a notice arrived. Failures are retried with exponential backoff.
     pub fn settle(&mut self, notice: &AlertNotice, has_arrived: bool, now: UnixMs, plan: &AlertPlan) {
-        let is_same = |incident: &&mut TrackedIncident| {
+        let is_notice_incident = |incident: &&mut TrackedIncident| {
             incident.kind == notice.kind
                 && incident.subject == notice.incident_subject
                 && incident.since == notice.since
@@ -219,7 +220,7 @@ impl AlertLedger {
         let Some(progress) = self
             .incidents
             .iter_mut()
-            .find(is_same)
+            .find(is_notice_incident)
             .and_then(|incident| incident.progress_by_target.get_mut(&notice.target))
         else {
             return;

@@ -1,4 +1,4 @@
-//! Alerts operators when an incident starts and when it ends, once, regardless of how many nodes see it. Does not
+//! Alerts operators once when an incident starts and once when it ends, however many nodes detect it. Does not
 //! depend on the accept path or the engine, since those may be what is failing. See `docs/decisions/0029` for the
 //! rationale.
 
@@ -54,11 +54,12 @@ impl AlertPlan {
     /// Returns incidents for deliveries that have waited too long or need an operator.
     fn backlog_incidents(&self, depths: &QueueDepths, is_paused: &dyn Fn(&Lane) -> bool, now: UnixMs) -> Vec<Incident> {
         let mut incidents = Vec::new();
-        let age_if_over = |since: Option<_>, max_age: Duration| Some(now.since(since?)).filter(|age| *age > max_age);
+        let age_if_exceeded =
+            |since: Option<_>, max_age: Duration| Some(now.since(since?)).filter(|age| *age > max_age);
         for depth in depths.lanes.iter().filter(|depth| !is_paused(&depth.lane)) {
             let Lane { provider, priority } = &depth.lane;
             if let Some(age) =
-                self.max_lane_age.get(priority).and_then(|max_age| age_if_over(depth.oldest_due_at, *max_age))
+                self.max_lane_age.get(priority).and_then(|max_age| age_if_exceeded(depth.oldest_due_at, *max_age))
             {
                 let (priority, age) = (priority.name(), ConfigDuration::from_secs(age.as_secs()));
                 let summary = format!(
@@ -68,7 +69,7 @@ impl AlertPlan {
                 incidents.push(Incident::new(IncidentKind::LaneStuck, provider, summary));
             }
         }
-        if let Some(age) = age_if_over(depths.oldest_unknown_at, self.max_unknown_age) {
+        if let Some(age) = age_if_exceeded(depths.oldest_unknown_at, self.max_unknown_age) {
             let (count, age) = (depths.unknown_count, ConfigDuration::from_secs(age.as_secs()));
             let summary = format!("Deliveries with an unknown outcome: {count}; the oldest has waited for {age}.");
             incidents.push(Incident::new(IncidentKind::UnknownOutcomes, "", summary));
@@ -139,14 +140,14 @@ impl Alerts {
                 plan_updates.changed().await.ok();
                 continue;
             }
-            let (notices, outage) = match self.with_timeout(self.check(&plan, &state)).await {
+            let (notices, outage) = match self.with_timeout(self.run_check(&plan, &state)).await {
                 Ok((rank, notices)) => {
                     (state.rank, state.store_unavailable_since) = (rank, None);
                     self.lock_unsaved_results().clear();
                     state.store_available_since.get_or_insert(self.clock.monotonic());
                     (notices, None)
                 }
-                Err(error) => (Vec::new(), self.on_store_failure(&plan, &mut state, &error)),
+                Err(error) => (Vec::new(), self.handle_store_failure(&plan, &mut state, &error)),
             };
             let now = self.clock.now();
             state.outage_ledger.observe(
@@ -154,11 +155,13 @@ impl Alerts {
                 &plan,
             );
             let outage_notices = state.outage_ledger.claim_notices(now, &plan);
-            let settle =
+            let settle_outage_notice =
                 |notice, has_arrived| state.outage_ledger.settle(&notice, has_arrived, self.clock.now(), &plan);
             let queue_result = |notice, has_arrived| self.lock_unsaved_results().push((notice, has_arrived));
-            let (any_arrived, _) =
-                tokio::join!(self.send(&plan, notices, queue_result), self.send(&plan, outage_notices, settle));
+            let (any_arrived, _) = tokio::join!(
+                self.send_notices(&plan, notices, queue_result),
+                self.send_notices(&plan, outage_notices, settle_outage_notice)
+            );
             // After a send, skip the sleep so that the next check records the result at once: if the node dies before
             // that, the notice is sent again.
             if !any_arrived {
@@ -169,8 +172,13 @@ impl Alerts {
 
     /// Handles a check that could not reach the store, when nodes cannot coordinate. The first-ranked node reports the
     /// outage at once; every other node first waits one takeover delay for each node ranked ahead of it, in case those
-    /// are dead.
-    fn on_store_failure(&self, plan: &AlertPlan, state: &mut NodeAlertState, reason: &StoreError) -> Option<Incident> {
+    /// nodes are dead.
+    fn handle_store_failure(
+        &self,
+        plan: &AlertPlan,
+        state: &mut NodeAlertState,
+        reason: &StoreError,
+    ) -> Option<Incident> {
         let now = self.clock.monotonic();
         state.store_available_since = None;
         let outage_duration = now - *state.store_unavailable_since.get_or_insert(now);
@@ -181,7 +189,7 @@ impl Alerts {
     }
 
     /// Runs one check. Returns this node's rank and the notices that it should send.
-    async fn check(&self, plan: &AlertPlan, state: &NodeAlertState) -> Result<(u32, Vec<AlertNotice>), StoreError> {
+    async fn run_check(&self, plan: &AlertPlan, state: &NodeAlertState) -> Result<(u32, Vec<AlertNotice>), StoreError> {
         let store = self
             .store
             .get()
@@ -220,14 +228,14 @@ impl Alerts {
 
     /// Sends the notices concurrently, so that a hanging target delays no other. Calls `on_result` with whether each
     /// one arrived. Returns whether any arrived.
-    async fn send(
+    async fn send_notices(
         &self,
         plan: &AlertPlan,
         notices: Vec<AlertNotice>,
         mut on_result: impl FnMut(AlertNotice, bool),
     ) -> bool {
-        let send_one = |notice: AlertNotice| async move { (plan.send(&notice, &*self.clock).await.err(), notice) };
-        let (mut sends, mut any_arrived) = (FuturesUnordered::from_iter(notices.into_iter().map(send_one)), false);
+        let send_notice = |notice: AlertNotice| async move { (plan.send(&notice, &*self.clock).await.err(), notice) };
+        let (mut sends, mut any_arrived) = (FuturesUnordered::from_iter(notices.into_iter().map(send_notice)), false);
         while let Some((error, notice)) = sends.next().await {
             any_arrived |= error.is_none();
             on_result(notice.clone(), error.is_none());

@@ -44,10 +44,10 @@ impl AlertPlan {
     /// Returns the reason if the notice is not known to have arrived.
     pub(super) async fn send(&self, notice: &AlertNotice, clock: &dyn Clock) -> Result<(), String> {
         let target = self.targets.get(&notice.target).ok_or("the alert target is no longer configured")?;
-        let (outgoing, call) = (self.build_message(notice, target), CallContext::new(Arc::new(AlwaysLeased)));
+        let (outgoing, call_context) = (self.build_message(notice, target), CallContext::new(Arc::new(AlwaysLeased)));
         tokio::select! {
             biased;
-            outcome = target.provider.send(&outgoing, &call) => match outcome {
+            outcome = target.provider.send(&outgoing, &call_context) => match outcome {
                 Outcome::Accepted { .. } => Ok(()),
                 other => Err(format!("{}: {}", other.kind().name(), other.reason().code.name())),
             },
@@ -78,13 +78,12 @@ impl AlertPlan {
 
     /// Returns the human-readable subject and text for email and chat.
     pub(super) fn subject_and_text(&self, notice: &AlertNotice) -> (String, String) {
-        let AlertNotice { kind, is_critical: critical, incident_subject, summary, since, resolved_at: until, .. } =
-            notice;
-        let label = if until.is_some() { "resolved" } else { severity(*critical) };
+        let AlertNotice { kind, is_critical, incident_subject, summary, since, resolved_at, .. } = notice;
+        let label = if resolved_at.is_some() { "resolved" } else { severity(*is_critical) };
         let subject = format!("[{}] {label}: {kind} {incident_subject}", self.installation_name).trim_end().to_owned();
-        let text = match until {
-            Some(until) => {
-                let duration = ConfigDuration::from_secs(until.since(*since).as_secs());
+        let text = match resolved_at {
+            Some(resolved_at) => {
+                let duration = ConfigDuration::from_secs(resolved_at.since(*since).as_secs());
                 format!("Resolved after {duration}. Original alert: {summary}")
             }
             None => format!("{summary}\nSince {}. Runbook: {}", format_timestamp(*since), self.runbook_link(kind)),
@@ -95,22 +94,15 @@ impl AlertPlan {
     /// Builds the message for a notice. It is identical whenever and on whichever node it is built, with the same
     /// `webhook-id` and Message-ID.
     fn build_message(&self, notice: &AlertNotice, target: &AlertDestination) -> OutgoingMessage {
-        let AlertNotice {
-            target: target_name,
-            kind,
-            is_critical: critical,
-            incident_subject,
-            summary,
-            since,
-            resolved_at: until,
-        } = notice;
+        let AlertNotice { target: target_name, kind, is_critical, incident_subject, summary, since, resolved_at } =
+            notice;
         let derive_key =
             |parts: &[&str]| derive_key(KeyKind::Document, &Vec::from_iter(parts.iter().map(|part| part.as_bytes())));
         let incident_id =
             derive_key(&["alert", &self.installation_name, kind, incident_subject, &since.0.to_string()]).to_string();
-        let state = if until.is_some() { "resolved" } else { "firing" };
-        let (key, timestamp) = (derive_key(&[&incident_id, state, target_name]), until.unwrap_or(*since));
-        let (severity, runbook) = (severity(*critical), self.runbook_link(kind));
+        let state = if resolved_at.is_some() { "resolved" } else { "firing" };
+        let (key, timestamp) = (derive_key(&[&incident_id, state, target_name]), resolved_at.unwrap_or(*since));
+        let (severity, runbook) = (severity(*is_critical), self.runbook_link(kind));
         let (subject, text) = self.subject_and_text(notice);
         let (channel, message) = match target.channel {
             AlertChannel::Chat => (ChannelKind::Chat, RenderedContent::Chat { text: format!("{subject}\n{text}") }),

@@ -46,7 +46,7 @@ fn alert_wording() {
     let now = start.plus(MINUTE * 90);
     let mut snapshot = String::new();
     for incident in plan.backlog_incidents(&depths, &|_| false, now) {
-        for until in [None, Some(now.plus(MINUTE * 5))] {
+        for resolved_at in [None, Some(now.plus(MINUTE * 5))] {
             let (subject, text) = plan.subject_and_text(&AlertNotice {
                 target: "ops".into(),
                 kind: incident.kind.name().into(),
@@ -54,7 +54,7 @@ fn alert_wording() {
                 incident_subject: incident.subject.clone(),
                 summary: incident.summary.clone(),
                 since: now,
-                resolved_at: until,
+                resolved_at,
             });
             snapshot.push_str(&format!("{subject}\n{text}\n\n"));
         }

@@ -294,12 +294,14 @@ pub async fn revoke(
     Ok(response)
 }
 
+/// Whether `caller_key` may manage the keys of this tenant and environment.
 fn can_manage(caller_key: &ApiKey, tenant: &str, environment: &str) -> bool {
     let same_tenant = caller_key.tenant == tenant;
     caller_key.is_operator
         || same_tenant && (caller_key.environment == LIVE_ENVIRONMENT || caller_key.environment == environment)
 }
 
+/// Validates `same_as`, a key from another region, and returns the random bytes that recreate it here.
 async fn random_bytes_from_existing_key(
     api: &Api,
     caller_key: &ApiKey,

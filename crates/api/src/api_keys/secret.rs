@@ -11,7 +11,7 @@ pub const TEST_ENVIRONMENT: &str = "test";
 /// Maximum length of a key's display name, in characters.
 pub const MAX_NAME_CHARS: usize = 100;
 
-/// Random bytes in a key.
+/// Number of random bytes in a key.
 pub const RANDOM_BYTES: usize = 24;
 const CHECKSUM_DIGITS: usize = 8;
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn golden_key() {
+    fn key_format_is_stable() {
         let key = build_key("live", [0xab; RANDOM_BYTES]);
         assert_eq!(key, "blf_live_ababababababababababababababababababababababababa1202f50");
         assert!(is_well_formed(&key));

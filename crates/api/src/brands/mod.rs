@@ -136,12 +136,13 @@ async fn list(
     uri: Uri,
 ) -> Result<Json<BrandPage>, Problem> {
     let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
-    let after = params.parsed("cursor", "must be the next_cursor of the previous response", |text| text.parse().ok());
+    let after_key =
+        params.parsed("cursor", "must be the next_cursor of the previous response", |text| text.parse().ok());
     params.finish()?;
-    let (brands, next) =
-        api.call_store("brand", api.deps.intake.brands().list(&auth.caller.owner(), after, PAGE_SIZE)).await?;
+    let (brands, next_key) =
+        api.call_store("brand", api.deps.intake.brands().list(&auth.caller.owner(), after_key, PAGE_SIZE)).await?;
     let data = brands.into_iter().map(BrandView::from).collect();
-    Ok(Json(BrandPage { data, has_more: next.is_some(), next_cursor: next.map(|key| key.to_string()) }))
+    Ok(Json(BrandPage { data, has_more: next_key.is_some(), next_cursor: next_key.map(|key| key.to_string()) }))
 }
 
 /// Delete a brand

@@ -43,7 +43,7 @@ const TABLE_MEDIA_TYPES: &[&str] = &[
     "application/vnd.ms-excel",
     "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
 ];
-/// Maximum number of bytes that are searched for the first character of a JSON body.
+/// Maximum number of bytes read ahead to find the first non-whitespace character of a JSON body.
 const MAX_PEEK_BYTES: usize = 1024;
 
 /// Upload an audience
@@ -93,9 +93,9 @@ pub async fn upload(
 ) -> Result<Json<AudienceUploadView>, Problem> {
     let owner = auth.caller.owner();
     let options = read_options(request.uri(), request.headers())?;
-    let has_json_type = is_json(request.headers());
+    let has_json_content_type = is_json(request.headers());
     let mut body = api.streamed_body(request)?;
-    if has_json_type && !starts_with_array(&mut body).await? {
+    if has_json_content_type && !starts_with_array(&mut body).await? {
         return use_stored_recipients(&api, &owner, id, body).await;
     }
     let start_result = api.deps.broadcasts.upload(&owner, id, options);

@@ -28,7 +28,7 @@ use view::{BroadcastList, BroadcastView, NewBroadcast, NewPreview, PreviewView};
 
 pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 
-/// Maximum size of a create request. It is small because its content is combined with many rows in memory at once.
+/// Maximum size of a create request. It is small because the content is combined with many rows in memory at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
 
 pub(super) fn routes() -> Routes {
@@ -163,24 +163,25 @@ pub async fn preview(
     Id(id): Id<BroadcastId>,
     request: Request,
 ) -> Result<Json<PreviewView>, Problem> {
-    let chunk = read_cursor(&api, request).await?;
+    let chunk_index = read_cursor(&api, request).await?;
     let broadcast = api.call_store("broadcast", api.deps.broadcasts.find(&auth.caller.owner(), id)).await?;
     let broadcast = broadcast.ok_or_else(Problem::not_found)?;
-    let preview = api.call_store("preview", api.deps.broadcasts.preview(&broadcast, chunk)).await?;
+    let preview = api.call_store("preview", api.deps.broadcasts.preview(&broadcast, chunk_index)).await?;
     Ok(Json(PreviewView::new(preview.map_err(broadcast_error_problem)?)))
 }
 
+/// Reads the preview request's cursor, which is the index of an audience chunk. Defaults to the first chunk.
 async fn read_cursor(api: &Api, request: Request) -> Result<u32, Problem> {
     let Some(body) = api.optional_json_body(request, crate::request::body::MAX_BODY_BYTES).await? else { return Ok(0) };
     let node = parse_json(&body.bytes)?;
     let mut problems = Problems::default();
     let object = ObjectReader::open(&node, "", &["cursor"], &mut problems);
     let text = object.and_then(|object| object.text("cursor", single_line(64), &mut problems));
-    let chunk = text.map_or(Ok(0), |text| text.parse::<u32>());
-    if chunk.is_err() {
+    let chunk_index = text.map_or(Ok(0), |text| text.parse::<u32>());
+    if chunk_index.is_err() {
         problems.add("/cursor", "must be the `next_cursor` of the previous page");
     }
-    if problems.is_empty() { Ok(chunk.unwrap_or(0)) } else { Err(Problem::invalid(problems.into_sorted())) }
+    if problems.is_empty() { Ok(chunk_index.unwrap_or(0)) } else { Err(Problem::invalid(problems.into_sorted())) }
 }
 
 macro_rules! action_handlers {
@@ -200,10 +201,10 @@ macro_rules! action_handlers {
         )]
         pub async fn $name(
             State(api): State<SharedApi>,
-            allowed: Authorized<CanSend>,
+            auth: Authorized<CanSend>,
             Id(id): Id<BroadcastId>,
         ) -> Result<Json<BroadcastView>, Problem> {
-            apply_action(&api, &allowed, id, $action).await
+            apply_action(&api, &auth, id, $action).await
         }
     )+};
 }

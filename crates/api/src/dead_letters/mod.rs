@@ -25,19 +25,19 @@ use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) const PARAMETERS: &[&str] = &["kind", "source", "class", "channel", "since", "cursor"];
-const INVALID_KIND: &str = "must be event or delivery";
-const INVALID_CHANNEL: &str = "must be a channel, such as email, sms or apns";
+const INVALID_KIND_MESSAGE: &str = "must be event or delivery";
+const INVALID_CHANNEL_MESSAGE: &str = "must be a channel, such as email, sms or apns";
 
 pub(super) fn routes() -> Routes {
     routes![list, read, remove].merge(redrives::routes())
 }
 
 pub(super) fn parse_kind(text: &str) -> Result<String, &'static str> {
-    ["event", "delivery"].contains(&text).then(|| text.into()).ok_or(INVALID_KIND)
+    ["event", "delivery"].contains(&text).then(|| text.into()).ok_or(INVALID_KIND_MESSAGE)
 }
 
 pub(super) fn parse_channel(text: &str) -> Result<String, &'static str> {
-    text.parse::<ChannelKind>().map(|_| text.into()).map_err(|_| INVALID_CHANNEL)
+    text.parse::<ChannelKind>().map(|_| text.into()).map_err(|_| INVALID_CHANNEL_MESSAGE)
 }
 
 #[derive(Default, Serialize, ToSchema)]
@@ -93,7 +93,7 @@ struct DeadLetterPage {
 
 impl From<DeadLetter> for DeadLetterView {
     fn from(dead_letter: DeadLetter) -> Self {
-        let base = Self {
+        let common_fields = Self {
             id: dead_letter.id().to_string(),
             kind: dead_letter.kind(),
             reason: dead_letter.reason(),
@@ -101,13 +101,15 @@ impl From<DeadLetter> for DeadLetterView {
             ..Self::default()
         };
         match dead_letter {
-            DeadLetter::Event(event) => Self { source: Some(event.source), position: Some(event.position), ..base },
+            DeadLetter::Event(event) => {
+                Self { source: Some(event.source), position: Some(event.position), ..common_fields }
+            }
             DeadLetter::Delivery(delivery, notification) => Self {
                 notification: Some(notification.id.to_string()),
                 class: Some(notification.class),
                 channel: Some(delivery.channel.name()),
                 state: Some(delivery.state.name().name()),
-                ..base
+                ..common_fields
             },
         }
     }
@@ -140,10 +142,10 @@ async fn list(
 ) -> Result<Json<DeadLetterPage>, Problem> {
     let mut params = QueryParams::from_uri(&uri, PARAMETERS);
     let filter = DeadLetterFilter {
-        kind: params.parsed("kind", INVALID_KIND, |text| parse_kind(text).ok()),
+        kind: params.parsed("kind", INVALID_KIND_MESSAGE, |text| parse_kind(text).ok()),
         source: params.bounded_text("source", 64),
         class: params.bounded_text("class", 64),
-        channel: params.parsed("channel", INVALID_CHANNEL, |text| parse_channel(text).ok()),
+        channel: params.parsed("channel", INVALID_CHANNEL_MESSAGE, |text| parse_channel(text).ok()),
         since: params.parsed("since", "must be an RFC 3339 timestamp", instant::parse),
         ..DeadLetterFilter::default()
     };
@@ -151,16 +153,17 @@ async fn list(
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()
     });
     params.finish()?;
-    let (dead_letters, next) = api
+    let (dead_letters, next_position) = api
         .call_store(
             "dead_letters",
             api.services.dead_letters.list(&auth.caller.owner(), &filter, cursor.unwrap_or(DeadLetterCursor::FIRST)),
         )
         .await?;
-    let next_cursor = next.map(|next| URL_SAFE_NO_PAD.encode(serde_json::json!(next).to_string()));
+    let next_cursor =
+        next_position.map(|next_position| URL_SAFE_NO_PAD.encode(serde_json::json!(next_position).to_string()));
     Ok(Json(DeadLetterPage {
         data: dead_letters.into_iter().map(Into::into).collect(),
-        has_more: next.is_some(),
+        has_more: next_position.is_some(),
         next_cursor,
     }))
 }

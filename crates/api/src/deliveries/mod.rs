@@ -140,6 +140,7 @@ pub async fn resolve(
     }
 }
 
+/// Reads the body's `after_send`: the delivery's send number as the caller last saw it.
 async fn read_after_send(api: &SharedApi, request: Request) -> Result<u32, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let node = parse_json(&body.bytes)?;
@@ -167,7 +168,7 @@ async fn apply_action(
     key: &str,
     action: ActionRequest,
 ) -> Result<Response, Problem> {
-    let verb = action.name();
+    let action_name = action.name();
     match api.call_store("apply", api.services.deliveries.perform_action(caller, id, key, action)).await? {
         ActionOutcome::Done { delivery, replayed } => {
             let mut response =
@@ -178,7 +179,7 @@ async fn apply_action(
             Ok(response)
         }
         ActionOutcome::KeyReused { verb: first_action, differing_fields } => {
-            Err(key_reused_problem(first_action, verb, differing_fields))
+            Err(key_reused_problem(first_action, action_name, differing_fields))
         }
         ActionOutcome::NotFound => Err(Problem::not_found()),
         ActionOutcome::InvalidState(state) => Err(Problem::new(Code::InvalidState, wrong_state_detail(state))),
@@ -194,7 +195,7 @@ async fn apply_action(
 }
 
 /// Builds the error for a key reused with a different request. Treating that request as a duplicate would silently drop
-/// it.
+/// its action.
 fn key_reused_problem(first_action: &str, current_action: &str, differing_pointers: &[&str]) -> Problem {
     let action_mismatch = format!("the key was used for `{first_action}`, but this request is `{current_action}`");
     let errors = differing_pointers.iter().map(|pointer| match *pointer {

@@ -53,11 +53,17 @@ fn source_names(api: &SharedApi, owner: &Owner) -> Vec<String> {
         .collect()
 }
 
-async fn load_view(api: &SharedApi, owner: &Owner, name: String) -> Result<SourceView, Problem> {
+async fn load_source_view(api: &SharedApi, owner: &Owner, name: String) -> Result<SourceView, Problem> {
     let pause = api.call_store("sources", api.services.events.source_pause(owner, &name)).await?;
     let (paused_since, paused_by) = pause.map(|source_pause| (rfc3339(source_pause.since), source_pause.by)).unzip();
-    let flow = (api.deps.flows)().remove(&(FlowSide::Source, name.clone())).unwrap_or_default();
-    Ok(SourceView { name, paused_since, paused_by, lag: flow.stats.lag, trouble: flow.first_problem().cloned() })
+    let flow_status = (api.deps.flows)().remove(&(FlowSide::Source, name.clone())).unwrap_or_default();
+    Ok(SourceView {
+        name,
+        paused_since,
+        paused_by,
+        lag: flow_status.stats.lag,
+        trouble: flow_status.first_problem().cloned(),
+    })
 }
 
 /// List event sources
@@ -71,9 +77,10 @@ async fn load_view(api: &SharedApi, owner: &Owner, name: String) -> Result<Sourc
 )]
 async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result<Json<EventSourceList>, Problem> {
     let owner = auth.caller.owner();
-    let data =
-        futures::future::try_join_all(source_names(&api, &owner).into_iter().map(|name| load_view(&api, &owner, name)))
-            .await?;
+    let data = futures::future::try_join_all(
+        source_names(&api, &owner).into_iter().map(|name| load_source_view(&api, &owner, name)),
+    )
+    .await?;
     Ok(Json(EventSourceList { data }))
 }
 
@@ -98,7 +105,7 @@ async fn pause(
         .filter(|owner| source_names(&api, owner).contains(&source_name))
         .ok_or_else(Problem::not_found)?;
     api.call_store("sources", api.services.events.pause_source(&owner, &source_name, &auth.caller.key_id)).await?;
-    load_view(&api, &owner, source_name).await.map(Json)
+    load_source_view(&api, &owner, source_name).await.map(Json)
 }
 
 /// Resume a source
@@ -122,5 +129,5 @@ async fn resume(
         .filter(|owner| source_names(&api, owner).contains(&source_name))
         .ok_or_else(Problem::not_found)?;
     api.call_store("sources", api.services.events.resume_source(&owner, &source_name)).await?;
-    load_view(&api, &owner, source_name).await.map(Json)
+    load_source_view(&api, &owner, source_name).await.map(Json)
 }

@@ -95,8 +95,8 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     let verbose =
         uri.query().is_some_and(|query| query.split('&').any(|pair| pair.split('=').next() == Some("verbose")));
     // Deliveries on hold after a restore from backup are only reported; they do not affect readiness.
-    let restore_time = if verbose && store_ok { current_hold_time(&api).await } else { None };
-    let restore_check = restore_time.map(|_| Check {
+    let restored_at = if verbose && store_ok { current_hold_time(&api).await } else { None };
+    let restore_check = restored_at.map(|_| Check {
         name: "restore",
         ok: true,
         detail: "deliveries that were due before the store was restored are on hold: see belfry restored".into(),
@@ -147,7 +147,7 @@ fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
     (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts", ok: false, detail, took_ms: 0 })
 }
 
-/// Reports the history database. It does not affect readiness, because accepting and sending do not depend on it.
+/// Reports the history database. Readiness is unaffected, because accepting and sending do not need that database.
 fn history_check(status: HistoryStatus) -> Check {
     let (ok, detail): (bool, Cow<'static, str>) = match status {
         HistoryStatus::Unchecked => (true, "the history database has not been checked yet".into()),
@@ -165,7 +165,7 @@ async fn workers_check(api: &SharedApi) -> Option<Check> {
     let detail = match worker_count {
         0 => "no worker is running: nothing is being sent".into(),
         1 => "1 worker is running".into(),
-        many => format!("{many} workers are running").into(),
+        count => format!("{count} workers are running").into(),
     };
     Some(Check { name: "workers", ok: worker_count > 0, detail, took_ms: 0 })
 }
@@ -174,26 +174,29 @@ async fn workers_check(api: &SharedApi) -> Option<Check> {
 /// affect readiness, because accepted notifications simply wait.
 fn pause_checks(api: &SharedApi) -> Vec<Check> {
     let (current_pauses, now) = (api.deps.pauses.active_pauses(), api.deps.clock.now());
-    let mut active: Vec<&PauseRecord> = current_pauses.active_at(now).collect();
-    active.sort_by_key(|stored| stored.pause.since);
+    let mut active_pauses: Vec<&PauseRecord> = current_pauses.active_at(now).collect();
+    active_pauses.sort_by_key(|stored| stored.pause.since);
     let pause_check = |detail: String| Check { name: "pause", ok: true, detail: detail.into(), took_ms: 0 };
-    let describe = |PauseRecord { pause, .. }: &PauseRecord| {
+    let to_check = |PauseRecord { pause, .. }: &PauseRecord| {
         let tenant_note = if pause.tenant.is_some() { " of one tenant" } else { "" };
         let until = pause.until.map(|until| format!(" until {}", rfc3339(until))).unwrap_or_default();
         let forced_note = if pause.forced { ", forced" } else { "" };
         let (target, since) = (describe_pause_target(&pause.target, false), rfc3339(pause.since));
         pause_check(format!("{target}{tenant_note} has been paused since {since}{until}{forced_note}"))
     };
-    let omitted_count = active.len().saturating_sub(MAX_LISTED_PAUSES);
+    let omitted_count = active_pauses.len().saturating_sub(MAX_LISTED_PAUSES);
     let omitted_text = plural(omitted_count, "more pause is", "more pauses are");
     let summary = (omitted_count > 0).then(|| pause_check(format!("{omitted_text} active: see belfry pauses list")));
-    active.into_iter().take(MAX_LISTED_PAUSES).map(describe).chain(summary).collect()
+    active_pauses.into_iter().take(MAX_LISTED_PAUSES).map(to_check).chain(summary).collect()
 }
 
-fn flow_check(((side, name), state): (&(FlowSide, String), &FlowStatus)) -> Check {
-    let lag = state.stats.lag.map_or("lag unknown".into(), |lag| format!("lag {lag}"));
-    let (paused_note, failure) =
-        (if state.paused { ", paused" } else { "" }, state.first_problem().map(|reason| format!(": {reason}")));
+/// Reports the lag and any error of an event source or sink.
+fn flow_check(((side, name), flow_status): (&(FlowSide, String), &FlowStatus)) -> Check {
+    let lag = flow_status.stats.lag.map_or("lag unknown".into(), |lag| format!("lag {lag}"));
+    let (paused_note, failure) = (
+        if flow_status.paused { ", paused" } else { "" },
+        flow_status.first_problem().map(|reason| format!(": {reason}")),
+    );
     Check {
         name: side.name(),
         ok: failure.is_none(),

@@ -32,7 +32,7 @@ pub(super) const LIST_ROUTE: &str = "/v1/inbox/{recipient}";
 pub(super) const STATE_ROUTE: &str = "/v1/inbox/{recipient}/state";
 pub(super) const STREAM_ROUTE: &str = "/v1/inbox/{recipient}/stream";
 pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor"];
-const INVALID_STATE: &str = "must be unread, read or archived";
+const INVALID_STATE_MESSAGE: &str = "must be unread, read or archived";
 
 pub(super) fn routes() -> Routes {
     routes![list, clear, mark_messages, token, stream::stream_events]
@@ -140,11 +140,11 @@ async fn list(
     uri: Uri,
 ) -> Result<Json<InboxPage>, Problem> {
     let mut params = QueryParams::from_uri(&uri, FILTERS);
-    let state = params.parsed("state", INVALID_STATE, |text| text.parse::<MessageState>().ok());
+    let state = params.parsed("state", INVALID_STATE_MESSAGE, |text| text.parse::<MessageState>().ok());
     let limit = params.parsed("limit", "must be from 1 to 200", |text| {
         text.parse().ok().filter(|count| (1..=MAX_INBOX_MESSAGES).contains(count))
     });
-    let before = params.parsed("cursor", "must be the next_cursor of the previous page", query::decode_cursor);
+    let before_version = params.parsed("cursor", "must be the next_cursor of the previous page", query::decode_cursor);
     params.finish()?;
     let (inbox, now) =
         (api.call_store("inbox", api.services.inbox.load(&access.recipient_ref)).await?, api.deps.clock.now());
@@ -152,7 +152,9 @@ async fn list(
         |entry: &InboxEntry| state.map_or(entry.state != MessageState::Archived, |state| entry.state == state);
     let mut entries: Vec<_> = inbox
         .entries(now)
-        .filter(|entry| matches_state(entry) && before.is_none_or(|before| entry.added_version < before))
+        .filter(|entry| {
+            matches_state(entry) && before_version.is_none_or(|before_version| entry.added_version < before_version)
+        })
         .collect();
     let limit = limit.unwrap_or(50);
     let has_more = entries.len() > limit;
@@ -201,7 +203,7 @@ async fn mark_messages(
                 None => problems.add(pointer, "must be a message id: 24 hex digits"),
             }
         }
-        Some((ids, object.parse_text("state", problems, |text| text.parse().map_err(|_| INVALID_STATE))?))
+        Some((ids, object.parse_text("state", problems, |text| text.parse().map_err(|_| INVALID_STATE_MESSAGE))?))
     };
     let (ids, state) = api.parse_fields(request, &["ids", "state"], parse).await?;
     Ok(Json(Unread {

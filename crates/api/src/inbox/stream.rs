@@ -34,8 +34,8 @@ pub(crate) struct InboxWatchers(Mutex<WatchState>);
 struct WatchState {
     /// The latest change stamp of each inbox: a few bytes that change whenever the inbox does. `None` before the first
     /// poll.
-    by_inbox: HashMap<Key, watch::Sender<Option<Vec<u8>>>>,
-    next_poll: MonotonicTime,
+    stamp_senders: HashMap<Key, watch::Sender<Option<Vec<u8>>>>,
+    next_poll_at: MonotonicTime,
 }
 
 impl InboxWatchers {
@@ -43,11 +43,12 @@ impl InboxWatchers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Subscribes to an inbox's change stamp. Returns `None` if the node or the inbox has too many streams.
     fn subscribe(&self, inbox: Key, max_streams: usize) -> Option<watch::Receiver<Option<Vec<u8>>>> {
-        let by_inbox = &mut self.lock_state().by_inbox;
-        by_inbox.retain(|_, stamp_sender| !stamp_sender.is_closed());
-        let open_stream_count: usize = by_inbox.values().map(watch::Sender::receiver_count).sum();
-        let stamp_sender = by_inbox.entry(inbox).or_default();
+        let stamp_senders = &mut self.lock_state().stamp_senders;
+        stamp_senders.retain(|_, stamp_sender| !stamp_sender.is_closed());
+        let open_stream_count: usize = stamp_senders.values().map(watch::Sender::receiver_count).sum();
+        let stamp_sender = stamp_senders.entry(inbox).or_default();
         // Once half of the node's stream limit is used, the rest is reserved for inboxes that have no stream yet.
         let per_inbox_limit = if open_stream_count < max_streams / 2 { MAX_STREAMS_PER_INBOX } else { 1 };
         (open_stream_count < max_streams && stamp_sender.receiver_count() < per_inbox_limit)
@@ -58,18 +59,18 @@ impl InboxWatchers {
     async fn poll_changes(&self, api: &SharedApi) {
         let inboxes: Vec<Key> = {
             let (mut state, now) = (self.lock_state(), api.deps.clock.monotonic());
-            if now < state.next_poll {
+            if now < state.next_poll_at {
                 return;
             }
-            state.next_poll = now + POLL_INTERVAL;
-            state.by_inbox.retain(|_, stamp_sender| !stamp_sender.is_closed());
-            state.by_inbox.keys().copied().collect()
+            state.next_poll_at = now + POLL_INTERVAL;
+            state.stamp_senders.retain(|_, stamp_sender| !stamp_sender.is_closed());
+            state.stamp_senders.keys().copied().collect()
         };
         let results = api.services.inbox.change_stamps(inboxes.clone()).await;
         let state = self.lock_state();
         for (inbox, result) in inboxes.iter().zip(results) {
             // If a read fails, a later poll detects the change.
-            if let (Some(stamp_sender), Ok(latest_stamp)) = (state.by_inbox.get(inbox), result) {
+            if let (Some(stamp_sender), Ok(latest_stamp)) = (state.stamp_senders.get(inbox), result) {
                 stamp_sender.send_if_modified(|last_stamp| last_stamp.replace(latest_stamp) != *last_stamp);
             }
         }
@@ -87,6 +88,7 @@ struct InboxStream {
 }
 
 impl InboxStream {
+    /// Returns the events for all changes since `self.version`, and advances that version.
     async fn load_events(&mut self) -> Result<Vec<Event>, Problem> {
         let (api, service) = (&self.api, &self.api.services.inbox);
         let (inbox, now) =
@@ -114,12 +116,12 @@ impl InboxStream {
     async fn next_events(mut self) -> Option<(Vec<Event>, Self)> {
         let api = self.api.clone();
         while api.deps.clock.now() < self.access.expires_at {
-            let next_poll = api.inbox_watchers.lock_state().next_poll;
+            let next_poll_at = api.inbox_watchers.lock_state().next_poll_at;
             tokio::select! {
                 biased;
                 () = api.deps.drain.begun() => break,
                 _ = self.stamp_receiver.changed() => return Some((self.load_events().await.ok()?, self)),
-                () = api.deps.clock.sleep_until(next_poll) => api.inbox_watchers.poll_changes(&api).await,
+                () = api.deps.clock.sleep_until(next_poll_at) => api.inbox_watchers.poll_changes(&api).await,
             }
         }
         None
@@ -160,11 +162,11 @@ pub(super) async fn stream_events(
     access: InboxAccess<CanReadOrSend>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let invalid_id =
+    let invalid_id_problem =
         || Problem::new(Code::BadParameter, "Last-Event-ID must be the id of an event, or a list's last_event_id.");
     let version = headers
         .get("last-event-id")
-        .map(|id| id.to_str().ok().and_then(|id| id.parse().ok()).ok_or_else(invalid_id))
+        .map(|id| id.to_str().ok().and_then(|id| id.parse().ok()).ok_or_else(invalid_id_problem))
         .transpose()?;
     let stamp_receiver = api.inbox_watchers.subscribe(access.recipient_ref.inbox_key(), api.deps.limits.max_streams);
     let stamp_receiver = stamp_receiver

@@ -112,6 +112,7 @@ fn find_target(api: &Api, caller: &Caller, name: &str) -> Result<IntegrationTarg
     })
 }
 
+/// Combines the per-destination results, each with whether it was a duplicate. Fails if any destination was rejected.
 fn combine_results(results: Vec<Result<(Taken, bool), Problem>>) -> Result<Relayed, Problem> {
     let rejections: Vec<(usize, &Problem)> =
         results.iter().enumerate().filter_map(|(index, result)| Some((index, result.as_ref().err()?))).collect();
@@ -232,14 +233,15 @@ async fn notify_target(
 async fn handle_apprise(
     api: &SharedApi,
     auth: &Authorized<CanSendBatch>,
-    name: Option<String>,
+    target_name: Option<String>,
     request: Request,
 ) -> Result<Json<Relayed>, Problem> {
     let (caller, headers, policy) = (&auth.caller, request.headers(), (api.deps.policy)());
-    let target = name.as_deref().map(|name| find_target(api, caller, name)).transpose()?;
+    let target = target_name.as_deref().map(|name| find_target(api, caller, name)).transpose()?;
     let explicit_key = headers.contains_key(IDEMPOTENCY_KEY).then(|| idempotency_key(headers)).transpose()?;
-    let (content_type, trace) = (header_text(headers, "content-type").unwrap_or_default(), traceparent(headers));
-    let (query, class) = (QueryParams::from_uri(request.uri(), PARAMETERS), policy.integrations.apprise_class.clone());
+    let (content_type, trace_parent) = (header_text(headers, "content-type").unwrap_or_default(), traceparent(headers));
+    let (query, default_class) =
+        (QueryParams::from_uri(request.uri(), PARAMETERS), policy.integrations.apprise_class.clone());
     QueryParams::from_uri(request.uri(), PARAMETERS).finish()?;
     let body = api.any_body(request, MAX_BODY_WITH_ATTACHMENTS_BYTES).await?;
     let bytes = body.bytes.clone();
@@ -252,10 +254,10 @@ async fn handle_apprise(
             || apprise_request.destinations_from_urls(),
             |target| apprise_request.destinations_from_tags(&target.entries),
         )?;
-        apprise_request.into_message(target.as_ref().map_or(&class, |target| &target.class), destinations)
+        apprise_request.into_message(target.as_ref().map_or(&default_class, |target| &target.class), destinations)
     };
     let mut message = run_blocking(move || parse().map_err(invalid_field_problem)).await?;
-    charge_per_destination(api, auth, &message)?;
+    charge_rate_limit_per_destination(api, auth, &message)?;
     message.request_fields.extend(explicit_key.iter().map(|key| ("reference".to_owned(), key.as_str().into())));
     let (service, dedup_window) = (&api.services.integrations, policy.integrations.apprise_dedup_window);
     let key = match explicit_key {
@@ -267,7 +269,9 @@ async fn handle_apprise(
                 .await?
         }
     };
-    relay(api, caller, InboundMessage { key: format!("apprise {key}"), traceparent: trace, ..message }).await.map(Json)
+    relay(api, caller, InboundMessage { key: format!("apprise {key}"), traceparent: trace_parent, ..message })
+        .await
+        .map(Json)
 }
 
 /// Receive an Alertmanager webhook
@@ -307,19 +311,19 @@ async fn receive_alertmanager(
             .map(|group| (group.identity_json(), group.state_json(), group.to_message(&target)))
             .map_err(invalid_field_problem)
     };
-    let (group, group_state, message) = run_blocking(parse).await?;
+    let (group, group_state_json, message) = run_blocking(parse).await?;
     // Reject a message with no destinations, because the sender would count a 200 as delivered.
     if message.to.is_empty() {
         let detail = "must have a severity that matches a tag of one of the target's destinations, unless the target has a \
              destination without tags";
         return Err(invalid_field_problem(FieldProblem::new("/alerts", detail)));
     }
-    let [group, group_state] = [group, group_state].map(|part| format!("{target_name} {part}"));
-    charge_per_destination(&api, &auth, &message)?;
+    let [group, group_state_json] = [group, group_state_json].map(|part| format!("{target_name} {part}"));
+    charge_rate_limit_per_destination(&api, &auth, &message)?;
     let key = api
         .call_store(
             "occasion",
-            api.services.integrations.dedup_window_key(caller, (&group, &group_state), dedup_window),
+            api.services.integrations.dedup_window_key(caller, (&group, &group_state_json), dedup_window),
         )
         .await?;
     relay(&api, caller, InboundMessage { key: format!("alerts {key}"), ..message }).await.map(Json)
@@ -354,7 +358,11 @@ async fn receive_grafana(
     receive_alertmanager(api, auth, target_name, request).await
 }
 
-fn charge_per_destination(api: &Api, auth: &Authorized<CanSendBatch>, message: &InboundMessage) -> Result<(), Problem> {
+fn charge_rate_limit_per_destination(
+    api: &Api,
+    auth: &Authorized<CanSendBatch>,
+    message: &InboundMessage,
+) -> Result<(), Problem> {
     api.charge_rate_limit(
         &auth.key.hash,
         &auth.limit_headers,

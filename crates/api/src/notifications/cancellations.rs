@@ -91,7 +91,7 @@ struct BulkCancelRequest {
     query: SearchQuery,
     address_variant_hashes: Vec<String>,
     /// The workflow whose triggers are yet to be cancelled, and the cursor to continue from.
-    triggers: Option<(String, Option<Cursor>)>,
+    workflow_cursor: Option<(String, Option<Cursor>)>,
     dry_run: bool,
     reason: String,
 }
@@ -126,7 +126,7 @@ pub async fn cancel_many(
     let cancellation = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
     // Cancel workflow runs first, because they would otherwise send more notifications.
     let mut cancelled_triggers = Vec::new();
-    if let Some((workflow, after)) = &cancellation.triggers {
+    if let Some((workflow, after)) = &cancellation.workflow_cursor {
         let (owner, dry_run) = (&cancellation.query.owner, cancellation.dry_run);
         let page = api.deps.workflows.cancel_workflow_page(owner, workflow, *after, dry_run);
         let page = api.call_store("workflows", page).await?;
@@ -143,7 +143,8 @@ pub async fn cancel_many(
             }));
         }
     }
-    // Pause broadcasts first. Pages run newest to oldest, so notifications that a broadcast adds later would be missed.
+    // Pause matching broadcasts before cancelling. Pages go from newest to oldest, so notifications that a broadcast
+    // added later would be missed.
     let paused_broadcast_ids = api
         .call_store("write_broadcast", api.deps.broadcasts.pause_matching(&cancellation.query, cancellation.dry_run))
         .await?;
@@ -154,21 +155,21 @@ pub async fn cancel_many(
         &cancellation.reason,
         cancellation.dry_run,
     );
-    let tally = api.call_store("apply", page_future).await?;
+    let page_result = api.call_store("apply", page_future).await?;
     Ok(Json(CancellationPage {
         dry_run: cancellation.dry_run,
-        notifications: tally.notifications.len(),
-        ids: tally.notifications.iter().map(ToString::to_string).collect(),
-        cancelled: tally.cancelled_count,
-        cancelled_before: tally.already_cancelled_count,
-        in_flight: tally.in_flight_count,
-        ended: tally.ended_count,
-        out: tally.possibly_sent_count,
+        notifications: page_result.notifications.len(),
+        ids: page_result.notifications.iter().map(ToString::to_string).collect(),
+        cancelled: page_result.cancelled_count,
+        cancelled_before: page_result.already_cancelled_count,
+        in_flight: page_result.in_flight_count,
+        ended: page_result.ended_count,
+        out: page_result.possibly_sent_count,
         paused_broadcasts: paused_broadcast_ids.iter().map(ToString::to_string).collect(),
         cancelled_triggers,
         corrected_run: CorrectedRun::default(),
-        has_more: tally.next_cursor.is_some(),
-        next_cursor: tally.next_cursor.map(encode_cursor),
+        has_more: page_result.next_cursor.is_some(),
+        next_cursor: page_result.next_cursor.map(encode_cursor),
     }))
 }
 
@@ -199,19 +200,19 @@ fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCanc
     }
     let reason = object.text("why", single_line(200), &mut problems).unwrap_or_default();
     let workflow = query.as_ref().and_then(|query| query.workflow.clone()).filter(|_| has_one_filter);
-    let triggers = workflow.and_then(|workflow| match object.get("cursor") {
+    let workflow_cursor = workflow.and_then(|workflow| match object.get("cursor") {
         None => Some((workflow, None)),
         Some(node) => Some((workflow, Some(node.text()?.strip_prefix(TRIGGER_CURSOR_PREFIX)?.parse::<Cursor>().ok()?))),
     });
     let after = query
         .as_ref()
-        .filter(|_| triggers.is_none())
+        .filter(|_| workflow_cursor.is_none())
         .and_then(|query| filters::parse_cursor(&object, query, &mut problems));
     match query {
         Some(query) if problems.is_empty() => Ok(BulkCancelRequest {
             query: SearchQuery { after, limit: PAGE_SIZE, ..query },
             address_variant_hashes,
-            triggers,
+            workflow_cursor,
             dry_run,
             reason,
         }),

@@ -161,8 +161,8 @@ pub struct Filter {
     pub channel: Option<closed_sets::Channel>,
 }
 
-/// Returns the alternative hashes under which records for the `address` filter may be stored, excluding the hash in the
-/// query itself.
+/// Returns the hashes of the other spellings of the `address` filter's value, under which records may also be stored.
+/// Excludes the hash in the query itself.
 pub fn address_variant_hashes(api: &Api, filters: &ObjectReader<'_, '_>) -> Vec<String> {
     let Some(text) = filters.get("address").and_then(|node| node.text()) else { return Vec::new() };
     address::all_hashes_inferring_channel(api.deps.intake.secret(), text).split_off(1)
@@ -228,7 +228,7 @@ pub(super) fn parse_body(
 
 fn parse_except_classes(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<String> {
     let items = object.list("except_classes", 64, problems);
-    // An empty list would otherwise satisfy a cancellation's requirement of at least one filter.
+    // Reject an empty list: it would satisfy a bulk cancellation's requirement of at least one filter.
     if items.is_empty() && object.has("except_classes") {
         problems.add(object.pointer_to("except_classes"), "must contain 1 to 64 class names");
     }

@@ -172,13 +172,13 @@ pub async fn load_page(
     query: SearchQuery,
     address_variant_hashes: &[String],
 ) -> Result<Json<NotificationList>, Problem> {
-    let searched_hash = query.address_hash.clone();
+    let searched_address_hash = query.address_hash.clone();
     let page =
         api.call_store("search", search_all_spellings(&*api.deps.deliveries, query, address_variant_hashes)).await?;
     let view_context = wait_context(api).await;
     let to_view = |record: &NotificationRecord| {
         let mut view = NotificationView::new(record, DetailLevel::Summary, &view_context);
-        if let Some(hash) = &searched_hash {
+        if let Some(hash) = &searched_address_hash {
             for (delivery_view, delivery) in view.deliveries.iter_mut().zip(&record.deliveries) {
                 delivery_view.matches =
                     Some(delivery.address_hash == *hash || address_variant_hashes.contains(&delivery.address_hash));

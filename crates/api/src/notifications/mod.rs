@@ -120,7 +120,7 @@ pub async fn send(
     }
 }
 
-/// Parses and plans the request. A large body is handled on the blocking pool.
+/// Parses the request and plans its deliveries. A large body is handled on the blocking pool.
 async fn prepare_candidate(
     api: &SharedApi,
     (caller, stored_recipients, brands, templates): (&Caller, StoredRecipients, LoadedBrands, LoadedTemplates),
@@ -129,7 +129,7 @@ async fn prepare_candidate(
 ) -> Result<Candidate, Problem> {
     let is_large = body.bytes.len() > OFFLOAD_THRESHOLD_BYTES;
     let (api, caller, bytes) = (Arc::clone(api), caller.clone(), Arc::clone(&body.bytes));
-    let work = move || {
+    let parse_and_prepare = move || {
         let node = parse_notification(&bytes)?;
         Ok(api.deps.intake.prepare(
             RequestContext { caller: &caller, recipients: &stored_recipients, brands: &brands, templates: &templates },
@@ -139,9 +139,9 @@ async fn prepare_candidate(
         ))
     };
     if !is_large {
-        return work();
+        return parse_and_prepare();
     }
-    run_blocking(work).await
+    run_blocking(parse_and_prepare).await
 }
 
 /// Loads the stored recipients that the request refers to by id.
@@ -247,16 +247,16 @@ pub async fn send_batch(
     auth: Authorized<CanSendBatch>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let instance = request.uri().path().to_owned();
-    let trace = traceparent(request.headers());
+    let request_path = request.uri().path().to_owned();
+    let trace_parent = traceparent(request.headers());
     let body = api.json_body(request, MAX_BATCH_BYTES).await?;
-    api.charge_rate_limit(&auth.key.hash, &auth.limit_headers, batch_cost(&body).await?)?;
+    api.charge_rate_limit(&auth.key.hash, &auth.limit_headers, batch_rate_limit_cost(&body).await?)?;
     let caller = auth.caller;
     let stored_recipients = load_recipients(&api, &caller, &body, batch::recipient_ids).await?;
     let (brands, templates) = load_brands_and_templates(&api, &caller, &body, batch::notifications).await?;
     let items = {
         let (api, caller, bytes) = (Arc::clone(&api), caller.clone(), Arc::clone(&body.bytes));
-        let work = move || {
+        let parse_and_prepare = move || {
             let node = parse_json(&bytes)?;
             batch::prepare(
                 &api.deps.intake,
@@ -267,11 +267,15 @@ pub async fn send_batch(
                     templates: &templates,
                 },
                 &node,
-                trace.as_deref(),
+                trace_parent.as_deref(),
             )
             .map_err(Problem::invalid)
         };
-        if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES { run_blocking(work).await? } else { work()? }
+        if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES {
+            run_blocking(parse_and_prepare).await?
+        } else {
+            parse_and_prepare()?
+        }
     };
     let docs_url = api.problem_docs_url();
     let mut results = BatchResults { data: Vec::with_capacity(items.len()) };
@@ -284,7 +288,7 @@ pub async fn send_batch(
         }
         let outcomes = api.call_store("accept", api.deps.intake.accept(&caller, candidates)).await?;
         let item_results =
-            keys.into_iter().zip(outcomes).map(|(key, outcome)| item_result(key, outcome, &docs_url, &instance));
+            keys.into_iter().zip(outcomes).map(|(key, outcome)| item_result(key, outcome, &docs_url, &request_path));
         results.data.extend(item_results);
     }
     Ok(Json(results).into_response())
@@ -292,14 +296,14 @@ pub async fn send_batch(
 
 /// Returns how many calls a batch counts as against the rate limit. A body without a list of items counts as one call
 /// and is rejected later.
-async fn batch_cost(body: &BufferedBody) -> Result<u32, Problem> {
+async fn batch_rate_limit_cost(body: &BufferedBody) -> Result<u32, Problem> {
     let bytes = Arc::clone(&body.bytes);
     let work = move || Ok(batch::count_items(&bytes));
     let item_count = if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES { run_blocking(work).await? } else { work()? };
     Ok(u32::try_from(item_count).unwrap_or(u32::MAX).max(1))
 }
 
-fn item_result(key: String, outcome: AcceptOutcome, docs_url: &str, instance: &str) -> BatchResultView {
+fn item_result(key: String, outcome: AcceptOutcome, docs_url: &str, request_path: &str) -> BatchResultView {
     match into_response_body(outcome) {
         Ok((notification, replayed)) => BatchResultView {
             key,
@@ -313,7 +317,7 @@ fn item_result(key: String, outcome: AcceptOutcome, docs_url: &str, instance: &s
             status: problem.code.status().as_u16(),
             replayed: false,
             notification: None,
-            problem: Some(problem.to_body(docs_url, instance)),
+            problem: Some(problem.to_body(docs_url, request_path)),
         },
     }
 }

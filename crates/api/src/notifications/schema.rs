@@ -1,5 +1,5 @@
 //! Request types for the OpenAPI document. Parsing is done by the accept path, which reports every invalid field at
-//! once; a test checks that both have the same fields.
+//! once; a test checks that these types and the parser have the same fields.
 
 use std::collections::BTreeMap;
 

@@ -97,37 +97,37 @@ pub struct TimelineEntryView {
 }
 
 impl TimelineEntryView {
-    fn merged_into_digest(digest_id: String, base: Self) -> Self {
-        Self { what: "folded", into: Some(digest_id), ..base }
+    fn merged_into_digest(digest_id: String, common_fields: Self) -> Self {
+        Self { what: "folded", into: Some(digest_id), ..common_fields }
     }
 
-    fn from_report(report: &DeliveryReport, base: Self) -> Self {
+    fn from_report(report: &DeliveryReport, common_fields: Self) -> Self {
         let DeliveryReport { status, reason, .. } = report;
         Self {
             what: "receipt",
             receipt: Some(status.name()),
             why: Some(reason.code),
             text: reason.detail.clone(),
-            ..base
+            ..common_fields
         }
     }
 
-    fn stop_requested(requester: String, reason: Option<String>, base: Self) -> Self {
-        Self { what: "stop_asked", by: Some(requester), text: reason, ..base }
+    fn stop_requested(requester: String, reason: Option<String>, common_fields: Self) -> Self {
+        Self { what: "stop_asked", by: Some(requester), text: reason, ..common_fields }
     }
 
-    fn cap_full(cap: &str, until: &str, base: Self) -> Self {
-        Self { what: "cap_full", until: Some(until.to_owned()), cap: Some(cap.to_owned()), ..base }
+    fn cap_full(cap: &str, until: &str, common_fields: Self) -> Self {
+        Self { what: "cap_full", until: Some(until.to_owned()), cap: Some(cap.to_owned()), ..common_fields }
     }
 
     #[must_use]
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm per entry kind")]
     pub fn new(entry: &TimelineEntry) -> Self {
-        let base = Self { at: rfc3339(entry.at), ..Self::default() };
+        let common_fields = Self { at: rfc3339(entry.at), ..Self::default() };
         let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
         match &entry.event {
             TimelineEvent::Received { entry_point } => {
-                Self { what: "received", via: Some(EntryPoint::name(*entry_point)), ..base }
+                Self { what: "received", via: Some(EntryPoint::name(*entry_point)), ..common_fields }
             }
             TimelineEvent::Attempt { send, attempt, claim, outcome, reason, duration } => Self {
                 what: "attempt",
@@ -139,14 +139,14 @@ impl TimelineEntryView {
                 why: Some(reason.code),
                 text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
                 took_ms: Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)),
-                ..base
+                ..common_fields
             },
             TimelineEvent::LeaseExpired { claim, may_have_sent } => Self {
                 what: "lapsed",
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
                 may_have_sent: Some(*may_have_sent),
-                ..base
+                ..common_fields
             },
             TimelineEvent::StaleReport { claim, outcome, reason } => Self {
                 what: "stale_report",
@@ -155,7 +155,7 @@ impl TimelineEntryView {
                 outcome: Some(*outcome),
                 why: Some(reason.code),
                 text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
-                ..base
+                ..common_fields
             },
             TimelineEvent::Deferred { until, reason, cap, count } => Self {
                 what: "deferred",
@@ -163,38 +163,40 @@ impl TimelineEntryView {
                 deferred_for: Some(DeferReason::name(*reason)),
                 cap: cap.clone(),
                 times: (*count > 1).then_some(*count),
-                ..base
+                ..common_fields
             },
-            TimelineEvent::CapFull { cap, available_at } => Self::cap_full(cap, &rfc3339(*available_at), base),
-            TimelineEvent::MergedIntoDigest { digest_id } => Self::merged_into_digest(digest_id.to_string(), base),
-            TimelineEvent::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..base },
-            TimelineEvent::Escalated => Self { what: "escalated", ..base },
+            TimelineEvent::CapFull { cap, available_at } => Self::cap_full(cap, &rfc3339(*available_at), common_fields),
+            TimelineEvent::MergedIntoDigest { digest_id } => {
+                Self::merged_into_digest(digest_id.to_string(), common_fields)
+            }
+            TimelineEvent::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..common_fields },
+            TimelineEvent::Escalated => Self { what: "escalated", ..common_fields },
             TimelineEvent::FailedOver { from, to, cause, .. } => Self {
                 what: "failed_over",
                 from: Some(from.clone()),
                 text: Some(format!("from {from} to {to}: {}", cause.describe())),
-                ..base
+                ..common_fields
             },
-            TimelineEvent::TokenChanged => Self { what: "readdressed", ..base },
+            TimelineEvent::TokenChanged => Self { what: "readdressed", ..common_fields },
             TimelineEvent::StopRequested { actor, reason } => {
-                Self::stop_requested(actor.clone(), non_empty(reason), base)
+                Self::stop_requested(actor.clone(), non_empty(reason), common_fields)
             }
             TimelineEvent::Receipt { kind } => {
-                Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..base }
+                Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..common_fields }
             }
-            TimelineEvent::Reported(report) => Self::from_report(report, base),
-            TimelineEvent::Redriven { actor } => Self { what: "redriven", by: Some(actor.clone()), ..base },
+            TimelineEvent::Reported(report) => Self::from_report(report, common_fields),
+            TimelineEvent::Redriven { actor } => Self { what: "redriven", by: Some(actor.clone()), ..common_fields },
             TimelineEvent::SentAgain { actor, send } => {
-                Self { what: "sent_again", by: Some(actor.clone()), send: Some(*send), ..base }
+                Self { what: "sent_again", by: Some(actor.clone()), send: Some(*send), ..common_fields }
             }
             TimelineEvent::Resolved { actor, to, reason } => Self {
                 what: "resolved",
                 by: Some(actor.clone()),
                 resolution: Some(Resolution::name(*to)),
                 text: non_empty(reason),
-                ..base
+                ..common_fields
             },
-            TimelineEvent::Ended { state } => Self { what: "ended", state: Some(*state), ..base },
+            TimelineEvent::Ended { state } => Self { what: "ended", state: Some(*state), ..common_fields },
         }
     }
 }

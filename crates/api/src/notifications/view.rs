@@ -338,13 +338,13 @@ impl NotificationView {
     #[must_use]
     pub fn new(record: &NotificationRecord, detail: DetailLevel, context: &WaitContext) -> Self {
         let notification = &record.notification;
-        let digests: BTreeSet<_> = record.deliveries.iter().filter_map(Delivery::merged_into).collect();
+        let digest_ids: BTreeSet<_> = record.deliveries.iter().filter_map(Delivery::merged_into).collect();
         Self {
             id: notification.id.to_string(),
             class: notification.class.clone(),
             state: record.state(),
-            display_state: display_state(record.state(), !digests.is_empty()),
-            in_digests: digests.iter().map(ToString::to_string).collect(),
+            display_state: display_state(record.state(), !digest_ids.is_empty()),
+            in_digests: digest_ids.iter().map(ToString::to_string).collect(),
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),
             expires_at: rfc3339(notification.expires_at),

@@ -19,6 +19,7 @@ use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
+/// Declares a unit struct whose OpenAPI schema is a string enum with the given values.
 macro_rules! closed_set {
     ($(#[$doc:meta])* $name:ident = $values:expr) => {
         $(#[$doc])*
@@ -39,13 +40,13 @@ macro_rules! closed_set {
     };
 }
 
-fn names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static str> {
+fn variant_names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static str> {
     variants.iter().map(|variant| name(*variant)).collect()
 }
 
 closed_set!(
     /// A part of a recipient's data that a token can read and change.
-    TokenScope = names(&tokens::TokenScope::ALL, tokens::TokenScope::name)
+    TokenScope = variant_names(&tokens::TokenScope::ALL, tokens::TokenScope::name)
 );
 closed_set!(
     /// The states of a broadcast.
@@ -53,19 +54,21 @@ closed_set!(
 );
 closed_set!(
     /// Why a broadcast is paused or aborted.
-    BroadcastHalt = names(HaltReason::ALL, HaltReason::name)
+    BroadcastHalt = variant_names(HaltReason::ALL, HaltReason::name)
 );
 closed_set!(
     /// The states of a delivery.
-    State = names(StateName::ALL, StateName::name)
+    State = variant_names(StateName::ALL, StateName::name)
 );
 closed_set!(
     /// The channels.
-    Channel = names(ChannelKind::ALL, ChannelKind::name)
+    Channel = variant_names(ChannelKind::ALL, ChannelKind::name)
 );
 closed_set!(
     /// A channel that a request may name, or `push` for all devices.
-    ChannelAsked = [names(ChannelKind::ALL, ChannelKind::name), vec![belfry_service::accept::channels::ALL_PUSH_CHANNELS]].concat()
+    ChannelAsked =
+        [variant_names(ChannelKind::ALL, ChannelKind::name), vec![belfry_service::accept::channels::ALL_PUSH_CHANNELS]]
+            .concat()
 );
 closed_set!(
     /// The kind of target that a pause applies to.
@@ -73,19 +76,19 @@ closed_set!(
 );
 closed_set!(
     /// The outcome of an attempt.
-    Outcome = names(OutcomeKind::ALL, OutcomeKind::name)
+    Outcome = variant_names(OutcomeKind::ALL, OutcomeKind::name)
 );
 closed_set!(
     /// The reason for an attempt's outcome.
-    Why = names(ReasonCode::ALL, ReasonCode::name)
+    Why = variant_names(ReasonCode::ALL, ReasonCode::name)
 );
 closed_set!(
     /// An operator's resolution of an unknown or parked delivery.
-    ResolvedTo = names(Resolution::ALL, Resolution::name)
+    ResolvedTo = variant_names(Resolution::ALL, Resolution::name)
 );
 closed_set!(
     /// Why a device token is invalid: it is no longer in use, is unknown to the provider, or belongs to another app.
-    TokenFault = names(TokenRejection::ALL, TokenRejection::name)
+    TokenFault = variant_names(TokenRejection::ALL, TokenRejection::name)
 );
 closed_set!(
     /// The channels on which addresses can be suppressed.
@@ -93,19 +96,19 @@ closed_set!(
 );
 closed_set!(
     /// The origin of a suppression.
-    SuppressionKind = names(DomainSuppressionKind::ALL, DomainSuppressionKind::name)
+    SuppressionKind = variant_names(DomainSuppressionKind::ALL, DomainSuppressionKind::name)
 );
 closed_set!(
     /// The suppression kinds that can be set through the API.
-    SuppressionAsked = names(SETTABLE_KINDS, DomainSuppressionKind::name)
+    SuppressionAsked = variant_names(SETTABLE_KINDS, DomainSuppressionKind::name)
 );
 closed_set!(
     /// Why a stored device was skipped: the provider reported that its token is no longer in use, or rejects it.
-    LeftOutWhy = names(SkipReason::ALL, SkipReason::name)
+    LeftOutWhy = variant_names(SkipReason::ALL, SkipReason::name)
 );
 closed_set!(
     /// The result of checking a one-time code.
-    CodeReason = names(CodeVerdict::ALL, CodeVerdict::name)
+    CodeReason = variant_names(CodeVerdict::ALL, CodeVerdict::name)
 );
 closed_set!(
     /// The channels on which a one-time code can be sent.
@@ -121,9 +124,9 @@ closed_set!(
 );
 closed_set!(
     /// Why an endpoint is disabled.
-    Disabled = names(DisabledReason::ALL, DisabledReason::name)
+    Disabled = variant_names(DisabledReason::ALL, DisabledReason::name)
 );
 closed_set!(
     /// The state of an inbox message.
-    InboxState = names(MessageState::ALL, MessageState::name)
+    InboxState = variant_names(MessageState::ALL, MessageState::name)
 );

@@ -16,6 +16,7 @@ struct Section {
     leading_operations: &'static [&'static str],
 }
 
+/// The table of contents, as (group title, sections) pairs.
 const GROUPS: &[(&str, &[Section])] = &[
     (
         "Send",
@@ -261,7 +262,7 @@ fn sections() -> impl Iterator<Item = &'static Section> {
 
 /// Builds a set with a single extension. utoipa writes an object's extensions in random order, so a second extension
 /// would make the document differ between runs.
-fn extension(name: &str, value: Value) -> Extensions {
+fn single_extension(name: &str, value: Value) -> Extensions {
     Extensions::from_iter([(name, value)])
 }
 
@@ -269,7 +270,7 @@ fn extension(name: &str, value: Value) -> Extensions {
 pub(super) fn add_tags(document: &mut OpenApi) {
     let tags = sections().map(|section| {
         let mut tag = TagBuilder::new().name(section.tag).description(Some(section.description)).build();
-        tag.extensions = Some(extension("x-displayName", json!(section.title)));
+        tag.extensions = Some(single_extension("x-displayName", json!(section.title)));
         tag
     });
     document.tags = Some(tags.collect());
@@ -277,7 +278,7 @@ pub(super) fn add_tags(document: &mut OpenApi) {
         let tags: Vec<&str> = sections.iter().map(|section| section.tag).collect();
         json!({"name": name, "tags": tags})
     });
-    document.extensions = Some(extension("x-tagGroups", groups.collect()));
+    document.extensions = Some(single_extension("x-tagGroups", groups.collect()));
 }
 
 /// Sets `x-order` on an operation that is one of its section's `leading_operations`.
@@ -286,7 +287,7 @@ pub(super) fn add_position(operation: &mut Operation) {
     let position =
         sections().find_map(|section| section.leading_operations.iter().position(|listed_id| Some(*listed_id) == id));
     if let Some(position) = position {
-        operation.extensions = Some(extension("x-order", json!(position + 1)));
+        operation.extensions = Some(single_extension("x-order", json!(position + 1)));
     }
 }
 

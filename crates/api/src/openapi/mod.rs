@@ -1,8 +1,11 @@
 //! The OpenAPI document, generated from the handlers and extended with shared responses, headers and examples.
 
+/// Schemas of string enums.
 pub mod closed_sets;
+/// The table of contents: tag groups and the order of operations.
 mod contents;
 mod examples;
+/// The error responses of each kind of endpoint.
 mod problem_sets;
 
 use std::borrow::Cow;
@@ -29,12 +32,12 @@ pub use problem_sets::*;
     ),
     components(schemas(ProblemBody, ErrorBody))
 )]
-struct Document;
+struct BaseDocument;
 
 /// Returns the base document to which the routes are added.
 #[must_use]
 pub fn base_document() -> OpenApi {
-    let mut document = Document::openapi();
+    let mut document = BaseDocument::openapi();
     contents::add_tags(&mut document);
     let bearer = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
@@ -176,10 +179,10 @@ fn add_rate_limit_headers(operation: &mut Operation) {
         return;
     }
     let pre_auth_codes = [Code::Unauthenticated, Code::MethodNotAllowed, Code::NotAcceptable];
-    let uncounted_statuses = pre_auth_codes.map(|code| code.status().as_u16().to_string());
+    let pre_auth_statuses = pre_auth_codes.map(|code| code.status().as_u16().to_string());
     for (status, response) in &mut operation.responses.responses {
         let RefOr::T(response) = response else { continue };
-        if uncounted_statuses.contains(status) {
+        if pre_auth_statuses.contains(status) {
             continue;
         }
         for (name, _) in RATE_LIMIT_HEADERS {
@@ -231,7 +234,7 @@ impl ToSchema for BatchItem {
     }
 }
 
-/// The notification that a schedule sends, without the fields for timing and intent identity.
+/// The notification that a schedule sends, without the timing and deduplication fields.
 pub struct ScheduledNotification;
 
 impl PartialSchema for ScheduledNotification {

@@ -8,6 +8,7 @@ use utoipa::openapi::{RefOr, Response};
 use super::problem_responses;
 use crate::problem::Code;
 
+/// Declares a unit struct that adds the error responses for the given problem codes to an OpenAPI operation.
 macro_rules! problem_set {
     ($(#[$doc:meta])* $name:ident = $($set:expr),+) => {
         $(#[$doc])*

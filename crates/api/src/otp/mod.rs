@@ -191,10 +191,10 @@ pub async fn check(
     let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
         CodeScope::parse(object, problems).zip(object.required_text("code", single_line(64), problems))
     };
-    let (scope, submitted_code) = api.parse_fields(request, &["recipient", "purpose", "code"], parse).await?;
-    api.check_recipient_region(&auth.caller, &scope.recipient)?;
+    let (code_scope, submitted_code) = api.parse_fields(request, &["recipient", "purpose", "code"], parse).await?;
+    api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
     let (outcome, replayed) =
-        match api.call_store("code", api.services.otp.check(&auth.caller, &key, &scope, &submitted_code)).await? {
+        match api.call_store("code", api.services.otp.check(&auth.caller, &key, &code_scope, &submitted_code)).await? {
             CodeCheckResponse::First(check_result) => (check_result, false),
             CodeCheckResponse::Duplicate(check_result) => (check_result, true),
             CodeCheckResponse::KeyReused => {
@@ -255,9 +255,9 @@ pub async fn read_status(
     auth: Authorized<CanReadOrSend>,
     request: Request,
 ) -> Result<Json<CodeStatus>, Problem> {
-    let scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
-    api.check_recipient_region(&auth.caller, &scope.recipient)?;
-    let code_status = api.call_store("code", api.services.otp.status(&auth.caller, &scope)).await?;
+    let code_scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
+    api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
+    let code_status = api.call_store("code", api.services.otp.status(&auth.caller, &code_scope)).await?;
     let [valid_until, locked_until, capped_until] =
         [code_status.valid_until, code_status.locked_until, code_status.capped_until].map(|at| at.map(rfc3339));
     Ok(Json(CodeStatus { valid_until, tries_left: code_status.tries_left, locked_until, capped_until }))
@@ -280,8 +280,8 @@ pub async fn unlock(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
-    api.check_recipient_region(&auth.caller, &scope.recipient)?;
-    api.call_store("code", api.services.otp.unlock(&auth.caller, &scope)).await?;
+    let code_scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
+    api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
+    api.call_store("code", api.services.otp.unlock(&auth.caller, &code_scope)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

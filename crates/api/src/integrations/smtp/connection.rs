@@ -17,12 +17,13 @@ impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
 
 pub(super) struct SmtpConnection(BufReader<Box<dyn Stream>>);
 
-/// The result of reading an email after DATA. A rejected email is still read to its end, because the client reads the
-/// reply only then.
+/// The result of reading an email after DATA. A rejected email is still read to its end, because the client reads no
+/// reply until it has sent everything.
 pub(super) enum DataResult {
     /// The email and its reservation in the memory budget for request bodies.
     Email(Vec<u8>, ReceiveReservation),
     TooLarge,
+    /// The memory budget for request bodies is exhausted.
     NoCapacity,
 }
 

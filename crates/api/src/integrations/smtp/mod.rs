@@ -19,8 +19,8 @@ use crate::state::SharedApi;
 /// to an excess connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Serves until the drain begins. An email being transferred at that point has `grace_period` to arrive and get its
-/// reply.
+/// Serves until graceful shutdown begins. An email being transferred at that point has `grace_period` to arrive and
+/// get its reply.
 pub async fn serve(listener: TcpListener, api: SharedApi, max_connections: usize, grace_period: Duration) {
     let mut sessions = JoinSet::new();
     let report_panic = |result: Result<(), tokio::task::JoinError>| {

@@ -28,7 +28,7 @@ use crate::state::SharedApi;
 
 const MAX_FAILED_LOGINS: u8 = 3;
 /// Maximum commands between two emails: enough for the maximum number of recipients, plus as many rejected ones.
-const MAX_COMMANDS: usize = 1_000;
+const MAX_COMMANDS_PER_EMAIL: usize = 1_000;
 const OK_REPLY: &str = "250 2.0.0 OK";
 const TIMED_OUT: Disconnect = Disconnect(Some("421 4.4.2 Timed out"));
 
@@ -42,7 +42,7 @@ struct Session {
     rules: SmtpRules,
     connected_at: MonotonicTime,
     is_tls: bool,
-    has_greeted: bool,
+    has_received_ehlo: bool,
     /// The API key. It is authenticated again for each email, so that a revoked key does not keep working on pooled
     /// connections.
     api_key: Option<SecretString>,
@@ -61,30 +61,35 @@ pub(super) async fn run(stream: TcpStream, api: SharedApi) {
         api,
         connection: SmtpConnection::new(stream),
         is_tls: false,
-        has_greeted: false,
+        has_received_ehlo: false,
         api_key: None,
         sender: BodySender::Anonymous,
         failed_login_count: 0,
         command_count: 0,
         envelope_recipients: None,
     };
-    let mut status = session.write_reply("220 belfry ESMTP").await;
-    while status.is_ok() {
+    let mut session_result = session.write_reply("220 belfry ESMTP").await;
+    while session_result.is_ok() {
         match session.process_command().await {
             Ok(None) => {}
-            Ok(Some(tls)) => {
+            Ok(Some(tls_config)) => {
                 let timeout = session.io_timeout();
-                let Ok(connection) = with_timeout(timeout, session.connection.upgrade_to_tls(tls)).await else {
+                let Ok(connection) = with_timeout(timeout, session.connection.upgrade_to_tls(tls_config)).await else {
                     return;
                 };
                 // RFC 3207, 4.2: discard all state from before the handshake.
-                session =
-                    Session { connection, is_tls: true, has_greeted: false, envelope_recipients: None, ..session };
+                session = Session {
+                    connection,
+                    is_tls: true,
+                    has_received_ehlo: false,
+                    envelope_recipients: None,
+                    ..session
+                };
             }
-            Err(disconnect) => status = Err(disconnect),
+            Err(disconnect) => session_result = Err(disconnect),
         }
     }
-    if let Err(Disconnect(Some(final_reply))) = status {
+    if let Err(Disconnect(Some(final_reply))) = session_result {
         let send_and_close = async {
             session.connection.write_reply(final_reply).await?;
             session.connection.close().await
@@ -138,7 +143,7 @@ impl Session {
     async fn process_command(&mut self) -> Result<Option<std::sync::Arc<rustls::ServerConfig>>, Disconnect> {
         let line = self.read_line().await?;
         self.command_count += 1;
-        if self.command_count > MAX_COMMANDS {
+        if self.command_count > MAX_COMMANDS_PER_EMAIL {
             return Err(Disconnect(Some("421 4.7.0 Too many commands without an email")));
         }
         let reply = match Request::parse(&mut line.iter()) {
@@ -156,10 +161,11 @@ impl Session {
     async fn handle_request(&mut self, request: Request<String>) -> Result<String, Disconnect> {
         let reply = match request {
             Request::Ehlo { .. } => {
-                (self.has_greeted, self.envelope_recipients) = (true, None);
+                (self.has_received_ehlo, self.envelope_recipients) = (true, None);
                 let last_extension = if self.requires_starttls() { "STARTTLS" } else { "AUTH PLAIN LOGIN" };
-                let size = format!("SIZE {MAX_BODY_WITH_ATTACHMENTS_BYTES}");
-                let ehlo_lines = ["belfry", &size, "PIPELINING", "8BITMIME", "SMTPUTF8", "ENHANCEDSTATUSCODES"];
+                let size_extension = format!("SIZE {MAX_BODY_WITH_ATTACHMENTS_BYTES}");
+                let ehlo_lines =
+                    ["belfry", &size_extension, "PIPELINING", "8BITMIME", "SMTPUTF8", "ENHANCEDSTATUSCODES"];
                 return Ok(format!("250-{}\r\n250 {last_extension}", ehlo_lines.join("\r\n250-")));
             }
             Request::Helo { .. } | Request::Rset => {
@@ -169,7 +175,7 @@ impl Session {
             Request::Noop { .. } => OK_REPLY,
             Request::Quit => return Err(Disconnect(Some("221 2.0.0 Bye"))),
             _ if self.requires_starttls() => "530 5.7.0 Must issue a STARTTLS command first",
-            Request::Auth { .. } if !self.has_greeted || self.api_key.is_some() => {
+            Request::Auth { .. } if !self.has_received_ehlo || self.api_key.is_some() => {
                 "503 5.5.1 AUTH is allowed only once, after EHLO"
             }
             Request::Auth { mechanism, initial_response } => self.log_in(mechanism, initial_response).await?,
@@ -241,7 +247,7 @@ impl Session {
             _ => return Ok("504 5.5.4 Only the PLAIN and LOGIN mechanisms are supported"),
         };
         let Some(password) = password else { return Ok("501 5.5.2 Cannot decode the credentials as base64") };
-        let refusal = match self.api.authenticate_token(&password).await {
+        let refusal_reply = match self.api.authenticate_token(&password).await {
             Ok(key) if key.permissions.contains(&KeyPermission::Send) => {
                 self.api_key = Some(password.into());
                 self.sender = BodySender::Key(key.id.as_str().into());
@@ -256,7 +262,7 @@ impl Session {
         if self.failed_login_count > MAX_FAILED_LOGINS {
             Err(Disconnect(Some("421 4.7.0 Too many failed logins")))
         } else {
-            Ok(refusal)
+            Ok(refusal_reply)
         }
     }
 
@@ -287,14 +293,14 @@ impl Session {
         &self,
         raw_email: Vec<u8>,
         receive_reservation: ReceiveReservation,
-        envelope: Vec<String>,
+        recipients: Vec<String>,
     ) -> Result<String, Problem> {
         let api = &self.api;
         let key = api.authenticate_token(self.api_key.as_ref().map_or("", |secret| secret.expose_secret())).await?;
         api.charge_rate_limit(
             &key.hash,
             &RateLimitHeaders::default(),
-            u32::try_from(envelope.len()).unwrap_or(u32::MAX),
+            u32::try_from(recipients.len()).unwrap_or(u32::MAX),
         )?;
         let (limits, cost) = (&api.deps.limits, BodySize::measure(&raw_email).processing_cost());
         let _processing_reservation =
@@ -303,7 +309,7 @@ impl Session {
         let (rules, fallback_key) =
             ((api.deps.policy)().integrations.smtp.clone(), api.services.integrations.random_idempotency_key());
         let parse_result =
-            tokio::task::spawn_blocking(move || mail::parse_email(&raw_email, &envelope, &rules, fallback_key)).await;
+            tokio::task::spawn_blocking(move || mail::parse_email(&raw_email, &recipients, &rules, fallback_key)).await;
         match parse_result.unwrap_or(Err("it cannot be parsed")) {
             Ok(message) => Ok(reply::format_accepted(&relay(api, &Caller::from_api_key(&key), message).await?)),
             Err(reason) => Ok(format!("554 5.6.0 The email was rejected: {reason}")),
