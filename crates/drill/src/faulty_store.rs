@@ -1,4 +1,5 @@
-//! A drill node's wrapper around the store. It blocks once the node has stopped, and can disable one guard.
+//! A drill node's wrapper around the store. It blocks calls while the node is stopped, and can disable one guard (a
+//! mechanism that prevents lost or duplicated messages).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +44,7 @@ pub struct FaultyStore {
 }
 
 impl FaultyStore {
-    /// Runs a store call. Neither the call nor its result gets through while the node is stopped.
+    /// Runs a store call. While the node is stopped, the call does not start and its result is not returned.
     async fn call_while_running<T>(&self, call: impl Future<Output = Result<T>> + Send) -> Result<T> {
         self.lifecycle.wait_until_running().await;
         let result = call.await;
@@ -51,6 +52,7 @@ impl FaultyStore {
         result
     }
 
+    /// Reports the batch as created immediately, and writes it to the store only after `WRITE_BEHIND_DELAY`.
     fn write_behind(&self, batch: Vec<NewNotification>) -> Vec<AcceptResult> {
         let results = batch.iter().map(|_| AcceptResult::Created).collect();
         let (inner, clock, lifecycle) = (self.inner.clone(), self.clock.clone(), self.lifecycle.clone());
@@ -92,12 +94,12 @@ impl FaultyStore {
         for request in batch {
             let stored_delivery =
                 self.load_current(request.id).await?.filter(|stored_delivery| stored_delivery.rev == request.rev);
-            let Some(mut next_delivery) = stored_delivery else {
+            let Some(mut updated_delivery) = stored_delivery else {
                 results.push(WriteResult::Stale);
                 continue;
             };
-            next_delivery.rev += 1;
-            results.extend(self.inner.settle(vec![SettleRequest::new(next_delivery, request.token)]).await?);
+            updated_delivery.rev += 1;
+            results.extend(self.inner.settle(vec![SettleRequest::new(updated_delivery, request.token)]).await?);
         }
         Ok(results)
     }
@@ -105,13 +107,13 @@ impl FaultyStore {
 
 /// Requeues a delivery with an unknown outcome as if it had never been attempted.
 fn requeue_as_unattempted(reclaim: &mut ReclaimRequest) {
-    let next_delivery = &mut reclaim.next;
-    if next_delivery.state == State::Unknown {
-        next_delivery.state = State::Queued;
-        next_delivery.due_at = next_delivery.created_at;
-        next_delivery.ended_at = None;
-        next_delivery.marked_attempted = false;
-        next_delivery.maybe_sent = false;
+    let updated_delivery = &mut reclaim.next;
+    if updated_delivery.state == State::Unknown {
+        updated_delivery.state = State::Queued;
+        updated_delivery.due_at = updated_delivery.created_at;
+        updated_delivery.ended_at = None;
+        updated_delivery.marked_attempted = false;
+        updated_delivery.maybe_sent = false;
     }
 }
 
@@ -141,9 +143,9 @@ impl DeliveryStore for FaultyStore {
 
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch> {
         self.lifecycle.wait_until_running().await;
-        let is_solo = request.claim_alone;
+        let is_isolated_claim = request.claim_alone;
         let claim_batch = self.inner.claim(request).await?;
-        if !is_solo {
+        if !is_isolated_claim {
             self.queue_polled.notify_one();
         }
         if !claim_batch.claims.is_empty() {

@@ -69,7 +69,7 @@ fn check_delivery(
     }
     let recorded_as_unsent = match delivery.state {
         State::Failed | State::Expired | State::Cancelled | State::Superseded => !delivery.maybe_sent,
-        State::Parked { reason: why } => why == ParkReason::AttemptsExhausted,
+        State::Parked { reason } => reason == ParkReason::AttemptsExhausted,
         _ => false,
     };
     if recorded_as_unsent && !received_copies.is_empty() {

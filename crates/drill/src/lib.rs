@@ -61,7 +61,7 @@ pub trait DrillBackend: Send + Sync {
     async fn create_deps(&self) -> Result<DrillDeps, String>;
 }
 
-/// A failure of the drill itself. It says nothing about the guards.
+/// A failure of the drill itself. It does not indicate whether the guards work.
 #[derive(Debug, Error)]
 pub enum DrillError {
     #[error("failed to create a store for the drill: {0}")]

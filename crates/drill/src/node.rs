@@ -1,5 +1,5 @@
-//! One node of a drill: an accept path and an engine over the node's own store wrapper. All of its tasks can be dropped
-//! at once.
+//! One node of a drill: request intake and a delivery engine, on the node's own store wrapper. All of its tasks can be
+//! dropped at once.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -146,7 +146,7 @@ impl DrillNode {
     }
 
     /// Waits until the engine has polled the queue. From then on, it claims the deliveries that this node accepts.
-    pub async fn wait_until_working(&self) {
+    pub async fn wait_until_queue_polled(&self) {
         self.store.queue_polled.notified().await;
     }
 

@@ -38,9 +38,9 @@ pub struct MockMailbox {
     /// The real store, bypassing any node's faulty wrapper.
     pub store: Arc<dyn DeliveryStore>,
     pub route: DrillRoute,
-    /// Whether the first call times out after the provider has accepted the message.
+    /// Whether the next call times out after the provider has accepted the message.
     time_out_next_call: AtomicBool,
-    /// Whether the first call is accepted but its message is never delivered.
+    /// Whether the next call is accepted but its message is never delivered.
     lose_next_message: AtomicBool,
     call_count: AtomicUsize,
     duplicate_count: AtomicUsize,
@@ -74,6 +74,7 @@ impl MockMailbox {
         self.copies.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Records a received copy, unless the scenario loses the message or the route deduplicates it by `provider_key`.
     async fn deliver(&self, outgoing: &OutgoingMessage, provider_key: String) -> Result<(), StoreError> {
         if self.lose_next_message.swap(false, Ordering::SeqCst) {
             return Ok(());

@@ -20,8 +20,8 @@ use crate::{DrillDeps, DrillError, Guard, RunOutcome, guarantees};
 
 /// How long any step may take on a busy machine before the drill gives up.
 const STEP_TIMEOUT: Duration = Duration::from_secs(20);
-/// With a guard disabled, how long deliveries must make no progress to count as stuck: two leases for a takeover, plus
-/// twice that as a margin.
+/// With a guard disabled, how long deliveries must make no progress to count as stuck: two lease periods for another
+/// node to take over the claim, plus four as a margin.
 const STALL_TIMEOUT: Duration = Duration::from_millis(3_000);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -74,7 +74,7 @@ pub async fn run_scenario(
     })
 }
 
-/// Returns where and how the first node stops, or `None` if the scenario does not stop it at a fault point.
+/// Returns where and how node A stops, or `None` if the scenario does not stop it at a fault point.
 fn fault_trigger(scenario: &DrillScenario) -> Option<(FaultPoint, StopKind)> {
     Some(match (scenario.fault, scenario.class) {
         (Fault::ProxyRetries, _) => (FaultPoint::Committed, StopKind::Suspended),
@@ -153,7 +153,7 @@ impl ScenarioRunner<'_> {
         }
     }
 
-    /// Picks how many times to repeat something: two or three, at random.
+    /// Picks how many times to repeat a request or callback: two or three, at random.
     fn random_repeat_count(&self) -> usize {
         if self.rng.next_u64().is_multiple_of(2) { 2 } else { 3 }
     }
@@ -162,9 +162,9 @@ impl ScenarioRunner<'_> {
         self.acknowledged_ids.extend(id.filter(|id| !self.acknowledged_ids.contains(id)));
     }
 
-    async fn submit(&mut self, use_first_node: bool, attempt_number: usize) {
+    async fn submit(&mut self, use_node_a: bool, attempt_number: usize) {
         let request = self.build_request(attempt_number);
-        let node = if use_first_node { &self.node_a } else { &self.node_b };
+        let node = if use_node_a { &self.node_a } else { &self.node_b };
         let id = node.submit(&request).await;
         self.record_acknowledged(id);
     }
@@ -183,11 +183,12 @@ impl ScenarioRunner<'_> {
     /// Submits the requests one after another, as if every response but the last were lost.
     async fn submit_with_retries(&mut self) {
         for attempt_number in 0..self.random_repeat_count() {
-            let use_first_node = self.rng.next_u64().is_multiple_of(2);
-            self.submit(use_first_node, attempt_number).await;
+            let use_node_a = self.rng.next_u64().is_multiple_of(2);
+            self.submit(use_node_a, attempt_number).await;
         }
     }
 
+    /// Repeats the request on node B while node A is suspended between its commit and its response.
     async fn run_proxy_retry(&mut self) -> Result<(), DrillError> {
         let (node_a, request) = (self.node_a.clone(), self.build_request(0));
         let original_submission = async move { node_a.submit(&request).await };
@@ -216,6 +217,7 @@ impl ScenarioRunner<'_> {
         Ok(())
     }
 
+    /// Lets node A consume an event and kills it, then lets node B consume any copy that is still unacknowledged.
     async fn run_queue_fault(&mut self) -> Result<(), DrillError> {
         let copy_count = if self.scenario.fault == Fault::PublishedTwice { 2 } else { 1 };
         let mut queue = MockQueue {
@@ -266,16 +268,16 @@ impl ScenarioRunner<'_> {
         deliveries.next().ok_or(DrillError::FaultNotReached("no notification was accepted"))
     }
 
-    /// Submits a notification and waits until the first node has claimed its delivery and stopped. Normally the node
-    /// claims the delivery while accepting it. For a fault right after the claim, the engine starts only after the
-    /// submission, because the node would otherwise stop before it responds.
+    /// Submits a notification and waits until node A has claimed its delivery and stopped. Normally the node claims the
+    /// delivery while accepting it. For a fault right after the claim, the engine starts only after the submission,
+    /// because the node would otherwise stop before it responds.
     async fn run_worker_until_fault(&mut self) -> Result<(), DrillError> {
         if self.scenario.fault == Fault::KilledBeforeCall {
             self.submit(false, 0).await;
             self.node_a.start_engine(false);
         } else {
             self.node_a.start_engine(false);
-            timeout(STEP_TIMEOUT, self.node_a.wait_until_working())
+            timeout(STEP_TIMEOUT, self.node_a.wait_until_queue_polled())
                 .await
                 .map_err(|_| DrillError::FaultNotReached("the worker never polled the queue"))?;
             self.submit(true, 0).await;
@@ -301,17 +303,17 @@ impl ScenarioRunner<'_> {
     /// Waits until every delivery has ended or awaits a receipt, or, with a guard disabled, is stuck.
     async fn wait_until_idle(&self) -> Result<(), DrillError> {
         let (started_at, mut unchanged_since) = (SystemClock.monotonic(), SystemClock.monotonic());
-        let mut previous_revs = Vec::new();
+        let mut previous_revisions = Vec::new();
         loop {
             let records = self.load_records().await?;
             let deliveries: Vec<_> = records.iter().flatten().flat_map(|record| &record.deliveries).collect();
             if deliveries.iter().all(|delivery| delivery.has_ended() || delivery.state == State::Accepted) {
                 return Ok(());
             }
-            let revs: Vec<u64> = deliveries.iter().map(|delivery| delivery.rev).collect();
+            let revisions: Vec<u64> = deliveries.iter().map(|delivery| delivery.rev).collect();
             let now = SystemClock.monotonic();
-            if revs != previous_revs {
-                (previous_revs, unchanged_since) = (revs, now);
+            if revisions != previous_revisions {
+                (previous_revisions, unchanged_since) = (revisions, now);
             }
             let is_stuck =
                 self.disabled_guard.is_some() && now.saturating_sub(unchanged_since) > STALL_TIMEOUT.max(LEASE * 6);

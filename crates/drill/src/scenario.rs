@@ -38,8 +38,8 @@ macro_rules! named_enum {
         }
 
         impl Serialize for $kind {
-            fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-                out.serialize_str(self.name())
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(self.name())
             }
         }
     };
@@ -159,7 +159,8 @@ pub const SCENARIOS: [DrillScenario; 33] = [
     scenario(Hop::Worker, Fault::SuspendedThenReports, RecordThenSend, Guard::Fence),
     scenario(Hop::Provider, Fault::TimedOut, SendThenRecord, Guard::StableKey),
     scenario(Hop::Provider, Fault::TimedOut, RecordThenSend, Guard::TimeoutIsUnknown),
-    // No at-most-once variants: their guards are covered above, and a second copy would not be visible here.
+    // The device scenarios have no at-most-once variants: those guards are covered above, and a device would collapse a
+    // second copy.
     scenario(Hop::Device, Fault::KilledInCall, SendThenRecord, Guard::CollapseId),
     scenario(Hop::Device, Fault::TimedOut, SendThenRecord, Guard::CollapseId),
     scenario(Hop::Callback, Fault::DuplicateCallbacks, SendThenRecord, Guard::ReceiptsStored),

@@ -91,7 +91,7 @@ fn is_valid_local_part(local_part: &str) -> bool {
     }
 }
 
-/// Returns the domain in its ASCII wire form. An address literal is unchanged.
+/// Returns the domain in its ASCII wire form. An address literal, such as `[127.0.0.1]`, is unchanged.
 fn to_ascii_domain(domain: &str) -> Option<String> {
     if let Some(literal) = domain.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         let ip = literal.strip_prefix("IPv6:").unwrap_or(literal);

@@ -59,15 +59,15 @@ impl DkimSigner {
     /// A message that describes the problem. It never contains the key.
     pub fn new(domain: &str, selector: &str, pem: &str) -> Result<Self, String> {
         let der = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| "is not a PEM private key".to_owned())?;
-        let unusable_key = |_| "is not a valid RSA (2048 to 8192 bits) or Ed25519 key".to_owned();
+        let invalid_key_error = |_| "is not a valid RSA (2048 to 8192 bits) or Ed25519 key".to_owned();
         let key = match &der {
             PrivateKeyDer::Pkcs1(rsa) => {
-                DkimKey::Rsa(Box::new(RsaKeyPair::from_der(rsa.secret_pkcs1_der()).map_err(unusable_key)?))
+                DkimKey::Rsa(Box::new(RsaKeyPair::from_der(rsa.secret_pkcs1_der()).map_err(invalid_key_error)?))
             }
             PrivateKeyDer::Pkcs8(pkcs8) => match RsaKeyPair::from_pkcs8(pkcs8.secret_pkcs8_der()) {
                 Ok(rsa) => DkimKey::Rsa(Box::new(rsa)),
                 Err(_) => DkimKey::Ed25519(Box::new(
-                    Ed25519KeyPair::from_pkcs8_maybe_unchecked(pkcs8.secret_pkcs8_der()).map_err(unusable_key)?,
+                    Ed25519KeyPair::from_pkcs8_maybe_unchecked(pkcs8.secret_pkcs8_der()).map_err(invalid_key_error)?,
                 )),
             },
             _ => return Err("is neither PKCS#1 nor PKCS#8".to_owned()),
@@ -105,7 +105,8 @@ impl DkimSigner {
         );
         let mut signing_input = Vec::new();
         for (index, name) in signed_names.iter().enumerate() {
-            // The nth mention of a name covers the nth such header from the bottom; extra mentions cover nothing.
+            // The nth mention of a name in `h=` signs the nth header of that name from the bottom; extra mentions add
+            // nothing to the input.
             let earlier_mention_count =
                 signed_names[..index].iter().filter(|earlier_name| *earlier_name == name).count();
             if let Some(field) =
@@ -133,6 +134,7 @@ impl DkimSigner {
     }
 }
 
+/// Returns the names for the signature's `h=` tag: one per occurrence of a header, plus one if it is oversigned.
 fn signed_header_names(headers: &[&[u8]]) -> Vec<&'static str> {
     let mut names = Vec::new();
     for (name, oversign) in SIGNED_HEADERS {

@@ -38,7 +38,8 @@ impl DomainSigners {
         keys.iter().map(to_signer).collect::<Result<_, String>>().map(Self)
     }
 
-    /// Returns the signer for the email's From domain, if `tenant` may use it: a request can set any From.
+    /// Returns the signer for the email's From domain, if `tenant` may use that domain. The tenant is checked because a
+    /// request can set any From.
     pub(crate) fn find(&self, tenant: &str, email: &EmailMessage) -> Option<&DkimSigner> {
         let from = email.from.as_ref().filter(|_| !self.0.is_empty())?;
         let domain = mail::ascii_domain(from.email.0.rsplit_once('@')?.1)?;

@@ -25,6 +25,7 @@ fn transition_table_matches_the_golden_file() {
     golden::assert_file("crates/domain/tests/policy/step_table.txt", &table);
 }
 
+/// Appends the result of every event for one delivery. Rejected events are grouped by reason.
 fn write_rows(table: &mut String, order: SendOrder, expects_receipts: bool, state_label: &str, delivery: &Delivery) {
     writeln!(table, "\n{state_label}").unwrap();
     let mut rejections: Vec<(String, Vec<String>)> = Vec::new();
@@ -59,52 +60,52 @@ fn describe_rejection(error: StepError) -> String {
 
 /// Describes the next state and everything else that changed.
 fn describe_transition(before: &Delivery, transition: &Transition) -> String {
-    let next = &transition.next;
-    let mut summary = describe_state(&next.state);
+    let after = &transition.next;
+    let mut summary = describe_state(&after.state);
     let mut note_if = |changed: bool, description: String| {
         if changed {
             summary.push_str(", ");
             summary.push_str(&description);
         }
     };
-    note_if(next.send != before.send, format!("send {}", next.send));
-    note_if(next.attempts != before.attempts, format!("attempts {}", next.attempts));
-    note_if(next.unknown_outcomes != before.unknown_outcomes, format!("unknowns {}", next.unknown_outcomes));
-    note_if(next.maybe_sent != before.maybe_sent, format!("maybe_sent {}", next.maybe_sent));
-    note_if(next.possibly_reached != before.possibly_reached, "reached".into());
-    note_if(next.possibly_duplicated != before.possibly_duplicated, "twice".into());
-    note_if(next.address_hash != before.address_hash, format!("to {}", next.address_mask));
-    note_if(next.manual_resolution != before.manual_resolution, "resolved manually".into());
-    note_if(next.marked_attempted != before.marked_attempted, format!("marked_attempted {}", next.marked_attempted));
+    note_if(after.send != before.send, format!("send {}", after.send));
+    note_if(after.attempts != before.attempts, format!("attempts {}", after.attempts));
+    note_if(after.unknown_outcomes != before.unknown_outcomes, format!("unknowns {}", after.unknown_outcomes));
+    note_if(after.maybe_sent != before.maybe_sent, format!("maybe_sent {}", after.maybe_sent));
+    note_if(after.possibly_reached != before.possibly_reached, "reached".into());
+    note_if(after.possibly_duplicated != before.possibly_duplicated, "twice".into());
+    note_if(after.address_hash != before.address_hash, format!("to {}", after.address_mask));
+    note_if(after.manual_resolution != before.manual_resolution, "resolved manually".into());
+    note_if(after.marked_attempted != before.marked_attempted, format!("marked_attempted {}", after.marked_attempted));
     note_if(
-        next.expired_leases != before.expired_leases,
-        format!("expired leases {} alone {}", next.expired_leases, next.expired_leases_alone),
+        after.expired_leases != before.expired_leases,
+        format!("expired leases {} alone {}", after.expired_leases, after.expired_leases_alone),
     );
-    note_if(next.digest_membership != before.digest_membership, describe_digest_membership(next));
+    note_if(after.digest_membership != before.digest_membership, describe_digest_membership(after));
     note_if(
-        next.stop_request != before.stop_request,
-        format!("stop {}", if next.stop_request.is_some() { "asked" } else { "forgotten" }),
+        after.stop_request != before.stop_request,
+        format!("stop {}", if after.stop_request.is_some() { "asked" } else { "forgotten" }),
     );
-    note_if(next.receipt_until != before.receipt_until, "receipt window ".to_owned() + receipt_window_status(next));
-    note_if(next.has_ended() && !before.has_ended(), "ended".into());
-    note_if(!next.has_ended() && before.has_ended(), "reopened".into());
-    note_if(next.expires_at != before.expires_at, "expiry renewed".into());
-    let entries = next.timeline.entries[before.timeline.entries.len()..].iter();
+    note_if(after.receipt_until != before.receipt_until, "receipt window ".to_owned() + receipt_window_status(after));
+    note_if(after.has_ended() && !before.has_ended(), "ended".into());
+    note_if(!after.has_ended() && before.has_ended(), "reopened".into());
+    note_if(after.expires_at != before.expires_at, "expiry renewed".into());
+    let entries = after.timeline.entries[before.timeline.entries.len()..].iter();
     let entries: Vec<String> = entries.map(|entry| describe_entry(&entry.event)).collect();
     let telemetry: Vec<String> = transition.telemetry.iter().map(describe_telemetry).collect();
     format!("{summary} | {} | {}", entries.join(", "), telemetry.join(", "))
 }
 
-fn describe_digest_membership(next: &Delivery) -> String {
-    match next.digest_membership {
+fn describe_digest_membership(delivery: &Delivery) -> String {
+    match delivery.digest_membership {
         None => "left digest slot".into(),
         Some(membership) if membership.digest_id.is_some() => "merging into digest".into(),
         Some(_) => "joined digest slot".into(),
     }
 }
 
-const fn receipt_window_status(next: &Delivery) -> &'static str {
-    if next.receipt_until.is_some() { "open" } else { "closed" }
+const fn receipt_window_status(delivery: &Delivery) -> &'static str {
+    if delivery.receipt_until.is_some() { "open" } else { "closed" }
 }
 
 fn describe_state(state: &State) -> String {

@@ -44,7 +44,8 @@ fn refusal_verdict(code: &str) -> Verdict {
             Verdict::Account(ReasonCode::QuotaExceeded)
         }
         "ErrorAccountSuspend" | "ErrorMessageSubmissionBlocked" => Verdict::Account(ReasonCode::AccountRefused),
-        // Request a new token, because a permission that is granted later appears only in new tokens.
+        // `CredentialRefused` discards the cached token. That is needed because a permission that is granted later
+        // appears only in new tokens.
         "ErrorAccessDenied" => Verdict::Account(ReasonCode::CredentialRefused),
         "ErrorInvalidUser" | "ErrorNonExistentMailbox" | "MailboxNotEnabledForRESTAPI" | "ResourceNotFound" => {
             Verdict::Account(ReasonCode::SetupRefused)

@@ -73,7 +73,8 @@ impl GraphConfig {
         endpoint(&self.url, &format!("/v1.0/{path}{suffix}"))
     }
 
-    /// Returns `oauth2` with the default scope, which stands for the permissions that were granted to the application.
+    /// Returns `oauth2` with the default scope, which requests all the permissions that were granted to the
+    /// application.
     fn effective_oauth2(&self) -> OAuth2Config {
         let default_scope = || format!("{}/.default", self.url.trim_end_matches('/'));
         // Without a scope, a refresh token keeps the scopes that the user consented to.

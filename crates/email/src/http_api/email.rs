@@ -15,7 +15,7 @@ pub struct ApiEmail<'a> {
     pub mail: &'a EmailMessage,
     /// The tracking mark: a signed id that matches the provider's events to this delivery. `None` for operator alerts.
     pub mark: Option<DeliveryMark>,
-    /// The email's own sender, or else the configured one.
+    /// The email's From, or the provider's configured sender if the email has none.
     pub from: ApiMailbox,
     /// The recipient of this copy, with the name that the email gives them in To or Cc.
     pub recipient: ApiMailbox,
@@ -103,7 +103,7 @@ impl<'a> ApiEmail<'a> {
 
     fn build_mime(&self, mail: &EmailMessage, provider_headers: &[(&str, String)]) -> Result<BuiltMail, Outcome> {
         let headers: Vec<(&str, String)> = provider_headers.iter().cloned().chain(self.mark_header()).collect();
-        mime::build(mail, self.outgoing, self.sender, None, &headers).map_err(|error| build_failure(&error))
+        mime::build(mail, self.outgoing, self.sender, None, &headers).map_err(|error| build_failure_outcome(&error))
     }
 
     fn mark_header(&self) -> Option<(&'static str, String)> {
@@ -132,14 +132,15 @@ impl<'a> ApiEmail<'a> {
         self.mail.html.as_deref().filter(|html| !html.is_empty())
     }
 
-    /// Returns the Content-ID of an inline image. Without HTML nothing can display it, so it is a regular attachment.
+    /// Returns the Content-ID of an inline image. Returns `None` if the email has no HTML body to display the image,
+    /// which then becomes a regular attachment.
     #[must_use]
     pub fn inline_id(&self, attachment: &'a Attachment) -> Option<&'a str> {
         attachment.cid.as_deref().filter(|_| self.html().is_some())
     }
 
-    /// Returns the custom headers, then `provider_headers` and the tracking mark, which override same-named ones.
-    /// Each value is one line of ASCII, because not every API encodes it.
+    /// Returns the custom headers, then `provider_headers` and the tracking mark, which replace custom headers of the
+    /// same names. Each value is one line of ASCII, because not every API encodes it.
     #[must_use]
     pub fn headers(&self, provider_headers: &[(&'static str, String)]) -> Vec<(&'a str, String)> {
         let added_headers: Vec<(&'a str, String)> =
@@ -160,6 +161,6 @@ impl<'a> ApiEmail<'a> {
 }
 
 /// Returns the outcome for an email that can never be built.
-pub(super) fn build_failure(error: &MailBuildError) -> Outcome {
+pub(super) fn build_failure_outcome(error: &MailBuildError) -> Outcome {
     Outcome::Refused { reason: Reason::with_detail(ReasonCode::RenderFailed, error.to_string()) }
 }

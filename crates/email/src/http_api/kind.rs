@@ -34,7 +34,8 @@ pub struct CommonSettings<'a> {
     pub receipts: Option<&'a ReceiptsConfig>,
 }
 
-/// The `[providers.<name>]` section of an email API. The rules of [`ProviderKind`] apply.
+/// The `[providers.<name>]` section of an email API. Implementations must follow the contract documented on
+/// [`ProviderKind`].
 pub trait EmailApiConfig: Debug + Send + Sync + 'static {
     type Api: EmailApi;
 

@@ -1,5 +1,5 @@
 //! Checks for [`EmailApi::unsupported_content`](super::EmailApi::unsupported_content) that several APIs need. Each
-//! returns a phrase that completes the error message "… cannot send".
+//! returns `None` if the email passes, and otherwise a phrase that completes the error message "… cannot send".
 
 use belfry_core::message::{Address, Attachment, EmailMessage};
 

@@ -13,7 +13,7 @@ use belfry_domain::{Outcome, Reason, ReasonCode};
 use belfry_provider_kit::https::HttpsClient;
 use belfry_provider_kit::https::retry_after::parse_retry_after;
 
-use super::email::build_failure;
+use super::email::build_failure_outcome;
 use super::{ApiEmail, EmailApi};
 use crate::mime::{MailBuildError, MailSender};
 use crate::receipts::MailReceipts;
@@ -29,12 +29,12 @@ pub(super) struct EmailApiProvider<A> {
 }
 
 impl<A: EmailApi> EmailApiProvider<A> {
-    fn mark(&self, outgoing: &OutgoingMessage) -> Option<DeliveryMark> {
+    fn tracking_mark(&self, outgoing: &OutgoingMessage) -> Option<DeliveryMark> {
         self.mark_key.as_ref().map(|key| key.sign(outgoing.delivery, outgoing.send))
     }
 
-    /// Calls the API. If there is no response, `Err` holds the outcome of the attempt.
-    async fn call(
+    /// Calls the API. Both variants hold the attempt's outcome: `Ok` if the API responded, and `Err` otherwise.
+    async fn call_api(
         &self,
         outgoing: &OutgoingMessage,
         mail: &EmailMessage,
@@ -43,8 +43,8 @@ impl<A: EmailApi> EmailApiProvider<A> {
         if let Some(problem) = self.unsupported_content(&outgoing.message, &outgoing.address) {
             return Err(Outcome::Refused { reason: Reason::with_detail(ReasonCode::ContentRefused, problem) });
         }
-        let email = ApiEmail::new(outgoing, mail, &self.sender, self.mark(outgoing))
-            .map_err(|error| build_failure(&error.into()))?;
+        let email = ApiEmail::new(outgoing, mail, &self.sender, self.tracking_mark(outgoing))
+            .map_err(|error| build_failure_outcome(&error.into()))?;
         let mut request = self.api.send_request(&email)?;
         self.api.authorize(&mut request).await?;
         let response = self.client.send(request, &|| call.commit()).await.map_err(|error| error.to_outcome())?;
@@ -87,14 +87,16 @@ impl<A: EmailApi> Provider for EmailApiProvider<A> {
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
-        let RenderedContent::Email(mail) = &outgoing.message else { return build_failure(&MailBuildError::NotAMail) };
-        let (Ok(outcome) | Err(outcome)) = self.call(outgoing, mail, call).await;
+        let RenderedContent::Email(mail) = &outgoing.message else {
+            return build_failure_outcome(&MailBuildError::NotAMail);
+        };
+        let (Ok(outcome) | Err(outcome)) = self.call_api(outgoing, mail, call).await;
         outcome
     }
 
     /// Ignores the lookup filter, because the tracking mark already identifies the message.
     async fn look_up(&self, outgoing: &OutgoingMessage, _filter: &LookupFilter) -> ProviderLookup {
-        match self.mark(outgoing) {
+        match self.tracking_mark(outgoing) {
             Some(mark) => self.api.look_up(&self.client, &mark).await,
             None => ProviderLookup::Inconclusive,
         }

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::EmailApi;
 use crate::smtp::redact::Redactions;
 
-const JSON: &str = "application/json";
+const JSON_CONTENT_TYPE: &str = "application/json";
 
 /// Where a provider that has a separate EU service hosts the account.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub fn check_region(region: Option<Region>, url: Option<&str>) -> Result<(), Con
 #[must_use]
 pub fn post(uri: Uri, content_type: &'static str, body: Vec<u8>) -> Request<Bytes> {
     let mut request = post_request(uri, content_type, String::new());
-    request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
+    request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON_CONTENT_TYPE));
     *request.body_mut() = body.into();
     request
 }
@@ -66,13 +66,13 @@ pub fn post(uri: Uri, content_type: &'static str, body: Vec<u8>) -> Request<Byte
 /// Builds a POST with a JSON body.
 #[must_use]
 pub fn post_json(uri: Uri, body: &impl Serialize) -> Request<Bytes> {
-    post(uri, JSON, serde_json::to_vec(body).expect("a request body has only strings as keys"))
+    post(uri, JSON_CONTENT_TYPE, serde_json::to_vec(body).expect("a request body has only strings as keys"))
 }
 
 /// Builds a GET that asks for a JSON response.
 #[must_use]
 pub fn get(uri: Uri) -> Request<Bytes> {
-    let mut request = post(uri, JSON, Vec::new());
+    let mut request = post(uri, JSON_CONTENT_TYPE, Vec::new());
     *request.method_mut() = Method::GET;
     request.headers_mut().remove(CONTENT_TYPE);
     request
@@ -87,10 +87,10 @@ pub async fn query(
     client: &HttpsClient,
     mut request: Request<Bytes>,
 ) -> Result<HttpsResponse, String> {
-    api.authorize(&mut request).await.map_err(|outcome| describe(&outcome, None))?;
+    api.authorize(&mut request).await.map_err(|outcome| describe_failure(&outcome, None))?;
     client.send(request, &|| Ok(())).await.map_err(|error| match &error {
-        HttpsError::NotAccepted { detail, .. } => describe(&error.to_outcome(), detail.clone()),
-        _ => describe(&error.to_outcome(), None),
+        HttpsError::NotAccepted { detail, .. } => describe_failure(&error.to_outcome(), detail.clone()),
+        _ => describe_failure(&error.to_outcome(), None),
     })
 }
 
@@ -103,10 +103,10 @@ pub fn require_success(api: &impl EmailApi, response: &HttpsResponse) -> Result<
         return Ok(());
     }
     let redactions = Redactions { secrets: api.secrets(), ..Redactions::default() };
-    Err(describe(&api.classify(response).into_outcome(response.status.as_u16(), None, &redactions), None))
+    Err(describe_failure(&api.classify(response).into_outcome(response.status.as_u16(), None, &redactions), None))
 }
 
-fn describe(outcome: &Outcome, detail: Option<String>) -> String {
+fn describe_failure(outcome: &Outcome, detail: Option<String>) -> String {
     ProviderCheckError { reason: outcome.reason().clone(), detail }.to_string()
 }
 

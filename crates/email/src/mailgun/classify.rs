@@ -8,15 +8,15 @@ use crate::http_api::{Classification, Verdict};
 pub(super) fn classify(response: &HttpsResponse) -> Classification {
     let body = response.json();
     let message = body["message"].as_str().unwrap_or_default();
-    let wording = message.to_ascii_lowercase().replace('\'', "");
+    let lower_message = message.to_ascii_lowercase().replace('\'', "");
     // In a 400 only the start of the message is matched, because the rest may quote the caller's text.
     let verdict = match response.status.as_u16() {
         200..=299 => body["id"].as_str().map_or(Verdict::ByStatus, |id| Verdict::Accepted(Some(local_part(id)))),
-        400 if wording.starts_with("to parameter") => Verdict::Recipient,
-        400 if wording.starts_with("from parameter") => Verdict::Message(ReasonCode::ContentRefused),
-        400 if wording.starts_with("message size") => Verdict::Message(ReasonCode::TooLarge),
-        400 if wording.starts_with("sandbox subdomains") => Verdict::Account(ReasonCode::AccountRefused),
-        403 if wording.contains("limit exceeded") => Verdict::Account(ReasonCode::QuotaExceeded),
+        400 if lower_message.starts_with("to parameter") => Verdict::Recipient,
+        400 if lower_message.starts_with("from parameter") => Verdict::Message(ReasonCode::ContentRefused),
+        400 if lower_message.starts_with("message size") => Verdict::Message(ReasonCode::TooLarge),
+        400 if lower_message.starts_with("sandbox subdomains") => Verdict::Account(ReasonCode::AccountRefused),
+        403 if lower_message.contains("limit exceeded") => Verdict::Account(ReasonCode::QuotaExceeded),
         // The domain's limit on recipients per period.
         420 => Verdict::Account(ReasonCode::QuotaExceeded),
         _ => Verdict::ByStatus,

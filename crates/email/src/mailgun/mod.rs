@@ -46,8 +46,8 @@ impl EmailApi for MailgunApi {
         if let Some(mark) = email.mark {
             append_part(&mut form, &format!("name=\"v:{MARK_METADATA_KEY}\""), mark.to_string().as_bytes());
         }
-        let file = "name=\"message\"; filename=\"message.eml\"\r\nContent-Type: application/octet-stream";
-        append_part(&mut form, file, &mime.bytes);
+        let disposition = "name=\"message\"; filename=\"message.eml\"\r\nContent-Type: application/octet-stream";
+        append_part(&mut form, disposition, &mime.bytes);
         form.extend_from_slice(format!("--{BOUNDARY}--\r\n").as_bytes());
         Ok(request::post(self.send_uri.clone(), MULTIPART_CONTENT_TYPE, form))
     }

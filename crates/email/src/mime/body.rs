@@ -41,8 +41,8 @@ pub fn encode_text(text: &str) -> Body {
     Body::dangerous_pre_encoded(encode_quoted_printable(&text), ContentTransferEncoding::QuotedPrintable)
 }
 
-/// Whether the text can be sent unencoded: short ASCII lines without trailing spaces that no relay rewrites (`From `)
-/// or mistakes for a boundary.
+/// Whether the text can be sent unencoded: its lines are short, ASCII and without trailing spaces, and none starts with
+/// `From ` or `.` (which a relay may rewrite) or `--` (which looks like a boundary).
 fn is_safe_as_7bit(text: &str) -> bool {
     text.split("\r\n").all(|line| {
         line.len() <= 76
@@ -54,12 +54,13 @@ fn is_safe_as_7bit(text: &str) -> bool {
     })
 }
 
+/// Whether quoted-printable must escape this byte wherever it occurs in a line.
 fn needs_escape(byte: u8) -> bool {
     byte == b'=' || !(b' '..=b'~').contains(&byte) && byte != b'\r' && byte != b'\n'
 }
 
-/// Encodes as quoted-printable (RFC 2045 6.7). Besides the required bytes, it escapes a leading dot and the F of a
-/// leading `From `.
+/// Encodes as quoted-printable (RFC 2045 6.7). Besides the required bytes, it escapes a `.`, `-` or `F` (as in `From `)
+/// at the start of a line.
 fn encode_quoted_printable(text: &str) -> Vec<u8> {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
     let mut out = Vec::with_capacity(text.len() + text.len() / 8);

@@ -57,8 +57,9 @@ pub fn encode_unstructured(name: &str, value: &str) -> String {
 #[must_use]
 pub fn encode_raw(name: &str, value: &str) -> String {
     let words: Vec<&str> = value.split_ascii_whitespace().collect();
-    let is_sendable = |word: &&str| word.len() <= MAX_PLAIN_WORD_LEN && word.bytes().all(|b| b.is_ascii_graphic());
-    if words.iter().all(is_sendable) {
+    let is_valid_unencoded =
+        |word: &&str| word.len() <= MAX_PLAIN_WORD_LEN && word.bytes().all(|b| b.is_ascii_graphic());
+    if words.iter().all(is_valid_unencoded) {
         fold_plain(name.len() + 2, &words.join(" "))
     } else {
         encode_unstructured(name, value)
@@ -95,6 +96,7 @@ fn is_safe_unencoded(value: &str) -> bool {
         && value.split(' ').all(|word| word.len() <= MAX_PLAIN_WORD_LEN)
 }
 
+/// Folds an unencoded value at spaces to keep lines within `MAX_LINE_LEN`. `column` is where the value starts.
 fn fold_plain(mut column: usize, value: &str) -> String {
     let mut out = String::with_capacity(value.len() + 16);
     for (index, word) in value.split(' ').enumerate() {
@@ -128,11 +130,11 @@ fn to_encoded_words(mut column: usize, value: &str) -> String {
             column = 1;
             continue;
         }
-        let (word, after) = rest.split_at(word_len);
+        let (word, after_word) = rest.split_at(word_len);
         out.push_str(ENCODED_WORD_PREFIX);
         STANDARD.encode_string(word, &mut out);
         out.push_str(ENCODED_WORD_SUFFIX);
-        rest = after;
+        rest = after_word;
         if !rest.is_empty() {
             out.push_str(FOLD);
             column = 1;
@@ -184,8 +186,8 @@ pub fn format_mailboxes<'a>(
         match name.map(|name| encode_display_name(column, name)).filter(|phrase| !phrase.is_empty()) {
             Some(phrase) => {
                 let last_line_len = phrase.rsplit("\r\n").next().unwrap_or_default().len();
-                let fits = column + last_line_len + address.len() + 3 <= MAX_LINE_LEN;
-                let separator = if fits { " " } else { FOLD };
+                let address_fits_on_line = column + last_line_len + address.len() + 3 <= MAX_LINE_LEN;
+                let separator = if address_fits_on_line { " " } else { FOLD };
                 out.push_str(&phrase);
                 out.push_str(separator);
                 out.push('<');
@@ -219,7 +221,7 @@ pub fn format_media_type(text: &str) -> String {
 
 /// Formats the media type of a text in UTF-8, adding the charset if it is absent.
 #[must_use]
-pub fn format_text_type(text: &str) -> String {
+pub fn format_text_media_type(text: &str) -> String {
     let formatted = format_media_type(text);
     if formatted.to_ascii_lowercase().contains(&format!(";{FOLD}charset=")) {
         formatted

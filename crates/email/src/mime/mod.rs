@@ -95,17 +95,18 @@ pub fn build(
     };
     let envelope_to = EmailAddress::parse(&outgoing.address.0)
         .map_err(|reason| MailValidationError::Address { field: "address", reason })?;
-    let addressees = Addressees {
+    let address_headers = AddressHeaders {
         reply_to: HeaderMailbox::parse_all("reply_to", &mail.reply_to)?,
         to: HeaderMailbox::parse_all("to", &mail.to)?,
         cc: HeaderMailbox::parse_all("cc", &mail.cc)?,
         from,
     };
-    if addressees.to.is_empty() {
+    if address_headers.to.is_empty() {
         return Err(MailValidationError::MissingTo.into());
     }
-    let needs_smtputf8 = envelope_to.needs_smtputf8() || sender.address.needs_smtputf8() || addressees.needs_smtputf8();
-    let builder = builder_with_headers(mail, outgoing, &addressees, provider_headers);
+    let needs_smtputf8 =
+        envelope_to.needs_smtputf8() || sender.address.needs_smtputf8() || address_headers.needs_smtputf8();
+    let builder = builder_with_headers(mail, outgoing, &address_headers, provider_headers);
     let message_key = outgoing.message_key.to_string();
     let mime_message = assemble_mime(builder, mail, &message_key)?;
     let mut bytes = Vec::with_capacity(1024);
@@ -148,14 +149,14 @@ impl HeaderMailbox {
     }
 }
 
-struct Addressees {
+struct AddressHeaders {
     from: HeaderMailbox,
     reply_to: Vec<HeaderMailbox>,
     to: Vec<HeaderMailbox>,
     cc: Vec<HeaderMailbox>,
 }
 
-impl Addressees {
+impl AddressHeaders {
     fn needs_smtputf8(&self) -> bool {
         let lists = [&self.reply_to, &self.to, &self.cc];
         self.from.address.needs_smtputf8()
@@ -167,7 +168,7 @@ impl Addressees {
 fn builder_with_headers(
     mail: &EmailMessage,
     outgoing: &OutgoingMessage,
-    addressees: &Addressees,
+    address_headers: &AddressHeaders,
     provider_headers: &[(&str, String)],
 ) -> MessageBuilder {
     let accepted_at = SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(outgoing.created_at.0).unwrap_or(0));
@@ -175,14 +176,18 @@ fn builder_with_headers(
         let mailboxes = mailboxes.iter().map(|mailbox| (mailbox.name.as_deref(), mailbox.address.as_str()));
         pre_encoded_header(HeaderName::new_from_ascii_str(name), header::format_mailboxes(name, mailboxes))
     };
-    let encoded_from =
-        header::format_mailboxes("From", [(addressees.from.name.as_deref(), addressees.from.address.as_str())]);
+    let encoded_from = header::format_mailboxes(
+        "From",
+        [(address_headers.from.name.as_deref(), address_headers.from.address.as_str())],
+    );
     // lettre parses From to check that it is present, so give it the bare address as the raw value.
-    let from_address = addressees.from.address.as_str().to_owned();
+    let from_address = address_headers.from.address.as_str().to_owned();
     let mut builder = Message::builder().envelope(placeholder_envelope()).header(Date::new(accepted_at)).raw_header(
         HeaderValue::dangerous_new_pre_encoded(HeaderName::new_from_ascii_str("From"), from_address, encoded_from),
     );
-    for (name, mailboxes) in [("Reply-To", &addressees.reply_to), ("To", &addressees.to), ("Cc", &addressees.cc)] {
+    for (name, mailboxes) in
+        [("Reply-To", &address_headers.reply_to), ("To", &address_headers.to), ("Cc", &address_headers.cc)]
+    {
         if !mailboxes.is_empty() {
             builder = builder.raw_header(mailbox_header(name, mailboxes));
         }
@@ -191,7 +196,7 @@ fn builder_with_headers(
     builder = builder.raw_header(pre_encoded_header(HeaderName::new_from_ascii_str("Subject"), subject)).raw_header(
         pre_encoded_header(
             HeaderName::new_from_ascii_str("Message-ID"),
-            message_id(outgoing, &addressees.from.address),
+            message_id(outgoing, &address_headers.from.address),
         ),
     );
     for (name, encoded) in encode_custom_headers(mail, provider_headers) {
@@ -267,6 +272,7 @@ fn assemble_mime(builder: MessageBuilder, mail: &EmailMessage, message_key: &str
     result.map_err(|error| MailBuildError::Lettre(error.to_string()))
 }
 
+/// Builds the email's body: the text alone, or a `multipart/alternative` with the HTML and other alternatives.
 fn build_content_part(
     mail: &EmailMessage,
     message_key: &str,
@@ -308,7 +314,7 @@ fn build_html_part(
 
 fn alternative_part(part: &AlternativeBody) -> SinglePart {
     SinglePart::builder()
-        .header(PartType(header::format_text_type(&part.content_type)))
+        .header(PartContentType(header::format_text_media_type(&part.content_type)))
         .body(body::encode_text(&part.text))
 }
 
@@ -362,10 +368,10 @@ fn parse_content_type(text: &str) -> Result<ContentType, MailBuildError> {
 
 fn attachment_part(disposition: &'static str, attachment: &Attachment, bytes: Vec<u8>) -> SinglePart {
     let builder = SinglePart::builder()
-        .header(PartType(header::format_media_type(&attachment.content_type)))
+        .header(PartContentType(header::format_media_type(&attachment.content_type)))
         .header(PartDisposition(header::format_disposition(disposition, &attachment.filename)));
     match &attachment.cid {
-        Some(cid) => builder.header(PartId(format!("<{cid}>"))),
+        Some(cid) => builder.header(PartContentId(format!("<{cid}>"))),
         None => builder,
     }
     .body(body::encode_binary(bytes))
@@ -393,6 +399,6 @@ macro_rules! part_header {
     };
 }
 
-part_header!(PartType, "Content-Type");
+part_header!(PartContentType, "Content-Type");
 part_header!(PartDisposition, "Content-Disposition");
-part_header!(PartId, "Content-ID");
+part_header!(PartContentId, "Content-ID");

@@ -1,5 +1,5 @@
 //! Postmark's email API. It has no idempotency key, so after a call with an unknown outcome its sent messages are
-//! searched for the tracking mark.
+//! searched for the tracking mark (Belfry's signed id of the delivery).
 
 mod classify;
 pub mod config;
@@ -60,12 +60,15 @@ impl EmailApi for PostmarkApi {
         classify::classify(response)
     }
 
-    async fn look_up(&self, client: &HttpsClient, mark: &DeliveryMark) -> ProviderLookup {
-        let stream = self.stream.as_ref().map(|stream| format!("&messagestream={stream}")).unwrap_or_default();
-        let url = format!("{}?count=10&offset=0&metadata_{MARK_METADATA_KEY}={mark}{stream}", self.search_uri);
+    async fn look_up(&self, client: &HttpsClient, tracking_mark: &DeliveryMark) -> ProviderLookup {
+        let stream_filter = self.stream.as_ref().map(|stream| format!("&messagestream={stream}")).unwrap_or_default();
+        let url = format!(
+            "{}?count=10&offset=0&metadata_{MARK_METADATA_KEY}={tracking_mark}{stream_filter}",
+            self.search_uri
+        );
         let uri = url.parse().expect("a mark and a stream id need no escaping");
         match request::query(self, client, request::get(uri)).await {
-            Ok(response) if response.status.is_success() => find_message(&response.json(), &mark.to_string()),
+            Ok(response) if response.status.is_success() => find_message(&response.json(), &tracking_mark.to_string()),
             _ => ProviderLookup::Inconclusive,
         }
     }
@@ -76,11 +79,11 @@ impl EmailApi for PostmarkApi {
     }
 }
 
-/// Interprets a page of search results. Each result's mark is compared, because a false match would record an unsent
-/// email as sent.
-fn find_message(page: &Value, mark: &str) -> ProviderLookup {
+/// Interprets a page of search results. Each result must have exactly this tracking mark to match, because a false
+/// match would record an unsent email as sent.
+fn find_message(page: &Value, tracking_mark: &str) -> ProviderLookup {
     let Some(messages) = page["Messages"].as_array() else { return ProviderLookup::Inconclusive };
-    match messages.iter().find(|message| message["Metadata"][MARK_METADATA_KEY] == mark) {
+    match messages.iter().find(|message| message["Metadata"][MARK_METADATA_KEY] == tracking_mark) {
         Some(message) => {
             let id = message["MessageID"].as_str().filter(|id| is_valid_provider_ref(id));
             ProviderLookup::Found { provider_ref: id.map(str::to_owned) }

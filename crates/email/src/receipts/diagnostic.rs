@@ -26,7 +26,8 @@ pub enum FailureCause {
 }
 
 impl FailureCause {
-    /// Whether the cause is that the mailbox does not exist. Any other cause contradicts a status such as 5.1.1.
+    /// Whether the cause is that the mailbox does not exist. Any other cause contradicts a missing-mailbox status code
+    /// such as 5.1.1.
     #[must_use]
     pub const fn is_missing_mailbox(self) -> bool {
         matches!(self, Self::UnknownUser | Self::NotInDirectory | Self::UnknownDomain)

@@ -1,5 +1,5 @@
-//! Builds the header whose value a provider echoes in every event. Values that the caller put in that header are
-//! preserved.
+//! Builds the metadata header that carries the tracking mark, and whose value the provider echoes in every event.
+//! Values that the caller put in that header are preserved.
 
 use serde_json::{Map, Value};
 
@@ -32,8 +32,8 @@ pub(super) fn metadata_header(
         }
         ReceiptsKind::Sendgrid => {
             let mut smtp_api = parse_object("X-SMTPAPI");
-            let arguments = smtp_api.get("unique_args").and_then(Value::as_object).cloned().unwrap_or_default();
-            smtp_api.insert("unique_args".to_owned(), add_mark(arguments));
+            let unique_args = smtp_api.get("unique_args").and_then(Value::as_object).cloned().unwrap_or_default();
+            smtp_api.insert("unique_args".to_owned(), add_mark(unique_args));
             Some(("X-SMTPAPI", to_foldable_json(&Value::Object(smtp_api))))
         }
         ReceiptsKind::Postmark => Some(("X-PM-Metadata-belfry", mark.to_owned())),

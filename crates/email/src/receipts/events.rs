@@ -1,5 +1,5 @@
 //! Parses providers' events after they have been verified. No I/O. Unknown events are ignored, because providers add
-//! new ones and a rejection would make them resend the whole batch for a day.
+//! new ones and rejecting one would make the provider resend the whole batch for a day.
 
 use belfry_core::message::Address;
 use belfry_core::policy::bounces::{is_ses_auto_reply, is_ses_unsent_complaint};
@@ -27,7 +27,7 @@ fn parse_json(body: &[u8]) -> Value {
 }
 
 fn recipient_status(recipient: &Value, status: MailStatus) -> RecipientStatus {
-    // SES passes on the header's value, such as `Ann <ann@example.com>`.
+    // SES may report the recipient with a display name, such as `Ann <ann@example.com>`.
     let address = str_or_empty(recipient).rsplit('<').next().unwrap_or_default().trim().trim_end_matches('>');
     RecipientStatus { recipient: Some(Address(address.to_owned())).filter(|parsed| !parsed.0.is_empty()), status }
 }
@@ -38,20 +38,21 @@ pub(crate) fn is_valid_provider_ref(id: &str) -> bool {
         && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+=".contains(&byte))
 }
 
-/// Returns the tracking mark in a list of headers that have a `name` and a `value`.
-fn find_mark_header(headers: &Value) -> Option<&Value> {
+/// Returns the tracking mark (Belfry's signed id of the delivery) from a list of headers that have a `name` and a
+/// `value`.
+fn find_tracking_mark_header(headers: &Value) -> Option<&Value> {
     let header = array_items(headers).find(|header| str_or_empty(&header["name"]).eq_ignore_ascii_case(MARK_HEADER));
     header.map(|header| &header["value"])
 }
 
 fn build_receipt(
-    mark: &Value,
+    tracking_mark: &Value,
     provider_message_id: &Value,
     statuses: impl IntoIterator<Item = RecipientStatus>,
 ) -> MailReceipt {
     let provider_message_id = str_or_empty(provider_message_id);
     MailReceipt {
-        mark: str_or_empty(mark).parse().ok(),
+        mark: str_or_empty(tracking_mark).parse().ok(),
         provider_ref: is_valid_provider_ref(provider_message_id).then(|| provider_message_id.to_owned()),
         statuses: statuses.into_iter().collect(),
         is_returned_mail: false,
@@ -104,8 +105,8 @@ pub fn parse_ses(message: &[u8]) -> Vec<MailReceipt> {
         }
         _ => Vec::new(),
     };
-    let mark = find_mark_header(&mail["headers"]).unwrap_or(&mail["tags"][MARK_METADATA_KEY][0]);
-    vec![build_receipt(mark, &mail["messageId"], statuses)]
+    let tracking_mark = find_tracking_mark_header(&mail["headers"]).unwrap_or(&mail["tags"][MARK_METADATA_KEY][0]);
+    vec![build_receipt(tracking_mark, &mail["messageId"], statuses)]
 }
 
 /// Parses a batch of SendGrid events.
@@ -235,14 +236,14 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
         }
         _ => None,
     };
-    let mark = data["tags"].get(MARK_METADATA_KEY).or_else(|| find_mark_header(&data["headers"]));
+    let tracking_mark = data["tags"].get(MARK_METADATA_KEY).or_else(|| find_tracking_mark_header(&data["headers"]));
     // The event's `to` only copies the To header, so the recipient is identified by the tracking mark instead.
     let status = status.map(|status| RecipientStatus { recipient: None, status });
-    Ok(vec![build_receipt(mark.unwrap_or(&Value::Null), &data["email_id"], status)])
+    Ok(vec![build_receipt(tracking_mark.unwrap_or(&Value::Null), &data["email_id"], status)])
 }
 
-/// Parses Belfry's own format: one event or an array of events. Invalid events are rejected instead of ignored, because
-/// their sender can fix them.
+/// Parses Belfry's own format (`kind = "signed"`): one event or an array of events. Invalid events are rejected instead
+/// of ignored, because their sender can fix them.
 ///
 /// # Errors
 /// As for [`parse_sendgrid`].

@@ -29,7 +29,7 @@ const MAX_MESSAGES_PER_POLL: usize = 5_000;
 /// A custom flag that marks processed messages, so that a person who reads the mailbox (which sets `\Seen`) does not
 /// cause any to be skipped.
 const PROCESSED_KEYWORD: &str = "BelfryRead";
-const URL_KEY: &str = "receipts.imap.url";
+const URL_CONFIG_KEY: &str = "receipts.imap.url";
 
 trait ImapStream: AsyncRead + AsyncWrite + Debug + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Debug + Send + Unpin> ImapStream for T {}
@@ -46,7 +46,7 @@ pub(super) struct ImapMailbox {
 impl ImapMailbox {
     pub fn new(config: &ImapConfig) -> Result<Self, ConfigError> {
         let server_url = MailServerUrl::parse_with_scheme(&config.url, "imap", [143, 993])
-            .map_err(|problem| config_error(URL_KEY, problem))?;
+            .map_err(|problem| config_error(URL_CONFIG_KEY, problem))?;
         let tls_config = build_tls_config(config.ca_file.as_deref())
             .map_err(|error| config_error("receipts.imap.ca_file", error.problem))?;
         if config.poll_interval.0.is_zero() {
@@ -57,11 +57,11 @@ impl ImapMailbox {
         }
         Ok(Self {
             server_name: ServerName::try_from(server_url.host.clone())
-                .map_err(|_| config_error(URL_KEY, "has no valid host"))?,
+                .map_err(|_| config_error(URL_CONFIG_KEY, "has no valid host"))?,
             user: server_url
                 .user
                 .clone()
-                .ok_or(config_error(URL_KEY, "must include a user name: imaps://user@host"))?,
+                .ok_or(config_error(URL_CONFIG_KEY, "must include a user name: imaps://user@host"))?,
             password: config.password.clone().ok_or(config_error("receipts.imap.password_file", "is missing"))?,
             config: config.clone(),
             server_url,
@@ -96,6 +96,7 @@ impl ImapMailbox {
     }
 }
 
+/// Runs one IMAP operation under `STEP_TIMEOUT`, and replaces its error with `error_message`.
 async fn run_step<T, E>(
     error_message: &'static str,
     operation: impl Future<Output = Result<T, E>>,
@@ -116,11 +117,11 @@ impl BounceMailbox for ImapMailbox {
         let mut session =
             run_step("the credentials were rejected", client.login(&self.user, self.password.expose_secret())).await?;
         let folder = run_step("the folder cannot be opened", session.select(&self.config.folder)).await?;
-        let allows_keyword = |processed_flag: &Flag<'_>| match processed_flag {
+        let allows_processed_keyword = |flag: &Flag<'_>| match flag {
             Flag::Custom(name) => name.eq_ignore_ascii_case(PROCESSED_KEYWORD),
             other => *other == Flag::MayCreate,
         };
-        let (processed_flag, search_query) = match folder.permanent_flags.iter().any(allows_keyword) {
+        let (processed_flag, search_query) = match folder.permanent_flags.iter().any(allows_processed_keyword) {
             true => (PROCESSED_KEYWORD, format!("UNKEYWORD {PROCESSED_KEYWORD}")),
             false => ("\\Seen", "UNSEEN".to_owned()),
         };

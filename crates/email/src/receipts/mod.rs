@@ -27,7 +27,8 @@ use http::header::CONTENT_TYPE;
 use self::config::{ReceiptsConfig, ReceiptsKind};
 use self::imap::ImapMailbox;
 use self::signatures::{
-    MailgunVerifier, PostmarkVerifier, STANDARD_HEADERS, SVIX_HEADERS, SendGridVerifier, StandardWebhooksVerifier,
+    MailgunVerifier, PostmarkVerifier, STANDARD_WEBHOOKS_HEADERS, SVIX_HEADERS, SendGridVerifier,
+    StandardWebhooksVerifier,
 };
 use self::sns::SnsVerifier;
 use crate::address::EmailAddress;
@@ -75,10 +76,12 @@ impl MailReceipts {
             ReceiptsKind::Postmark => CallbackVerifier::Postmark(PostmarkVerifier::new(config)?),
             ReceiptsKind::Mailgun => CallbackVerifier::Mailgun(MailgunVerifier::new(config)?),
             ReceiptsKind::Resend => CallbackVerifier::Resend(StandardWebhooksVerifier::new(config, SVIX_HEADERS)?),
-            ReceiptsKind::Signed => CallbackVerifier::Signed(StandardWebhooksVerifier::new(config, STANDARD_HEADERS)?),
+            ReceiptsKind::Signed => {
+                CallbackVerifier::Signed(StandardWebhooksVerifier::new(config, STANDARD_WEBHOOKS_HEADERS)?)
+            }
             ReceiptsKind::Mail => CallbackVerifier::Disabled,
         };
-        if config.configuration_set.as_deref().is_some_and(|name| !sns::is_valid_name(name, 64)) {
+        if config.configuration_set.as_deref().is_some_and(|name| !sns::is_valid_aws_name(name, 64)) {
             return Err(config_error(
                 "receipts.configuration_set",
                 "must be 1 to 64 letters, digits, hyphens or underscores",
@@ -110,13 +113,14 @@ impl MailReceipts {
             .collect()
     }
 
-    /// Returns the envelope sender for the message with this mark, if a return path is configured.
+    /// Returns the envelope sender for the message with this tracking mark, if a return path is configured.
     pub fn return_path(&self, mark: &DeliveryMark) -> Option<EmailAddress> {
         let base = self.return_path.as_ref()?;
         let marked_address = EmailAddress::parse(&format!("{}+{mark}@{}", base.local_part(), base.ascii_domain()));
         Some(marked_address.unwrap_or_else(|_| base.clone()))
     }
 
+    /// Whether a raw bounce or complaint email may be posted as a callback.
     fn accepts_returned_mail(&self) -> bool {
         self.kind == ReceiptsKind::Mail || self.return_path.is_some() || self.imap.is_some()
     }

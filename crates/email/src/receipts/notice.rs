@@ -13,10 +13,10 @@ use super::status::{BounceVerdict, classify_bounce, failure_codes};
 const MAX_NOTICE_BYTES: usize = 16 * 1024;
 
 /// Headers that only the returned copy of the email has. `From`, `To` and `Date` also occur in notices.
-const ORIGINAL_HEADERS: [&str; 7] =
+const ORIGINAL_EMAIL_HEADERS: [&str; 7] =
     ["received", "x-received", "return-path", "dkim-signature", "message-id", "mime-version", "x-belfry-mark"];
 /// Words that introduce an address which is not the failed recipient's.
-const OTHER_ADDRESS_LABELS: [&str; 4] = ["from", "sender", "contact", "cc"];
+const NON_RECIPIENT_LABELS: [&str; 4] = ["from", "sender", "contact", "cc"];
 /// Headers that only vacation responders set. `Auto-Submitted` is not listed, because bounces have it too.
 const AUTO_REPLY_HEADERS: [&str; 2] = ["x-autoreply", "x-autorespond"];
 
@@ -78,14 +78,14 @@ static DATA_COMMAND: Phrases = Phrases::new(&["(?:end of|after|final|reply to|li
 
 /// The text that a mail system wrote itself, without anything that it quotes from the returned email.
 pub(super) struct Notice<'a> {
-    origin: Origin<'a>,
+    origin: NoticeOrigin<'a>,
     text: String,
     /// The recipients that the notice lists, each with the lines about it.
     recipient_entries: Vec<(&'a str, String)>,
 }
 
 /// What an email's headers and structure say about its origin.
-pub(super) struct Origin<'a> {
+pub(super) struct NoticeOrigin<'a> {
     pub headers: &'a HeaderBlock,
     /// The decoded subject.
     pub subject: &'a str,
@@ -93,7 +93,7 @@ pub(super) struct Origin<'a> {
 }
 
 impl<'a> Notice<'a> {
-    pub fn new(body: &'a str, origin: Origin<'a>) -> Self {
+    pub fn new(body: &'a str, origin: NoticeOrigin<'a>) -> Self {
         let lines = body[..body.floor_char_boundary(MAX_NOTICE_BYTES)].lines();
         let lines: Vec<&str> =
             lines.take_while(|line| !starts_quoted_email(line)).filter(|line| !is_quotation(line)).collect();
@@ -151,11 +151,12 @@ impl<'a> Notice<'a> {
 
     /// Returns the first address within a sentence that can be the failed recipient's.
     fn mentioned_recipient(&self) -> Option<&str> {
-        let is_other_label = |word: &str| OTHER_ADDRESS_LABELS.iter().any(|label| label.eq_ignore_ascii_case(word));
+        let is_non_recipient_label =
+            |word: &str| NON_RECIPIENT_LABELS.iter().any(|label| label.eq_ignore_ascii_case(word));
         std::iter::once("")
             .chain(tokens(&self.text))
             .zip(tokens(&self.text))
-            .find(|(label, token)| !is_other_label(label) && self.origin.could_be_recipient(token))
+            .find(|(label, token)| !is_non_recipient_label(label) && self.origin.could_be_recipient(token))
             .map(|(_, token)| token)
     }
 }
@@ -168,7 +169,7 @@ fn bounce_status(recipient: Option<&str>, text: &str) -> RecipientStatus {
 /// Splits the lines into one entry per recipient. An entry starts at a line that begins with an address. All such lines
 /// must have the same indentation, so that an address in a wrapped sentence does not start an entry. Entries for the
 /// same address are merged, because a notice in two languages lists each address twice.
-fn split_by_recipient<'a>(lines: &[&'a str], origin: &Origin<'_>) -> Vec<(&'a str, String)> {
+fn split_by_recipient<'a>(lines: &[&'a str], origin: &NoticeOrigin<'_>) -> Vec<(&'a str, String)> {
     let mut entries: Vec<(&str, String)> = Vec::new();
     let (mut current_entry_index, mut list_indent) = (None, None);
     for &line in lines {
@@ -192,7 +193,7 @@ fn split_by_recipient<'a>(lines: &[&'a str], origin: &Origin<'_>) -> Vec<(&'a st
 
 /// Splits a Sendmail transcript, in which a line such as `550 <ann@example.com>... User unknown` ends the dialogue
 /// about each recipient.
-fn split_transcript<'a>(lines: &[&'a str], origin: &Origin<'_>) -> Vec<(&'a str, String)> {
+fn split_transcript<'a>(lines: &[&'a str], origin: &NoticeOrigin<'_>) -> Vec<(&'a str, String)> {
     let (mut entries, mut dialogue) = (Vec::new(), String::new());
     for &line in lines {
         dialogue.extend([line, "\n"]);
@@ -205,7 +206,7 @@ fn split_transcript<'a>(lines: &[&'a str], origin: &Origin<'_>) -> Vec<(&'a str,
     entries
 }
 
-impl Origin<'_> {
+impl NoticeOrigin<'_> {
     /// Whether a mail system wrote the email, and not a person or a vacation responder. An empty return path is not
     /// enough evidence, because responders use it too.
     pub fn is_mail_system(&self) -> bool {
@@ -273,7 +274,7 @@ fn tokens(line: &str) -> impl Iterator<Item = &str> {
 
 fn starts_quoted_email(line: &str) -> bool {
     let header_name = line.split_once(':').map(|(name, _)| name.trim_start());
-    header_name.is_some_and(|name| ORIGINAL_HEADERS.iter().any(|header| header.eq_ignore_ascii_case(name)))
+    header_name.is_some_and(|name| ORIGINAL_EMAIL_HEADERS.iter().any(|header| header.eq_ignore_ascii_case(name)))
         || QUOTE_MARKER.occur_in(&Words::from_text(line))
 }
 

@@ -5,7 +5,7 @@ use std::sync::{LazyLock, OnceLock};
 use regex::{Captures, Regex};
 
 /// Patterns for URLs, addresses, status codes and host names. They are removed before phrases are matched, so that
-/// `<quota@spam.example.com>` is read as neither a full mailbox nor a block.
+/// `<quota@spam.example.com>` matches neither the "mailbox full" nor the "blocked" phrases.
 const IDENTIFIER_PATTERNS: &[&str] = &[
     r"https?://[^\s<>]+",
     // Addresses. An unbounded local part would make the search quadratic.

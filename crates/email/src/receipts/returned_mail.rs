@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::MARK_HEADER;
 use super::events::parse_ses;
 use super::header_block::HeaderBlock;
-use super::notice::{Notice, Origin, verdict_from_text};
+use super::notice::{Notice, NoticeOrigin, verdict_from_text};
 use super::status::classify_bounce;
 
 /// Maximum bytes of an email that are parsed. The report and the original's headers precede the original's body.
@@ -58,7 +58,7 @@ pub fn parse_returned_mail(raw: &[u8]) -> MailReceipt {
         .or_else(|| feedback_fields.find_mark("original-mail-from"))
         .or_else(|| original_headers.find_mark("return-path"))
         .or_else(|| find_quoted_mark(&body));
-    let origin = Origin {
+    let origin = NoticeOrigin {
         headers: &top_headers,
         subject: mail.as_ref().and_then(|mail| mail.subject()).unwrap_or_default(),
         has_attached_email: !original_bytes.is_empty(),
@@ -84,7 +84,8 @@ fn parse_sns_email(headers: &HeaderBlock, body: &str) -> Option<MailReceipt> {
     if !headers.get("from").contains("@sns.amazonaws.com") {
         return None;
     }
-    // Sendmail breaks a line that is too long for SMTP with `!`, and a footer follows the JSON.
+    // Rejoin long lines that Sendmail broke with `!`. Then parse only the first JSON value, because a footer follows
+    // it.
     let body = body.replace("\r\n", "\n").replace("!\n ", "");
     let json = serde_json::Deserializer::from_str(&body).into_iter::<Value>().next()?.ok()?;
     let event = json["Message"].as_str().map_or_else(|| json.to_string(), str::to_owned);
@@ -94,7 +95,7 @@ fn parse_sns_email(headers: &HeaderBlock, body: &str) -> Option<MailReceipt> {
 
 /// Returns the report's status part. Some gateways attach the report to a notice of their own, so an attached email is
 /// searched too, but only if a mail system sent it. A report that a person forwards is ignored.
-fn status_part<'a>(parts: &'a [MessagePart<'_>], origin: &Origin<'_>) -> &'a [u8] {
+fn status_part<'a>(parts: &'a [MessagePart<'_>], origin: &NoticeOrigin<'_>) -> &'a [u8] {
     let top_level_status = part_contents(parts, &STATUS_SUBTYPES);
     match parts.iter().find_map(MessagePart::message) {
         Some(attached_email) if top_level_status.is_empty() && origin.is_mail_system() => {
@@ -104,6 +105,7 @@ fn status_part<'a>(parts: &'a [MessagePart<'_>], origin: &Origin<'_>) -> &'a [u8
     }
 }
 
+/// Returns the contents of the first part with one of these MIME subtypes, or an empty slice.
 fn part_contents<'a>(parts: &'a [MessagePart<'_>], subtypes: &[&str]) -> &'a [u8] {
     parts.iter().find(|part| has_subtype(part, subtypes)).map(MessagePart::contents).unwrap_or_default()
 }

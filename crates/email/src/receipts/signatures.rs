@@ -135,9 +135,10 @@ impl MailgunVerifier {
             (parse_fresh_timestamp(&timestamp, now, MAX_MAILGUN_SIGNATURE_AGE)?, timestamp + &signature_field("token"));
         // For a subaccount's event, `parent-signature` is computed with the parent account's key.
         let provided_signatures = [signature_field("signature"), signature_field("parent-signature")];
-        let mut expected = self.0.iter().map(|key| hex(ring::hmac::sign(key, token.as_bytes()).as_ref()));
+        let mut expected_signatures = self.0.iter().map(|key| hex(ring::hmac::sign(key, token.as_bytes()).as_ref()));
         ensure_verified(
-            expected.any(|expected| provided_signatures.iter().any(|signature| constant_time_eq(&expected, signature))),
+            expected_signatures
+                .any(|expected| provided_signatures.iter().any(|signature| constant_time_eq(&expected, signature))),
         )?;
         let event: Value = payload.event.and_then(|event| event.get().parse().ok()).unwrap_or_default();
         let content_hash = hex(&sha256(event.to_string())[..16]);
@@ -146,7 +147,7 @@ impl MailgunVerifier {
 }
 
 /// The names of the headers with a callback's id, timestamp and signatures.
-pub(super) const STANDARD_HEADERS: [&str; 3] = ["webhook-id", "webhook-timestamp", "webhook-signature"];
+pub(super) const STANDARD_WEBHOOKS_HEADERS: [&str; 3] = ["webhook-id", "webhook-timestamp", "webhook-signature"];
 /// Resend's callbacks are sent by Svix, which uses the same signature under its own header names.
 pub(super) const SVIX_HEADERS: [&str; 3] = ["svix-id", "svix-timestamp", "svix-signature"];
 

@@ -45,11 +45,12 @@ pub(super) struct SnsVerifier {
     fetch_permit: Semaphore,
 }
 
-pub(crate) fn is_valid_name(text: &str, max_len: usize) -> bool {
+pub(crate) fn is_valid_aws_name(text: &str, max_len: usize) -> bool {
     (1..=max_len).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }
 
+/// Returns the SNS endpoint of a topic's region, such as `https://sns.eu-west-1.amazonaws.com`.
 fn origin_from_arn(arn: &str) -> Option<String> {
     let ["arn", partition, "sns", region, account, name] = arn.split(':').collect::<Vec<_>>()[..] else { return None };
     let domain = match partition {
@@ -57,7 +58,7 @@ fn origin_from_arn(arn: &str) -> Option<String> {
         "aws-cn" => "amazonaws.com.cn",
         _ => return None,
     };
-    (is_valid_name(region, 32) && is_valid_name(account, 12) && is_valid_name(name, 256))
+    (is_valid_aws_name(region, 32) && is_valid_aws_name(account, 12) && is_valid_aws_name(name, 256))
         .then(|| format!("https://sns.{region}.{domain}"))
 }
 
@@ -123,12 +124,13 @@ impl SnsVerifier {
         }
     }
 
+    /// Returns the cached or fetched public key of a signing certificate. Rejects a URL that is not under `origin`.
     async fn public_key(&self, origin: &str, certificate_url: &str) -> Result<Vec<u8>, MailReceiptError> {
         let path = certificate_url.strip_prefix(origin).ok_or(MailReceiptError::Unverified)?;
         let certificate_id =
             path.strip_prefix("/SimpleNotificationService-").and_then(|rest| rest.strip_suffix(".pem"));
         certificate_id
-            .filter(|certificate_id| is_valid_name(certificate_id, 64))
+            .filter(|certificate_id| is_valid_aws_name(certificate_id, 64))
             .ok_or(MailReceiptError::Unverified)?;
         let keys = || self.cached_keys.lock().unwrap_or_else(PoisonError::into_inner);
         let cached_key =

@@ -28,15 +28,15 @@ pub(super) enum BounceVerdict {
     Unspecified,
 }
 
-/// Classifies a bounce. `texts` are its status and diagnostics, most trusted first. Only a status code is retained,
-/// because the texts may quote the email.
+/// Classifies a bounce. `texts` are its status and diagnostics, most trusted first. The resulting reason stores only a
+/// status code and none of the text, because the texts may quote the email.
 ///
 /// An address suppressed for a bounce no longer receives login codes, so any code or phrase that names another cause
 /// overrides the evidence that the mailbox is missing.
 pub(super) fn classify_bounce(verdict: BounceVerdict, texts: &[&str]) -> MailStatus {
     let text = texts.join("\n");
     let codes = failure_codes(&text);
-    let overriding_code = codes.iter().find_map(|code| Some((*code, reason_for_code(*code)?)));
+    let overriding_code = codes.iter().find_map(|code| Some((*code, overriding_reason(*code)?)));
     let cause = diagnose(&text);
     let is_unknown_domain = is_domain_missing(verdict, &codes, cause);
     let reason_code = match (overriding_code, verdict, cause) {
@@ -50,7 +50,7 @@ pub(super) fn classify_bounce(verdict: BounceVerdict, texts: &[&str]) -> MailSta
         _ if is_unknown_domain || is_mailbox_missing(verdict, &codes, cause, &text) => ReasonCode::NoSuchRecipient,
         _ => ReasonCode::RecipientRefused,
     };
-    let code = overriding_code.map(|(code, _)| code).or_else(|| codes.iter().copied().find(is_specific));
+    let code = overriding_code.map(|(code, _)| code).or_else(|| codes.iter().copied().find(is_specific_code));
     let status_code_text =
         code.or(codes.first().copied()).map(|code| format!("{}.{}.{}", code.class, code.subject, code.detail));
     let bounce_reason = Reason { code: reason_code, detail: status_code_text };
@@ -62,7 +62,7 @@ pub(super) fn classify_bounce(verdict: BounceVerdict, texts: &[&str]) -> MailSta
 }
 
 /// Returns the reason for a code that rules out a missing mailbox.
-fn reason_for_code(code: EnhancedStatusCode) -> Option<ReasonCode> {
+fn overriding_reason(code: EnhancedStatusCode) -> Option<ReasonCode> {
     match (code.class, code.subject, code.detail) {
         (4, ..) | (_, 4, 7) | (_, 2, 2) => Some(ReasonCode::TryLater),
         (_, 2, 3) | (_, 3, 4) => Some(ReasonCode::TooLarge),
@@ -72,8 +72,8 @@ fn reason_for_code(code: EnhancedStatusCode) -> Option<ReasonCode> {
     }
 }
 
-/// Whether the recipient's domain was not found. If a server answered a command, the recipient's domain exists, and the
-/// domain in the error may be the sender's.
+/// Whether the recipient's domain was not found. This requires the verdict `Unspecified`: if a server answered a
+/// command, the recipient's domain exists, and the domain in the error may be the sender's.
 fn is_domain_missing(verdict: BounceVerdict, codes: &[EnhancedStatusCode], cause: Option<FailureCause>) -> bool {
     verdict == BounceVerdict::Unspecified
         && cause.map_or_else(|| has_code(codes, 1, 2), |cause| cause == FailureCause::UnknownDomain)
@@ -98,7 +98,7 @@ fn is_mailbox_missing(
             MAILBOX_UNAVAILABLE.occur_in(&Words::from_prose(text))
         }
         // Some relays report every 550 as 5.1.1, so the remote server's own code must agree.
-        _ => has_mailbox_code && codes.iter().filter(|code| is_specific(code)).all(is_mailbox_code),
+        _ => has_mailbox_code && codes.iter().filter(|code| is_specific_code(code)).all(is_mailbox_code),
     }
 }
 
@@ -107,7 +107,7 @@ fn has_code(codes: &[EnhancedStatusCode], subject: u16, detail: u16) -> bool {
 }
 
 /// Whether a code names a specific cause. A relay that has not parsed the reply reports 5.0.0 or 5.1.0.
-fn is_specific(code: &EnhancedStatusCode) -> bool {
+fn is_specific_code(code: &EnhancedStatusCode) -> bool {
     code.subject != 0 && (code.subject, code.detail) != (1, 0)
 }
 

@@ -7,9 +7,10 @@ use crate::http_api::{Classification, Verdict};
 
 pub(super) fn classify(response: &HttpsResponse) -> Classification {
     let body = response.json();
-    let (name, message) = (body["name"].as_str().unwrap_or_default(), body["message"].as_str().unwrap_or_default());
+    let (error_name, message) =
+        (body["name"].as_str().unwrap_or_default(), body["message"].as_str().unwrap_or_default());
     // Only the start of a message is matched, because the rest may quote the caller's text.
-    let verdict = match (response.status.as_u16(), name) {
+    let verdict = match (response.status.as_u16(), error_name) {
         (200..=299, _) => body["id"].as_str().map_or(Verdict::ByStatus, |id| Verdict::Accepted(Some(id.to_owned()))),
         (500.., _) => Verdict::ByStatus,
         (_, "missing_api_key" | "invalid_api_key" | "restricted_api_key") => {
@@ -31,5 +32,5 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
         (_, "security_error") => Verdict::Message(ReasonCode::PolicyRefused),
         _ => Verdict::ByStatus,
     };
-    Classification::new(verdict, format!("{name} {message}"))
+    Classification::new(verdict, format!("{error_name} {message}"))
 }

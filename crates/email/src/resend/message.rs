@@ -91,10 +91,14 @@ pub(super) fn unsupported_content(mail: &EmailMessage, recipient: &Address) -> O
 fn mismatched_extension(attachment: &Attachment) -> Option<String> {
     let extension = limits::file_extension(attachment)?;
     let declared_type = attachment.content_type.split(';').next()?.trim();
-    let (declared_type, extensions) = FILE_TYPES.iter().find(|(name, _)| name.eq_ignore_ascii_case(declared_type))?;
+    let (declared_type, allowed_extensions) =
+        FILE_TYPES.iter().find(|(name, _)| name.eq_ignore_ascii_case(declared_type))?;
     let is_known_extension =
         FILE_TYPES.iter().any(|(_, known_extensions)| known_extensions.contains(&extension.as_str()));
-    (is_known_extension && !extensions.contains(&extension.as_str())).then(|| {
-        format!("an attachment of type {declared_type} whose file name ends in .{extension}; use .{}", extensions[0])
+    (is_known_extension && !allowed_extensions.contains(&extension.as_str())).then(|| {
+        format!(
+            "an attachment of type {declared_type} whose file name ends in .{extension}; use .{}",
+            allowed_extensions[0]
+        )
     })
 }

@@ -44,8 +44,9 @@ impl EmailApi for ResendApi {
 
     fn send_request(&self, email: &ApiEmail<'_>) -> Result<Request<Bytes>, Outcome> {
         let mut request = request::post_json(self.send_uri.clone(), &message::Message::new(email));
-        let key = HeaderValue::try_from(email.outgoing.send_key.to_string()).expect("a key is a valid header value");
-        request.headers_mut().insert("idempotency-key", key);
+        let idempotency_key =
+            HeaderValue::try_from(email.outgoing.send_key.to_string()).expect("a key is a valid header value");
+        request.headers_mut().insert("idempotency-key", idempotency_key);
         Ok(request)
     }
 

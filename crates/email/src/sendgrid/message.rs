@@ -86,7 +86,7 @@ impl<'a> Message<'a> {
         let alternatives = email.mail.alternatives.iter().filter(|part| !part.text.is_empty());
         content.extend(alternatives.map(|part| Content { media_type: &part.content_type, value: &part.text }));
         let (reply_to, reply_to_list) = match email.reply_to.as_slice() {
-            [only] => (Some(Mailbox::new(only)), Vec::new()),
+            [single_mailbox] => (Some(Mailbox::new(single_mailbox)), Vec::new()),
             mailboxes => (None, mailboxes.iter().map(Mailbox::new).collect()),
         };
         Self {

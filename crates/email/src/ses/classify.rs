@@ -20,12 +20,12 @@ const CREDENTIAL_ERRORS: [&str; 10] = [
     "UnrecognizedClient",
 ];
 
-fn code_of(response: &HttpsResponse) -> String {
+fn response_error_code(response: &HttpsResponse) -> String {
     error_code(&response.headers, response.body.as_deref().unwrap_or_default()).unwrap_or_default()
 }
 
 pub(super) fn is_access_denied(response: &HttpsResponse) -> bool {
-    matches!(code_of(response).as_str(), "AccessDenied" | "AccessDeniedException")
+    matches!(response_error_code(response).as_str(), "AccessDenied" | "AccessDeniedException")
 }
 
 pub(super) fn classify(response: &HttpsResponse) -> Classification {
@@ -34,24 +34,24 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
         let id = body["MessageId"].as_str().filter(|id| !id.is_empty());
         return Classification::new(id.map_or(Verdict::ByStatus, |id| Verdict::Accepted(Some(id.to_owned()))), "");
     }
-    let code = code_of(response);
+    let code = response_error_code(response);
     let message = body["message"].as_str().or(body["Message"].as_str()).unwrap_or_default();
-    let (name, lower_message) = (code.trim_end_matches("Exception"), message.to_ascii_lowercase());
-    if response.status.is_client_error() && CREDENTIAL_ERRORS.contains(&name) {
-        let is_clock_skew = name == "RequestExpired"
+    let (error_name, lower_message) = (code.trim_end_matches("Exception"), message.to_ascii_lowercase());
+    if response.status.is_client_error() && CREDENTIAL_ERRORS.contains(&error_name) {
+        let is_clock_skew = error_name == "RequestExpired"
             || ["signature expired", "signature not yet current"].iter().any(|text| lower_message.starts_with(text));
         let reason = if is_clock_skew { ReasonCode::ClockSkew } else { ReasonCode::CredentialRefused };
         return Classification::new(Verdict::Account(reason), code);
     }
     // After a 5xx, SES may have accepted the email whatever the code says.
     let verdict =
-        if response.status.is_client_error() { refusal_verdict(name, &lower_message) } else { Verdict::ByStatus };
+        if response.status.is_client_error() { refusal_verdict(error_name, &lower_message) } else { Verdict::ByStatus };
     Classification::new(verdict, format!("{code} {message}").trim())
 }
 
-fn refusal_verdict(name: &str, lower_message: &str) -> Verdict {
+fn refusal_verdict(error_name: &str, lower_message: &str) -> Verdict {
     let mentions = |texts: &[&str]| texts.iter().any(|text| lower_message.contains(text));
-    match name {
+    match error_name {
         "TooManyRequests" | "Throttling" if mentions(&["daily"]) => Verdict::Account(ReasonCode::QuotaExceeded),
         "TooManyRequests" | "Throttling" => Verdict::RateLimited,
         "LimitExceeded" => Verdict::Account(ReasonCode::QuotaExceeded),
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_signature_error_is_not_quoted() {
+    fn the_message_of_a_signature_error_is_omitted() {
         let classification = classify_error(403, "InvalidSignatureException", "x-amz-security-token:session");
         assert_eq!(classification.text, "InvalidSignatureException");
     }

@@ -92,7 +92,7 @@ impl SesConfig {
     fn effective_configuration_set(&self) -> Result<Option<String>, ConfigError> {
         let receipts_set = self.receipts.as_ref().and_then(|receipts| receipts.configuration_set.as_ref());
         let Some(name) = &self.configuration_set else { return Ok(receipts_set.cloned()) };
-        if !super::is_valid_name(name, 64) {
+        if !super::is_valid_aws_name(name, 64) {
             return Err(config_error("configuration_set", "must be 1 to 64 letters, digits, hyphens or underscores"));
         }
         if receipts_set.is_some_and(|receipts_set| receipts_set != name) {

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::http_api::{ApiEmail, Classification, EmailApi, limits, request};
 use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
-use crate::receipts::sns::is_valid_name;
+use crate::receipts::sns::is_valid_aws_name;
 
 /// Maximum size of an email's content. SES's limit is 40 MB, which includes the headers and the line breaks of base64.
 const MAX_EMAIL_MIB: usize = 37;
@@ -43,7 +43,7 @@ impl EmailApi for SesApi {
 
     fn unsupported_content(&self, mail: &EmailMessage, recipient: &Address) -> Option<String> {
         let has_invalid_tag = custom_tags(mail)
-            .any(|(name, value)| !is_valid_name(name, MAX_TAG_LEN) || !is_valid_name(value, MAX_TAG_LEN));
+            .any(|(name, value)| !is_valid_aws_name(name, MAX_TAG_LEN) || !is_valid_aws_name(value, MAX_TAG_LEN));
         has_invalid_tag
             .then(|| format!("an {TAGS_HEADER} header other than name=value pairs of letters, digits, - and _"))
             .or_else(|| limits::non_ascii_address(mail, recipient))
@@ -71,8 +71,8 @@ impl EmailApi for SesApi {
     }
 
     async fn authorize(&self, request: &mut Request<Bytes>) -> Result<(), Outcome> {
-        let credentials = self.signer.credentials().await.map_err(credentials_outcome)?;
-        self.signer.sign(request, &credentials).map_err(credentials_outcome)
+        let credentials = self.signer.credentials().await.map_err(missing_credentials_outcome)?;
+        self.signer.sign(request, &credentials).map_err(missing_credentials_outcome)
     }
 
     fn on_credentials_refused(&self) {
@@ -112,7 +112,7 @@ fn custom_tags(mail: &EmailMessage) -> impl Iterator<Item = (&str, &str)> {
 
 /// Returns the outcome when no credentials are available: all messages are delayed or fail over. The error text of the
 /// credential source is not stored.
-fn credentials_outcome(error: CredentialsError) -> Outcome {
+fn missing_credentials_outcome(error: CredentialsError) -> Outcome {
     let detail = match error {
         CredentialsError::Unavailable(_) => "the AWS credentials could not be loaded; run `belfry doctor`".to_owned(),
         other => other.to_string(),

@@ -60,7 +60,7 @@ const THROTTLE_DELAY: Duration = Duration::from_secs(5);
 /// Delay for all messages after a rate limit was exceeded. Such limits count per second or per connection.
 const RATE_LIMIT_DELAY: Duration = Duration::from_secs(2);
 /// Delay for other messages after a credential, quota or account error, unless the circuit breaker sets its own.
-const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(60);
+const ACCOUNT_ERROR_DELAY: Duration = Duration::from_secs(60);
 
 /// Maps a step's result to an outcome. The server's text is included with `redactions` applied.
 #[must_use]
@@ -76,7 +76,7 @@ pub fn classify(phase: SmtpPhase, result: &SmtpStepResult, redactions: &Redactio
         SmtpStepResult::LeaseLost => not_accepted(Reason::new(ReasonCode::LeaseLost)),
         SmtpStepResult::TooLarge => Outcome::Refused { reason: Reason::new(ReasonCode::TooLarge) },
         SmtpStepResult::Unsupported(detail) if phase == SmtpPhase::Auth => {
-            credential_throttled(Reason::with_detail(ReasonCode::CredentialRefused, *detail))
+            credential_throttled_outcome(Reason::with_detail(ReasonCode::CredentialRefused, *detail))
         }
         SmtpStepResult::Unsupported(detail) => {
             Outcome::Refused { reason: Reason::with_detail(ReasonCode::NotSupported, *detail) }
@@ -101,8 +101,8 @@ pub fn classify(phase: SmtpPhase, result: &SmtpStepResult, redactions: &Redactio
     }
 }
 
-/// Whether a pooled connection had gone stale. That says nothing about this message, so the call may be retried once on
-/// a new connection.
+/// Whether a pooled connection had gone stale. The failure is then unrelated to this message, so the call may be
+/// retried once on a new connection.
 #[must_use]
 pub fn is_stale_connection(phase: SmtpPhase, result: &SmtpStepResult) -> bool {
     phase != SmtpPhase::Dot
@@ -126,7 +126,8 @@ pub fn is_unrecognised_refusal(reason: &Reason) -> bool {
     }
 }
 
-/// Classifies a refusal that is about the account or the sender, and so not about this message.
+/// Classifies a refusal that is about the account or the sender, and so not about this message. Returns `None` for any
+/// other reply.
 fn classify_account_error(
     phase: SmtpPhase,
     reply: &Reply,
@@ -136,8 +137,8 @@ fn classify_account_error(
     let has_sent_mail_from =
         matches!(phase, SmtpPhase::Mail | SmtpPhase::Rcpt | SmtpPhase::Data | SmtpPhase::Body | SmtpPhase::Dot);
     let (delay, scope, code) = match RefusalCause::identify(reply, redactions) {
-        Some(RefusalCause::Quota) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::QuotaExceeded),
-        Some(RefusalCause::Account) => (AUTH_FAILURE_DELAY, ThrottleScope::Credential, ReasonCode::AccountRefused),
+        Some(RefusalCause::Quota) => (ACCOUNT_ERROR_DELAY, ThrottleScope::Credential, ReasonCode::QuotaExceeded),
+        Some(RefusalCause::Account) => (ACCOUNT_ERROR_DELAY, ThrottleScope::Credential, ReasonCode::AccountRefused),
         // Leave these replies to the caller, which classifies them by code and phase and ignores their text.
         _ if reply.code == 421 || requires_authentication(reply) || !has_sent_mail_from => return None,
         Some(RefusalCause::RateLimit) => (RATE_LIMIT_DELAY, ThrottleScope::Provider, ReasonCode::RateLimited),
@@ -187,9 +188,9 @@ fn classify_reply(phase: SmtpPhase, reply: &Reply, redactions: &Redactions<'_>) 
 fn classify_permanent(phase: SmtpPhase, reply: &Reply, build_reason: impl Fn(ReasonCode) -> Reason) -> Outcome {
     match phase {
         // Belfry's credentials are at fault, not the message.
-        SmtpPhase::Auth => return credential_throttled(build_reason(ReasonCode::CredentialRefused)),
+        SmtpPhase::Auth => return credential_throttled_outcome(build_reason(ReasonCode::CredentialRefused)),
         SmtpPhase::Mail | SmtpPhase::Rcpt | SmtpPhase::Data if requires_authentication(reply) => {
-            return credential_throttled(build_reason(ReasonCode::CredentialRefused));
+            return credential_throttled_outcome(build_reason(ReasonCode::CredentialRefused));
         }
         SmtpPhase::Connect | SmtpPhase::Tls => {
             return Outcome::NotAccepted { retry_after: None, reason: build_reason(ReasonCode::TlsFailed) };
@@ -220,8 +221,8 @@ fn classify_permanent(phase: SmtpPhase, reply: &Reply, build_reason: impl Fn(Rea
     Outcome::Refused { reason: build_reason(code) }
 }
 
-fn credential_throttled(reason: Reason) -> Outcome {
-    Outcome::Throttled { retry_after: AUTH_FAILURE_DELAY, scope: ThrottleScope::Credential, reason }
+fn credential_throttled_outcome(reason: Reason) -> Outcome {
+    Outcome::Throttled { retry_after: ACCOUNT_ERROR_DELAY, scope: ThrottleScope::Credential, reason }
 }
 
 /// Whether the server requires authentication, or TLS first: 530, 534, 535 or 538 (RFC 4954), or X.7.8 to X.7.11.
@@ -232,8 +233,8 @@ fn requires_authentication(reply: &Reply) -> bool {
 /// Whether the reply says that the mailbox does not exist: RFC 3463 X.1.1 (no such mailbox) or X.1.6 (moved), or RFC
 /// 7505 X.1.10 (the domain accepts no mail). Only unambiguous codes count, because the address is suppressed
 /// afterwards. A bare 550 can also mean relaying denied, a block list or a failed sender check. X.1.2 only reflects a
-/// relay's current DNS lookup, and X.1.3 one parser's view of the address. Some servers also use these codes for a
-/// block or a full mailbox, and say so in the text.
+/// relay's current DNS lookup, and X.1.3 (bad syntax) only one server's address parser. Some servers also use these
+/// codes for a block or a full mailbox, and say so in the text.
 fn is_unknown_mailbox(reply: &Reply) -> bool {
     matches!(reply.subject_and_detail(), Some((1, 1 | 6 | 10)))
         && diagnose(&reply.text).is_none_or(FailureCause::is_missing_mailbox)

@@ -119,9 +119,9 @@ impl SmtpConnection {
                 (Err(error), None) => return Err(error),
             };
             if reply.class() != expected_code / 100 {
-                let is_closing = reply.code == 421;
+                let is_server_closing = reply.code == 421;
                 let error = SmtpError::new(phase, SmtpStepResult::Reply(reply));
-                if is_closing {
+                if is_server_closing {
                     return Err(error);
                 }
                 if !self.capabilities.pipelining {

@@ -24,7 +24,7 @@ pub(super) struct LoginSettings {
 }
 
 impl LoginSettings {
-    /// Returns `None` if no login is configured. `user` is the one in the URL.
+    /// Returns `None` if no login is configured. `user` is the user name from the URL.
     pub fn from_config(config: &SmtpConfig, user: Option<String>) -> Result<Option<Self>, ConfigError> {
         if config.oauth2.is_some() {
             return Self::for_oauth2(config, user).map(Some);
@@ -136,21 +136,21 @@ impl LoginSource {
     /// Returns the credentials for a new connection, or `None` if no login is configured.
     pub async fn current(&self) -> Result<Option<Arc<SmtpLogin>>, AccessTokenError> {
         Ok(match &self.secret {
-            SecretSource::OAuth2 { user, tokens } => Some(self.use_token(user, tokens.get(None).await?)),
+            SecretSource::OAuth2 { user, tokens } => Some(self.store_token_login(user, tokens.get(None).await?)),
             SecretSource::Fixed | SecretSource::File(_) => self.latest(),
         })
     }
 
     /// Re-reads the password file or fetches a new token. Returns `None` unless that yields credentials that differ
     /// from `refused`.
-    pub async fn replace(&self, refused: &SmtpLogin) -> Result<Option<Arc<SmtpLogin>>, AccessTokenError> {
+    pub async fn replace_refused(&self, refused: &SmtpLogin) -> Result<Option<Arc<SmtpLogin>>, AccessTokenError> {
         let replacement = match &self.secret {
             SecretSource::Fixed => None,
-            SecretSource::File(file) => reread_secret(file)
-                .await
-                .map(|password| self.store(SmtpLogin::new(&refused.user, refused.mechanism, password.expose_secret()))),
+            SecretSource::File(file) => reread_secret(file).await.map(|password| {
+                self.store_as_latest(SmtpLogin::new(&refused.user, refused.mechanism, password.expose_secret()))
+            }),
             SecretSource::OAuth2 { user, tokens } => {
-                Some(self.use_token(user, tokens.get(refused.access_token.as_ref()).await?))
+                Some(self.store_token_login(user, tokens.get(refused.access_token.as_ref()).await?))
             }
         };
         Ok(replacement.filter(|login| login.secret_encodings != refused.secret_encodings))
@@ -164,12 +164,12 @@ impl LoginSource {
         }
     }
 
-    fn use_token(&self, user: &str, token: Arc<AccessToken>) -> Arc<SmtpLogin> {
+    fn store_token_login(&self, user: &str, token: Arc<AccessToken>) -> Arc<SmtpLogin> {
         let login = SmtpLogin::new(user, Mechanism::Xoauth2, token.secret.expose_secret());
-        self.store(SmtpLogin { access_token: Some(token), ..login })
+        self.store_as_latest(SmtpLogin { access_token: Some(token), ..login })
     }
 
-    fn store(&self, login: SmtpLogin) -> Arc<SmtpLogin> {
+    fn store_as_latest(&self, login: SmtpLogin) -> Arc<SmtpLogin> {
         self.lock().insert(Arc::new(login)).clone()
     }
 

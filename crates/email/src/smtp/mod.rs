@@ -80,13 +80,13 @@ impl SmtpProvider {
         })
     }
 
-    /// Sets the key that signs the tracking mark on each message, which is used if `receipts` is configured.
+    /// Sets the key that signs each message's tracking mark. It is used only if `receipts` is configured.
     #[must_use]
     pub fn with_mark_key(self, key: MarkKey) -> Self {
         Self { mark_key: Some(key), ..self }
     }
 
-    /// Sets the keys that sign email from their domains, in place of the provider's own key.
+    /// Sets per-domain DKIM keys. Each replaces the provider's own key for email whose From is in its domain.
     ///
     /// # Errors
     /// A [`ConfigError`] if a key is invalid.
@@ -170,7 +170,7 @@ impl SmtpProvider {
         if error.phase == SmtpPhase::Auth
             && is_refusal
             && let Some(refused) = login.clone()
-            && let Some(replacement) = self.login.replace(&refused).await?
+            && let Some(replacement) = self.login.replace_refused(&refused).await?
         {
             *login = Some(replacement);
             return Ok(SmtpConnection::open(&self.settings, login.as_deref()).await?);
@@ -178,6 +178,7 @@ impl SmtpProvider {
         Err(error.into())
     }
 
+    /// Sends `mail` on a pooled or new connection. Updates `login` if a new connection logs in.
     async fn deliver(
         &self,
         mail: &BuiltMail,

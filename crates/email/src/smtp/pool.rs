@@ -59,7 +59,7 @@ impl SmtpPool {
         timeout(max_wait, self.permits.acquire()).await.ok()?.ok()
     }
 
-    /// Takes the most recently used connection that is still usable. The others keep ageing until they expire.
+    /// Takes the most recently used connection that is still usable, so that surplus connections stay idle and expire.
     pub async fn take_idle(&self) -> Option<SmtpConnection> {
         loop {
             let mut connection = self.state.lock().connections.pop()?;

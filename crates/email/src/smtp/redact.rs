@@ -60,7 +60,7 @@ fn redact_text(text: &str, redactions: &Redactions<'_>) -> String {
         text = text.replace(secret.as_str(), "…");
     }
     if let Some(mail) = redactions.mail {
-        text = mask_codes(&text, mail);
+        text = mask_codes_and_tokens(&text, mail);
     }
     let text =
         address_encodings(redactions.recipient).iter().fold(text, |text, encoding| mask_substring(&text, encoding));
@@ -110,7 +110,7 @@ fn mask_substring(text: &str, needle: &str) -> String {
 
 /// Masks every word that is a code or token from the email, even if the email or the reply groups its digits ("482
 /// 913", "482-913").
-fn mask_codes(text: &str, mail: &EmailMessage) -> String {
+fn mask_codes_and_tokens(text: &str, mail: &EmailMessage) -> String {
     let header_values = mail.headers.iter().chain(&mail.raw_headers).map(|(_, value)| value.as_str());
     let bodies = mail.html.as_deref().into_iter().chain(mail.alternatives.iter().map(|part| part.text.as_str()));
     let parts: Vec<&str> = [mail.subject.as_str(), &mail.text].into_iter().chain(bodies).chain(header_values).collect();
@@ -140,17 +140,17 @@ fn mask_codes(text: &str, mail: &EmailMessage) -> String {
 /// as one word.
 fn leading_word_len(text: &str) -> usize {
     let mut chars = text.char_indices().peekable();
-    let mut previous = ' ';
+    let mut previous_char = ' ';
     while let Some((index, c)) = chars.next() {
         let continues_word = match c {
             '-' | '_' => chars.peek().is_some_and(|(_, next)| next.is_alphanumeric()),
-            ' ' | '\u{a0}' => previous.is_numeric() && chars.peek().is_some_and(|(_, next)| next.is_numeric()),
+            ' ' | '\u{a0}' => previous_char.is_numeric() && chars.peek().is_some_and(|(_, next)| next.is_numeric()),
             c => c.is_alphanumeric(),
         };
         if !continues_word {
             return index;
         }
-        previous = c;
+        previous_char = c;
     }
     text.len()
 }
@@ -170,20 +170,23 @@ fn ungroup_digits(text: &str) -> String {
     out
 }
 
-/// Returns the start index of the local part at the end of `before`.
-fn local_part_start(before: &str) -> usize {
-    if let Some(quoted) = before.strip_suffix('"') {
+/// Returns the start index of the local part at the end of the text.
+fn local_part_start(text_before_at_sign: &str) -> usize {
+    if let Some(quoted) = text_before_at_sign.strip_suffix('"') {
         return quoted.rfind('"').unwrap_or(0);
     }
-    before.char_indices().rfind(|(_, c)| is_address_delimiter(*c)).map_or(0, |(index, c)| index + c.len_utf8())
+    text_before_at_sign
+        .char_indices()
+        .rfind(|(_, c)| is_address_delimiter(*c))
+        .map_or(0, |(index, c)| index + c.len_utf8())
 }
 
 fn is_address_delimiter(c: char) -> bool {
     c.is_whitespace() || matches!(c, '<' | '>' | '(' | ')' | '[' | ']' | ',' | ';' | ':' | '\'' | '`' | '…' | '@')
 }
 
-/// Common reply words and role names. A local part in this list identifies no person, and masking it would make the
-/// reply meaningless ("greylisted, try …").
+/// Common reply words and role names. A recipient's local part that is in this list identifies no person, and masking
+/// it would make the reply meaningless ("greylisted, try …").
 #[rustfmt::skip]
 const COMMON_WORDS: &[&str] = &[
     "a", "abuse", "accepted", "access", "account", "action", "active", "address", "addresses", "admin",
@@ -266,6 +269,7 @@ fn bare_queue_id(text: &str) -> Option<&str> {
     (status.eq_ignore_ascii_case("ok") && is_id).then_some(id)
 }
 
+/// Extracts an id that follows a label, as in `queued as <id>` or `id=<id>`.
 fn labelled_queue_id(text: &str) -> Option<&str> {
     let lower_text = text.to_ascii_lowercase();
     let start = ["queued as ", "queued mail id ", " id="]

@@ -105,12 +105,12 @@ impl ReplyReader {
 
 fn assemble_reply(code: u16, lines: Vec<String>) -> Reply {
     let class = u8::try_from(code / 100).unwrap_or(0);
-    let leading_code =
+    let leading_enhanced_code =
         |line: &str| line.split(' ').next().and_then(EnhancedStatusCode::parse).filter(|status| status.class == class);
-    let enhanced_code = lines.first().and_then(|line| leading_code(line));
+    let enhanced_code = lines.first().and_then(|line| leading_enhanced_code(line));
     let texts: Vec<&str> = lines
         .iter()
-        .map(|line| match leading_code(line) {
+        .map(|line| match leading_enhanced_code(line) {
             Some(_) => line.split_once(' ').map_or("", |(_, rest)| rest).trim(),
             None => line.trim(),
         })

@@ -97,8 +97,9 @@ impl SmtpSettings {
 }
 
 fn validate_idempotency(config: &SmtpIdempotencyConfig) -> Result<SmtpIdempotencyConfig, ConfigError> {
-    let header_error = header_name_error(&config.header).map(|reason| config_error("idempotency.header", reason));
-    header_error
+    let invalid_header_error =
+        header_name_error(&config.header).map(|reason| config_error("idempotency.header", reason));
+    invalid_header_error
         .or(zero_value_errors(&[], &[("idempotency.window", config.window)]).pop())
         .map_or_else(|| Ok(config.clone()), Err)
 }

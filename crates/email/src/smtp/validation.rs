@@ -12,7 +12,7 @@ use super::config::SmtpConfig;
 /// Minimum timeout for the reply after the end of DATA (RFC 5321, 4.5.3.2.6).
 const MIN_END_OF_DATA_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Returns the errors in `config`, followed by those that would make [`SmtpProvider::new`] fail.
+/// Returns the errors that this module's checks find, followed by those that would make [`SmtpProvider::new`] fail.
 pub(super) fn validate(config: &SmtpConfig) -> Vec<ConfigError> {
     let mut errors = server_errors(config);
     if !is_mailbox(&config.from) {

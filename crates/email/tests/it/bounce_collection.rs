@@ -14,7 +14,8 @@ const VERDICTS: [&str; 4] = ["hard", "soft", "complaint", "delivered"];
 #[derive(Default)]
 struct Score {
     email_count: u32,
-    /// Emails whose verdict matches the collection's label, where a delay warning is expected to produce no verdict.
+    /// Emails whose verdict matches the collection's label, except that a delay warning is correct if it has no
+    /// verdict.
     correct_count: u32,
     /// Emails whose verdict matches the collection's unadjusted label. The collection labels delay warnings as bounces.
     exact_match_count: u32,

@@ -6,6 +6,7 @@ use belfry_email::receipts::events;
 use belfry_email::receipts::returned_mail::parse_returned_mail;
 use serde_json::{Value, json};
 
+/// A tracking mark: the signed id that matches a bounce to its delivery.
 const MARK: &str = "a442935c72d410964c9d5c2b-1-0123456789abcdef";
 const DAEMON_HEADERS: &str = "From: MAILER-DAEMON@mx.example\nSubject: failure notice";
 const UNKNOWN_MAILBOX_BODY: &str =
@@ -31,6 +32,7 @@ fn summarise_email(headers: &str, body: &str) -> String {
     summarise(&receipt)
 }
 
+/// Parses and summarises a delivery status notification that reports a failure for `ann@example.com`.
 fn summarise_report(notice: &str, status: &str, diagnostic: &str) -> String {
     let body = format!(
         "--b\nContent-Type: text/plain\n\n{notice}\n--b\nContent-Type: message/delivery-status\n\n\
@@ -221,7 +223,7 @@ fn a_failure_is_attributed_only_to_the_address_that_failed() {
 }
 
 #[test]
-fn the_quoted_original_supplies_the_mark_but_does_not_affect_classification() {
+fn the_quoted_original_supplies_the_tracking_mark_but_does_not_affect_classification() {
     for separator in ["--- Below this line is a copy of the message.", "Received: from shop.example"] {
         let email = format!(
             "{DAEMON_HEADERS}\n\n<ann@example.com>:\nSubject: Version 5.1.1\n550 no\n\n{separator}\nX-Belfry-Mark: {MARK}\n\n\

@@ -316,7 +316,7 @@ fn builds_are_byte_identical_including_the_signature() {
 }
 
 #[test]
-fn bcc_is_not_shown() {
+fn a_bcc_recipient_does_not_appear_in_the_message() {
     let raw_mail = build_bytes(&outgoing_with_key("one", plain_email(), "secret@example.com"));
     assert!(!String::from_utf8(raw_mail).unwrap().contains("secret"));
 }

@@ -52,7 +52,7 @@ async fn the_connection_limit_is_respected() {
 }
 
 #[tokio::test]
-async fn a_connection_closes_at_its_message_age_or_idle_limit() {
+async fn a_connection_closes_at_its_message_count_age_or_idle_limit() {
     let one_hour = ConfigDuration::from_secs(3600);
     for pool_config in [
         SmtpPoolConfig { idle: one_hour, age: one_hour, messages: 1 },
@@ -106,7 +106,7 @@ async fn a_connection_is_not_reused_after_its_send_future_is_dropped() {
 /// Disconnects at twelve byte offsets. The server stores the message only if it read the last byte, and in that case
 /// the outcome is never "not accepted".
 #[tokio::test]
-async fn a_disconnect_at_any_offset_gives_a_safe_outcome() {
+async fn a_disconnect_is_never_accepted_and_is_unknown_if_the_server_stored_the_message() {
     let baseline_stub = SmtpStub::start(SmtpScript::default()).await;
     send(&smtp_provider(&baseline_stub), &outgoing_email(plain_email())).await;
     let total_len = baseline_stub.bytes_read(0);
@@ -170,7 +170,8 @@ async fn a_rejection_in_the_middle_of_the_message_is_detected() {
     assert!(!remaining_bytes.windows(5).any(|window| window == b"\r\n.\r\n"), "the dot was not written");
 }
 
-/// Sending the final dot would submit an empty message, and it is unknown who would receive it.
+/// The connection is dropped instead: ending DATA with the final dot would submit an empty message to unknown
+/// recipients.
 #[tokio::test]
 async fn nothing_is_sent_when_a_354_follows_a_rejected_recipient() {
     let script = SmtpScript::default()

@@ -5,7 +5,8 @@ const ACCENTS: &[&str] = &["é", "à", "ç", "ü", "ñ", "Ø", "œ", "ß", "ž",
 const CJK: &[&str] = &["订", "单", "已", "发", "货", "注", "文", "の", "確", "認", "メ", "ー", "ル", "주", "문", "、"];
 const RTL: &[&str] = &["ש", "ל", "ו", "ם", " ", "م", "ر", "ح", "ب", "ا", "ً", "؟", "\u{200f}", "1", "2"];
 const EMOJI: &[&str] = &["👩‍👩‍👧‍👦", "🏳️‍🌈", "👍🏽", "🇸🇪", "❤️‍🔥", "🧑🏿‍🚀", "😀", " ", "a"];
-const MARKS: &[&str] = &["e\u{301}", "a\u{308}\u{304}", "Z\u{351}\u{36b}\u{343}", "ก็", "क्षि", "n\u{303}", " ", "o"];
+const COMBINING_MARKS: &[&str] =
+    &["e\u{301}", "a\u{308}\u{304}", "Z\u{351}\u{36b}\u{343}", "ก็", "क्षि", "n\u{303}", " ", "o"];
 const ASCII: &[&str] =
     &["order ", "42", "=", "?", "=?", "?=", "_", ".", ",", "\"", "<x@y>", "word", " ", "a", ":", "  "];
 
@@ -31,7 +32,7 @@ pub fn subjects() -> Vec<String> {
 }
 
 fn random_subject(rng: &mut XorShiftRng, subject_index: usize) -> String {
-    let alphabets = [ACCENTS, CJK, RTL, EMOJI, MARKS, ASCII];
+    let alphabets = [ACCENTS, CJK, RTL, EMOJI, COMBINING_MARKS, ASCII];
     // Cover every length around the points where an encoder folds lines, then longer random ones.
     let length = if subject_index < 300 { 1 + subject_index / 2 } else { 1 + rng.next_below(500) };
     let mixes_alphabets = subject_index % 7 == 6;

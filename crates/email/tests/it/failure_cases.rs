@@ -38,8 +38,8 @@ async fn a_disconnect_after_the_whole_message_is_unknown_and_the_retry_is_identi
     assert_eq!(copies[0].header("Message-ID"), copies[1].header("Message-ID"));
 }
 
-/// Timeouts are per phase. Every phase but the reply to the final dot gets a short one, and the reply arrives only
-/// after the data timeouts have passed. (The 600 s default has its own test.)
+/// Timeouts are per phase. The `data` and `block` timeouts are short, and the reply to the final dot arrives only after
+/// they have passed. (The 600 s default has its own test.)
 #[tokio::test]
 async fn a_late_reply_to_the_final_dot_is_awaited_on_the_same_connection() {
     let stub = SmtpStub::start(SmtpScript::default().once(SmtpStage::Dot, SmtpAction::ReplyOnRelease)).await;
@@ -186,10 +186,10 @@ async fn a_rejected_login_throttles_the_credential_until_the_password_is_fixed()
         send(&provider_with_password("wrong"), &outgoing_email(plain_email())).await,
         send(&smtp_provider(&stub), &outgoing_email(plain_email())).await,
     ] {
-        let Outcome::Throttled { scope: ThrottleScope::Credential, reason: why, .. } = outcome else {
+        let Outcome::Throttled { scope: ThrottleScope::Credential, reason, .. } = outcome else {
             panic!("{outcome:?}");
         };
-        assert_eq!(why.code, ReasonCode::CredentialRefused);
+        assert_eq!(reason.code, ReasonCode::CredentialRefused);
     }
     assert_eq!(stub.messages().len(), 0);
     assert_accepted(&send(&provider_with_password("right"), &outgoing_email(plain_email())).await);
@@ -233,9 +233,9 @@ async fn a_250_reply_means_accepted_and_no_receipt_is_expected() {
     let stub = SmtpStub::start(SmtpScript::default()).await;
     let provider = smtp_provider(&stub);
     let outcome = send(&provider, &outgoing_email(plain_email())).await;
-    let Outcome::Accepted { provider_ref, reason: why } = outcome else { panic!("{outcome:?}") };
+    let Outcome::Accepted { provider_ref, reason } = outcome else { panic!("{outcome:?}") };
     assert_eq!(provider_ref.as_deref(), Some("STUB1"));
-    assert_eq!(why.detail.as_deref(), Some("250 2.0.0 Ok: queued as STUB1"));
+    assert_eq!(reason.detail.as_deref(), Some("250 2.0.0 Ok: queued as STUB1"));
     assert!(!provider.sends_receipts());
     assert_eq!(provider.duplicate_protection(), DuplicateProtection::None);
 }
@@ -316,7 +316,7 @@ async fn a_421_on_a_fresh_connection_throttles_the_provider() {
 }
 
 #[tokio::test]
-async fn a_non_ascii_local_part_needs_smtputf8_on_both_sides() {
+async fn a_non_ascii_local_part_is_sent_only_if_the_server_supports_smtputf8() {
     let address = "josé@exämple.test";
     let mut utf8_mail = plain_email();
     utf8_mail.to = vec![crate::named_mailbox("José", address)];
@@ -352,7 +352,7 @@ async fn a_non_ascii_local_part_needs_smtputf8_on_both_sides() {
 }
 
 #[tokio::test]
-async fn an_expired_lease_sends_nothing() {
+async fn no_message_is_submitted_after_the_lease_expires() {
     let stub = SmtpStub::start(SmtpScript::default()).await;
     let provider = smtp_provider(&stub);
     let call = expired_lease_call();
@@ -364,7 +364,7 @@ async fn an_expired_lease_sends_nothing() {
 }
 
 #[tokio::test]
-async fn a_message_larger_than_the_servers_size_is_refused_before_mail() {
+async fn a_message_over_the_advertised_size_limit_is_refused_before_mail_from() {
     let stub = SmtpStub::start(SmtpScript::default().with_extensions(&["PIPELINING", "SIZE 2000"])).await;
     let provider = smtp_provider(&stub);
     let mut large_mail = plain_email();

@@ -197,7 +197,7 @@ fn the_last_slot_is_no_later_than_the_end() {
 #[test]
 fn rare_days_are_found_and_extreme_timestamps_have_no_next_slot() {
     assert_runs("0 0 29 2 *", "UTC", "2096-03-01T00:00:00Z", &["2104-02-29T00:00:00Z"]);
-    // Both fields must match: a 29 February on a weekend. 2100 is not a leap year.
+    // The day and the weekday must both match: a 29 February on a weekend. 2100 is not a leap year.
     assert_runs("0 0 29 2 */6", "UTC", "2089-01-01T00:00:00Z", &["2116-02-29T00:00:00Z"]);
     for cron in ["* * * * *", "0 0 1 1 *"] {
         let schedule = recurrence(cron, "America/New_York");

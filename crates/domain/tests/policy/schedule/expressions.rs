@@ -40,7 +40,7 @@ fn fields_take_numbers_names_lists_ranges_and_steps() {
 }
 
 #[test]
-fn day_or_weekday_must_match_unless_one_begins_with_a_star() {
+fn day_and_weekday_are_alternatives_unless_either_starts_with_a_star() {
     let start = "2026-01-01T00:00:00Z";
     // The 13th, and every Friday.
     assert_first_runs("0 0 13 * fri", start, &["2026-01-02T00:00:00Z", "2026-01-09T00:00:00Z", "2026-01-13T00:00:00Z"]);

@@ -34,7 +34,7 @@ fn an_on_time_slot_is_sent_under_every_policy() {
 }
 
 #[test]
-fn skip_drops_missed_slots() {
+fn the_skip_policy_drops_missed_slots() {
     let daily = recurrence("0 9 * * *", "UTC");
     let due_runs = daily.due_runs(
         parse_time("2026-03-02T09:00:00Z"),
@@ -74,7 +74,7 @@ fn catching_up_is_bounded_by_number_and_by_age() {
         daily.due_runs(first_slot, MissedSlotPolicy::CatchUp { max_slots: 100 }, parse_time("2026-04-02T08:00:00Z"));
     assert_eq!((sent_slots(&due_runs).len(), due_runs.missed_count, due_runs.has_older_missed), (7, 0, true));
     assert_eq!(sent_slots(&due_runs)[0], "2026-03-26T09:00:00Z");
-    // The upper bound applies however large a limit is requested.
+    // `MAX_CATCH_UP_SLOTS` applies even if `max_slots` is larger.
     let every_minute = recurrence("* * * * *", "UTC");
     let due_runs = every_minute.due_runs(
         first_slot,

@@ -125,10 +125,11 @@ fn cases() -> impl Strategy<Value = ScheduleCase> {
         let zone_name = ZONES[zone];
         let zone = TimeZoneDatabase::bundled().get(zone_name).unwrap();
         let start = Timestamp::from_second(unix_seconds - unix_seconds % 60).unwrap();
-        let (transition_index, is_near_transition, minutes) = transition_offset;
+        let (transition_index, is_near_transition, offset_minutes) = transition_offset;
         let transition = is_near_transition.then(|| zone.following(start).nth(transition_index)).flatten();
-        let now =
-            UnixMs(transition.map_or(start, |transition| transition.timestamp() + minutes.minutes()).as_millisecond());
+        let now = UnixMs(
+            transition.map_or(start, |transition| transition.timestamp() + offset_minutes.minutes()).as_millisecond(),
+        );
         let fields: [GeneratedField; 5] = fields.into();
         let cron = fields.each_ref().map(|field| field.text.as_str()).join(" ").parse().ok()?;
         let recurrence = Recurrence { cron, zone: zone_name.parse().unwrap(), until: None };
@@ -140,7 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn slots_are_the_first_occurrence_of_a_local_time_or_the_transition_that_skips_it(case in cases()) {
+    fn upcoming_slots_match_the_reference_model(case in cases()) {
         let expected = case.slots(3);
         let actual: Vec<_> = case.recurrence.upcoming(case.now, expected.len()).into_iter().map(format_time).collect();
         prop_assert_eq!(actual, expected.iter().copied().map(format_time).collect::<Vec<_>>());
@@ -152,11 +153,11 @@ proptest! {
     #[test]
     fn polling_at_any_times_sends_or_skips_each_slot_exactly_once(
         case in cases(),
-        gaps in prop::collection::vec(0i64..2_000, 1..8),
+        poll_gaps_minutes in prop::collection::vec(0i64..2_000, 1..8),
     ) {
         let Some(first_slot) = case.recurrence.next_after(case.now) else { return Ok(()) };
         let (mut next_slot, mut now, mut sent_slots, mut missed_count) = (Some(first_slot), case.now, Vec::new(), 0);
-        for minutes in gaps {
+        for minutes in poll_gaps_minutes {
             now.0 += minutes * MINUTE_MS + minutes % 7 * 1_000;
             let Some(first_unprocessed) = next_slot else { break };
             let due_runs = case.recurrence.due_runs(first_unprocessed, MissedSlotPolicy::CatchUp { max_slots: 3 }, now);

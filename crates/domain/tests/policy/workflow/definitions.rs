@@ -49,14 +49,24 @@ fn invalid_combinations_of_steps_are_rejected() {
 fn trigger_data_is_validated_only_against_steps_that_can_run() {
     let throttle =
         |condition: &str| json!({"name": "once", "if": condition, "throttle": {"window": "1m", "key": "{{}}"}});
-    let check = |steps: &[Value]| {
+    let count_possible_sends = |steps: &[Value]| {
         let workflow = workflow(steps);
         check_trigger(&workflow, &FakeEvaluator, START).map(|sends| sends.len()).map_err(|error| error.to_string())
     };
-    assert_eq!(check(&[throttle("true"), send("a")]), Err("step `once`: `throttle.key`: missing".into()));
-    assert_eq!(check(&[throttle("false"), send("a")]), Ok(1));
-    assert_eq!(check(&[send("a"), json!({"name": "stop", "stop_if": "true"}), send("b")]), Ok(1));
-    assert_eq!(check(&[send("a"), json!({"name": "stop", "stop_if": "not steps.a.seen"}), send("b")]), Ok(2));
+    assert_eq!(
+        count_possible_sends(&[throttle("true"), send("a")]),
+        Err("step `once`: `throttle.key`: missing".into())
+    );
+    assert_eq!(count_possible_sends(&[throttle("false"), send("a")]), Ok(1));
+    assert_eq!(count_possible_sends(&[send("a"), json!({"name": "stop", "stop_if": "true"}), send("b")]), Ok(1));
+    assert_eq!(
+        count_possible_sends(&[send("a"), json!({"name": "stop", "stop_if": "not steps.a.seen"}), send("b")]),
+        Ok(2)
+    );
     let bad_time = json!({"name": "wait", "delay": {"until": "{{tomorrow}}"}});
-    assert!(check(&[bad_time, send("a")]).unwrap_err().starts_with("step `wait`: `delay.until`: expected a time"));
+    assert!(
+        count_possible_sends(&[bad_time, send("a")])
+            .unwrap_err()
+            .starts_with("step `wait`: `delay.until`: expected a time")
+    );
 }

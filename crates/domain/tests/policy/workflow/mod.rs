@@ -17,7 +17,7 @@ const START: UnixMs = UnixMs(1_767_603_600_000);
 /// Everything else is a missing value.
 struct FakeEvaluator;
 
-fn missing() -> EvaluationError {
+fn missing_value_error() -> EvaluationError {
     EvaluationError { code: RunError::MissingValue, problem: "missing".into() }
 }
 
@@ -26,12 +26,12 @@ impl Evaluator for FakeEvaluator {
         let (is_negated, expression) = expression.strip_prefix("not ").map_or((false, expression), |rest| (true, rest));
         let step = steps.iter().find(|step| expression == format!("steps.{}.seen", step.name));
         let value = step.map(|step| step.values[SendFact::Seen as usize]).or(expression.parse().ok());
-        value.map(|value| value != is_negated).ok_or_else(missing)
+        value.map(|value| value != is_negated).ok_or_else(missing_value_error)
     }
 
     fn text(&self, template: &str) -> Result<String, EvaluationError> {
         let text = template.trim_matches(['{', '}']);
-        if text.is_empty() { Err(missing()) } else { Ok(text.to_owned()) }
+        if text.is_empty() { Err(missing_value_error()) } else { Ok(text.to_owned()) }
     }
 }
 

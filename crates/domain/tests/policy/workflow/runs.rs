@@ -5,20 +5,21 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn minutes(count: u64) -> UnixMs {
+fn at_minute(count: u64) -> UnixMs {
     START.plus(Duration::from_secs(count * 60))
 }
 
-fn seen(at: UnixMs) -> SendProgress {
+fn seen_progress(at: UnixMs) -> SendProgress {
     SendProgress::from_fact(SendFact::Seen, at)
 }
 
-fn sentences(workflow: &Workflow, run: &RunState) -> Vec<String> {
+fn explain_steps(workflow: &Workflow, run: &RunState) -> Vec<String> {
     let format_time = |at: UnixMs| format!("10:{:02}", at.since(START).as_secs() / 60);
     explain_run(workflow, run, &format_time).into_iter().map(|step| step.sentence).collect()
 }
 
-/// Performs every action successfully until the run waits or ends, and stores the run after each.
+/// Performs every action successfully until the run waits or ends, and checks after each that the run survives a
+/// serialisation round trip.
 fn advance(workflow: &Workflow, run: &mut RunState, now: UnixMs) {
     loop {
         let action = next_action(workflow, run, &facts(), now);
@@ -48,14 +49,14 @@ fn a_condition_is_stored_before_its_send_and_not_decided_again_after_a_crash() {
     let workflow = workflow(&[send("in_app"), json!({"name": "wait", "delay": "10m"}), mail]);
     let mut run = RunState::new(START);
     advance(&workflow, &mut run, START);
-    assert_eq!(next_action(&workflow, &mut run, &facts(), minutes(9)), NextAction::Sleep { until: minutes(10) });
-    assert_eq!(next_action(&workflow, &mut run, &facts(), minutes(10)), NextAction::Save);
-    let mut stored = RunState::from_bytes(&run.to_bytes()).unwrap();
-    let before_crash = next_action(&workflow, &mut run, &facts(), minutes(10));
+    assert_eq!(next_action(&workflow, &mut run, &facts(), at_minute(9)), NextAction::Sleep { until: at_minute(10) });
+    assert_eq!(next_action(&workflow, &mut run, &facts(), at_minute(10)), NextAction::Save);
+    let mut restored_run = RunState::from_bytes(&run.to_bytes()).unwrap();
+    let action_before_crash = next_action(&workflow, &mut run, &facts(), at_minute(10));
 
-    stored.record_progress(0, seen(minutes(11)));
-    assert!(matches!(before_crash, NextAction::Send(_)));
-    assert_eq!(next_action(&workflow, &mut stored, &facts(), minutes(12)), before_crash);
+    restored_run.record_progress(0, seen_progress(at_minute(11)));
+    assert!(matches!(action_before_crash, NextAction::Send(_)));
+    assert_eq!(next_action(&workflow, &mut restored_run, &facts(), at_minute(12)), action_before_crash);
 }
 
 #[test]
@@ -71,12 +72,14 @@ fn a_failed_step_is_explained_and_a_redrive_repeats_only_that_step() {
         "second failed at 10:00: the template does not exist",
         "third not reached",
     ];
-    assert_eq!(sentences(&workflow, &run), expected);
+    assert_eq!(explain_steps(&workflow, &run), expected);
 
     let mut cancelled = run.clone();
-    assert!(cancelled.cancel(minutes(1)) && !cancelled.redrive(minutes(2)));
-    assert!(run.redrive(minutes(2)) && !run.redrive(minutes(2)));
-    assert!(matches!(next_action(&workflow, &mut run, &facts(), minutes(2)), NextAction::Send(send) if send.step == 1));
+    assert!(cancelled.cancel(at_minute(1)) && !cancelled.redrive(at_minute(2)));
+    assert!(run.redrive(at_minute(2)) && !run.redrive(at_minute(2)));
+    assert!(
+        matches!(next_action(&workflow, &mut run, &facts(), at_minute(2)), NextAction::Send(send) if send.step == 1)
+    );
 }
 
 #[test]
@@ -86,17 +89,17 @@ fn batches_are_separate_per_recipient_brand_key_and_version() {
     };
     let group =
         |workflow: &Workflow, facts: RunFacts<'_>| expect_join_batch(workflow, &mut RunState::new(START), &facts).group;
-    let base = workflow_with_key("{{7}}", "mail");
+    let base_workflow = workflow_with_key("{{7}}", "mail");
     let other_run = RunId::new(TriggerId::from_idempotency_key("default", "live", "main", "other"), "ann");
-    assert_eq!(group(&base, facts()), group(&base, RunFacts { run_id: other_run, ..facts() }));
-    for other in [
-        group(&base, RunFacts { recipient: "bob", ..facts() }),
-        group(&base, RunFacts { brand: Some("acme"), ..facts() }),
-        group(&base, RunFacts { tenant: "other", ..facts() }),
+    assert_eq!(group(&base_workflow, facts()), group(&base_workflow, RunFacts { run_id: other_run, ..facts() }));
+    for other_group in [
+        group(&base_workflow, RunFacts { recipient: "bob", ..facts() }),
+        group(&base_workflow, RunFacts { brand: Some("acme"), ..facts() }),
+        group(&base_workflow, RunFacts { tenant: "other", ..facts() }),
         group(&workflow_with_key("{{8}}", "mail"), facts()),
         group(&workflow_with_key("{{7}}", "renamed"), facts()),
     ] {
-        assert_ne!(other, group(&base, facts()));
+        assert_ne!(other_group, group(&base_workflow, facts()));
     }
 }
 
@@ -108,17 +111,17 @@ fn a_closing_batch_drops_seen_and_cancelled_items() {
     let mut unread = RunState::new(START);
     advance(&workflow, &mut unread, START);
     let (mut read, mut cancelled) = (unread.clone(), unread.clone());
-    read.record_progress(0, seen(minutes(4)));
-    cancelled.cancel(minutes(5));
+    read.record_progress(0, seen_progress(at_minute(4)));
+    cancelled.cancel(at_minute(5));
 
     let decisions = [&unread, &read, &cancelled].map(|item| decide_item(&workflow, 1, item, &FakeEvaluator));
     assert!(matches!(decisions, [ItemDecision::Keep, ItemDecision::Drop(Some(_)), ItemDecision::Cancelled]));
-    assert!(read.leave_batch(decisions[1], minutes(10)) && unread.leave_batch(decisions[0], minutes(10)));
-    assert_eq!(sentences(&workflow, &read)[1], "unread dropped from the batch: seen in the app at 10:04");
+    assert!(read.leave_batch(decisions[1], at_minute(10)) && unread.leave_batch(decisions[0], at_minute(10)));
+    assert_eq!(explain_steps(&workflow, &read)[1], "unread dropped from the batch: seen in the app at 10:04");
     assert_eq!(RunState::from_bytes(&read.to_bytes()), Some(read));
 
     // A receipt that arrives after the batch has closed does not change the decision.
-    unread.record_progress(0, seen(minutes(11)));
+    unread.record_progress(0, seen_progress(at_minute(11)));
     assert_eq!(decide_item(&workflow, 1, &unread, &FakeEvaluator), ItemDecision::Keep);
 }
 
@@ -129,16 +132,16 @@ fn an_item_that_fails_when_its_batch_closes_opens_another_batch_when_redriven() 
     advance(&workflow, &mut run, START);
     let first_batch = run.batch().unwrap();
     let decision = decide_item(&workflow, 0, &run, &FakeEvaluator);
-    run.leave_batch(decision, minutes(1));
+    run.leave_batch(decision, at_minute(1));
     assert_eq!(run.end(), Some(RunEnd::Failed(RunError::MissingValue)));
     let expected = "b failed at 10:01: an expression uses a value that is missing (in `broken`)";
-    assert_eq!(sentences(&workflow, &run), [expected, "mail not reached"]);
-    assert!(run.redrive(minutes(2)));
+    assert_eq!(explain_steps(&workflow, &run), [expected, "mail not reached"]);
+    assert!(run.redrive(at_minute(2)));
     assert_ne!(expect_join_batch(&workflow, &mut run, &facts()).new_batch, first_batch);
 }
 
 #[test]
-fn a_run_that_continues_a_batch_passes_later_batches() {
+fn a_run_started_by_a_closed_batch_skips_later_batch_steps() {
     let batch = |name: &str| json!({"name": name, "if": "true", "batch": {"window": "1m"}});
     let workflow = workflow(&[batch("daily"), batch("weekly"), send("mail")]);
     let action = next_action(&workflow, &mut RunState::after_batch(0, START), &facts(), START);
@@ -147,10 +150,10 @@ fn a_run_that_continues_a_batch_passes_later_batches() {
 
 #[test]
 fn a_later_successful_send_clears_a_failure() {
-    let at = |fact, minute| SendProgress::from_fact(fact, minutes(minute));
-    assert_eq!(at(SendFact::Sent, 1).merged_with(at(SendFact::Failed, 2)).failed_at, Some(minutes(2)));
-    assert_eq!(at(SendFact::Failed, 2).merged_with(at(SendFact::Sent, 3)), at(SendFact::Sent, 3));
-    assert_eq!(seen(minutes(4)).merged_with(at(SendFact::Sent, 1)).sent_at, Some(minutes(1)));
+    let progress = |fact, minute| SendProgress::from_fact(fact, at_minute(minute));
+    assert_eq!(progress(SendFact::Sent, 1).merged_with(progress(SendFact::Failed, 2)).failed_at, Some(at_minute(2)));
+    assert_eq!(progress(SendFact::Failed, 2).merged_with(progress(SendFact::Sent, 3)), progress(SendFact::Sent, 3));
+    assert_eq!(seen_progress(at_minute(4)).merged_with(progress(SendFact::Sent, 1)).sent_at, Some(at_minute(1)));
 }
 
 #[test]
@@ -161,12 +164,12 @@ fn a_run_that_sleeps_after_ten_seen_messages_fits_in_250_bytes() {
     advance(&workflow(&steps), &mut run, START);
     assert!(run.to_bytes().len() < 60, "{}", run.to_bytes().len());
     for index in 0..10 {
-        assert!(run.record_progress(index, seen(minutes(100_000))));
+        assert!(run.record_progress(index, seen_progress(at_minute(100_000))));
     }
     assert!(run.to_bytes().len() <= 250, "{}", run.to_bytes().len());
 }
 
-/// Stored runs depend on these bytes.
+/// Golden bytes: if the encoding changed, runs that are already stored could not be read.
 #[test]
 fn the_stored_form_never_changes() {
     let mut run = RunState::new(UnixMs(1));

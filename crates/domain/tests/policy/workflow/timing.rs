@@ -29,14 +29,21 @@ fn delays_follow_the_recipients_clock_through_daylight_saving_time() {
 
 #[test]
 fn a_delay_until_a_past_time_does_not_wait_and_one_too_far_ahead_fails() {
-    let until = |time: &str| workflow(&[json!({"name": "wait", "delay": {"until": time}}), send("mail")]);
-    assert!(matches!(first_action(&until("{{2020-01-01T00:00:00Z}}"), &facts(), START), NextAction::Send(_)));
-    let failed = NextAction::End(RunEnd::Failed(RunError::InvalidTime));
-    assert_eq!(first_action(&until("{{2030-01-01T00:00:00Z}}"), &facts(), START), failed);
+    let workflow_delayed_until =
+        |time: &str| workflow(&[json!({"name": "wait", "delay": {"until": time}}), send("mail")]);
+    assert!(matches!(
+        first_action(&workflow_delayed_until("{{2020-01-01T00:00:00Z}}"), &facts(), START),
+        NextAction::Send(_)
+    ));
+    let invalid_time_failure = NextAction::End(RunEnd::Failed(RunError::InvalidTime));
+    assert_eq!(
+        first_action(&workflow_delayed_until("{{2030-01-01T00:00:00Z}}"), &facts(), START),
+        invalid_time_failure
+    );
 }
 
 #[test]
-fn a_weekly_batch_closes_in_the_recipients_zone_or_else_in_the_workflows() {
+fn a_weekly_batch_closes_in_the_recipient_zone_with_the_workflow_zone_as_fallback() {
     let workflow = workflow(&[json!({"name": "week", "batch": {"window": "0 8 * * mon"}}), send("mail")]);
     for (zone, expected) in [
         (Some("Europe/Stockholm"), "2026-03-30T06:00"),

@@ -30,7 +30,8 @@ struct CauseRule {
 /// The first match wins, so a specific rule precedes a general one that shares its words or codes.
 #[rustfmt::skip]
 const RULES: &[CauseRule] = &[
-    // Exchange Online reports the sending mailbox's own limits under X.2.X, which usually means the recipient's.
+    // Exchange Online reports the sending mailbox's own limits under X.2.X, a range that usually refers to the
+    // recipient's mailbox.
     CauseRule {
         cause: RefusalCause::Quota,
         codes: &[(5, 4, 5), (5, 7, 232), (5, 7, 233)],
@@ -113,8 +114,8 @@ impl RefusalCause {
             enhanced_code.is_some_and(|code| rule.codes.contains(&code))
                 || rule.phrases.iter().any(|phrase| text.contains(*phrase))
         };
-        // Amazon SES: the IAM user's policy does not allow this sender, although it may allow others. Later in a reply,
-        // "access denied" refers to the client or the recipient.
+        // A leading "access denied" is from Amazon SES: the IAM user's policy does not allow this sender, although it
+        // may allow others. Later in a reply, "access denied" refers to the client or the recipient.
         let is_access_denied = reply.code == 554 && reply.text.to_lowercase().starts_with("access denied");
         // Strip this prefix: Postfix puts it before the response of any policy check, including limits on the sender.
         let explanation = text.trim_start_matches("recipient address rejected:");

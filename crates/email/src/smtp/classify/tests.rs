@@ -1,75 +1,75 @@
 //! Table tests that map a phase and a reply to an outcome.
 
 use belfry_core::message::EmailMessage;
-use belfry_domain::outcome::OutcomeKind as K;
+use belfry_domain::outcome::OutcomeKind as Kind;
 
 use super::*;
 
 const REDACTIONS: &Redactions<'_> = &Redactions { recipient: "ann@example.com", user: "", secrets: &[], mail: None };
 
-fn classify_raw_reply(phase: SmtpPhase, raw_reply: &str) -> (K, ReasonCode) {
+fn classify_raw_reply(phase: SmtpPhase, raw_reply: &str) -> (Kind, ReasonCode) {
     let outcome = classify(phase, &SmtpStepResult::Reply(Reply::from_wire(raw_reply)), REDACTIONS);
     (outcome.kind(), outcome.reason().code)
 }
 
 #[test]
 fn replies_are_classified_by_first_digit_then_enhanced_code() {
-    use ReasonCode as W;
+    use ReasonCode as Code;
     use SmtpPhase::{Auth, Body, Data, Dot, Ehlo, Greeting, Mail, Rcpt, Tls};
     for (phase, raw_reply, kind, code) in [
-        (Dot, "250 2.0.0 Ok: queued as 4W1", K::Accepted, W::Ok),
-        (Dot, "250", K::Accepted, W::Ok),
-        (Dot, "354 go on", K::Unknown, W::Unrecognised),
-        (Dot, "451 4.3.0 later", K::NotAccepted, W::TryLater),
-        (Dot, "554 5.7.1 spam", K::Refused, W::PolicyRefused),
-        (Dot, "550 no", K::Refused, W::PolicyRefused),
-        (Dot, "552 5.3.4 too big", K::Refused, W::TooLarge),
-        (Dot, "552 too big", K::Refused, W::TooLarge),
-        (Dot, "552 5.2.2 mailbox full", K::Refused, W::PolicyRefused),
-        (Dot, "554 5.6.0 bad content", K::Refused, W::ContentRefused),
-        (Dot, "550 5.1.1 no such user", K::Refused, W::PolicyRefused),
-        (Dot, "421 4.3.2 going down", K::Throttled, W::TryLater),
-        (Greeting, "554 no service", K::NotAccepted, W::Unreachable),
-        (Greeting, "421 busy", K::Throttled, W::TryLater),
-        (Ehlo, "550 who are you", K::NotAccepted, W::Unreachable),
-        (Tls, "454 4.7.0 not now", K::NotAccepted, W::TryLater),
-        (Tls, "501 no", K::NotAccepted, W::TlsFailed),
-        (Auth, "535 5.7.8 no", K::Throttled, W::CredentialRefused),
-        (Auth, "530 5.7.0 no", K::Throttled, W::CredentialRefused),
-        (Auth, "504 5.5.4 mechanism", K::Throttled, W::CredentialRefused),
-        (Auth, "454 4.7.0 directory is away", K::Throttled, W::TryLater),
-        (Mail, "530 5.7.0 Authentication required", K::Throttled, W::CredentialRefused),
-        (Mail, "550 5.7.1 not you", K::Throttled, W::SenderRefused),
-        (Mail, "553 5.1.8 sender's domain", K::Throttled, W::SenderRefused),
-        (Mail, "552 5.3.4 too big", K::Refused, W::TooLarge),
-        (Mail, "422 4.2.2 odd", K::NotAccepted, W::TryLater),
-        (Mail, "354 what", K::NotAccepted, W::Unrecognised),
-        (Rcpt, "422 4.2.2 odd", K::NotAccepted, W::TryLater),
-        (Rcpt, "450 4.7.1 greylisted", K::NotAccepted, W::TryLater),
-        (Rcpt, "471 odder", K::NotAccepted, W::TryLater),
-        (Rcpt, "550 5.1.1 unknown", K::RecipientGone, W::NoSuchRecipient),
-        (Rcpt, "550 5.1.10 unknown", K::RecipientGone, W::NoSuchRecipient),
-        (Rcpt, "550 5.1.1 <spam@example.com>: User unknown", K::RecipientGone, W::NoSuchRecipient),
-        (Rcpt, "550 5.1.1 your host is on a blocklist", K::Refused, W::PolicyRefused),
-        (Rcpt, "550 5.1.1 mailbox is full", K::Refused, W::PolicyRefused),
-        (Rcpt, "551 5.1.6 moved", K::RecipientGone, W::NoSuchRecipient),
-        (Rcpt, "553 5.1.3 syntax", K::Refused, W::RecipientRefused),
-        (Rcpt, "550 5.1.2 no such domain", K::Refused, W::RecipientRefused),
-        (Rcpt, "550 5.1.8 sender's domain", K::Throttled, W::SenderRefused),
-        (Rcpt, "550 5.1.0 rejected", K::Refused, W::PolicyRefused),
-        (Rcpt, "550 5.7.1 relaying denied", K::Refused, W::PolicyRefused),
-        (Rcpt, "571 5.7.1 denied", K::Refused, W::PolicyRefused),
-        (Rcpt, "554 relay access denied", K::Refused, W::PolicyRefused),
-        (Rcpt, "552 5.2.2 mailbox full", K::Refused, W::PolicyRefused),
-        (Rcpt, "552 5.2.3 too big for it", K::Refused, W::TooLarge),
-        (Rcpt, "552 storage exceeded", K::Refused, W::PolicyRefused),
-        (Rcpt, "553 5.6.7 needs SMTPUTF8", K::Refused, W::NotSupported),
-        (Rcpt, "421 4.4.5 too many", K::Throttled, W::TryLater),
-        (Data, "451 4.3.0 later", K::NotAccepted, W::TryLater),
-        (Data, "554 5.5.1 no valid recipients", K::Refused, W::ContentRefused),
-        (Data, "250 what", K::NotAccepted, W::Unrecognised),
-        (Body, "552 5.3.4 too big", K::Refused, W::TooLarge),
-        (Body, "250 what", K::NotAccepted, W::Unrecognised),
+        (Dot, "250 2.0.0 Ok: queued as 4W1", Kind::Accepted, Code::Ok),
+        (Dot, "250", Kind::Accepted, Code::Ok),
+        (Dot, "354 go on", Kind::Unknown, Code::Unrecognised),
+        (Dot, "451 4.3.0 later", Kind::NotAccepted, Code::TryLater),
+        (Dot, "554 5.7.1 spam", Kind::Refused, Code::PolicyRefused),
+        (Dot, "550 no", Kind::Refused, Code::PolicyRefused),
+        (Dot, "552 5.3.4 too big", Kind::Refused, Code::TooLarge),
+        (Dot, "552 too big", Kind::Refused, Code::TooLarge),
+        (Dot, "552 5.2.2 mailbox full", Kind::Refused, Code::PolicyRefused),
+        (Dot, "554 5.6.0 bad content", Kind::Refused, Code::ContentRefused),
+        (Dot, "550 5.1.1 no such user", Kind::Refused, Code::PolicyRefused),
+        (Dot, "421 4.3.2 going down", Kind::Throttled, Code::TryLater),
+        (Greeting, "554 no service", Kind::NotAccepted, Code::Unreachable),
+        (Greeting, "421 busy", Kind::Throttled, Code::TryLater),
+        (Ehlo, "550 who are you", Kind::NotAccepted, Code::Unreachable),
+        (Tls, "454 4.7.0 not now", Kind::NotAccepted, Code::TryLater),
+        (Tls, "501 no", Kind::NotAccepted, Code::TlsFailed),
+        (Auth, "535 5.7.8 no", Kind::Throttled, Code::CredentialRefused),
+        (Auth, "530 5.7.0 no", Kind::Throttled, Code::CredentialRefused),
+        (Auth, "504 5.5.4 mechanism", Kind::Throttled, Code::CredentialRefused),
+        (Auth, "454 4.7.0 directory is away", Kind::Throttled, Code::TryLater),
+        (Mail, "530 5.7.0 Authentication required", Kind::Throttled, Code::CredentialRefused),
+        (Mail, "550 5.7.1 not you", Kind::Throttled, Code::SenderRefused),
+        (Mail, "553 5.1.8 sender's domain", Kind::Throttled, Code::SenderRefused),
+        (Mail, "552 5.3.4 too big", Kind::Refused, Code::TooLarge),
+        (Mail, "422 4.2.2 odd", Kind::NotAccepted, Code::TryLater),
+        (Mail, "354 what", Kind::NotAccepted, Code::Unrecognised),
+        (Rcpt, "422 4.2.2 odd", Kind::NotAccepted, Code::TryLater),
+        (Rcpt, "450 4.7.1 greylisted", Kind::NotAccepted, Code::TryLater),
+        (Rcpt, "471 odder", Kind::NotAccepted, Code::TryLater),
+        (Rcpt, "550 5.1.1 unknown", Kind::RecipientGone, Code::NoSuchRecipient),
+        (Rcpt, "550 5.1.10 unknown", Kind::RecipientGone, Code::NoSuchRecipient),
+        (Rcpt, "550 5.1.1 <spam@example.com>: User unknown", Kind::RecipientGone, Code::NoSuchRecipient),
+        (Rcpt, "550 5.1.1 your host is on a blocklist", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "550 5.1.1 mailbox is full", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "551 5.1.6 moved", Kind::RecipientGone, Code::NoSuchRecipient),
+        (Rcpt, "553 5.1.3 syntax", Kind::Refused, Code::RecipientRefused),
+        (Rcpt, "550 5.1.2 no such domain", Kind::Refused, Code::RecipientRefused),
+        (Rcpt, "550 5.1.8 sender's domain", Kind::Throttled, Code::SenderRefused),
+        (Rcpt, "550 5.1.0 rejected", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "550 5.7.1 relaying denied", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "571 5.7.1 denied", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "554 relay access denied", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "552 5.2.2 mailbox full", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "552 5.2.3 too big for it", Kind::Refused, Code::TooLarge),
+        (Rcpt, "552 storage exceeded", Kind::Refused, Code::PolicyRefused),
+        (Rcpt, "553 5.6.7 needs SMTPUTF8", Kind::Refused, Code::NotSupported),
+        (Rcpt, "421 4.4.5 too many", Kind::Throttled, Code::TryLater),
+        (Data, "451 4.3.0 later", Kind::NotAccepted, Code::TryLater),
+        (Data, "554 5.5.1 no valid recipients", Kind::Refused, Code::ContentRefused),
+        (Data, "250 what", Kind::NotAccepted, Code::Unrecognised),
+        (Body, "552 5.3.4 too big", Kind::Refused, Code::TooLarge),
+        (Body, "250 what", Kind::NotAccepted, Code::Unrecognised),
     ] {
         assert_eq!(classify_raw_reply(phase, raw_reply), (kind, code), "{phase:?} {raw_reply}");
     }
@@ -90,7 +90,7 @@ fn refusal_without_an_enhanced_code_is_not_a_hard_bounce() {
     ] {
         assert_eq!(
             classify_raw_reply(SmtpPhase::Rcpt, raw_reply),
-            (K::Refused, ReasonCode::RecipientRefused),
+            (Kind::Refused, ReasonCode::RecipientRefused),
             "{raw_reply}"
         );
     }
@@ -102,7 +102,7 @@ fn any_4yz_is_a_temporary_failure_in_every_phase() {
         for code in (400..500).filter(|code| *code != 421) {
             assert_eq!(
                 classify_raw_reply(phase, &format!("{code} x")),
-                (K::NotAccepted, ReasonCode::TryLater),
+                (Kind::NotAccepted, ReasonCode::TryLater),
                 "{phase:?} {code}"
             );
         }
@@ -121,11 +121,11 @@ fn only_a_2yz_after_the_dot_is_success() {
         SmtpPhase::Body,
     ] {
         for code in 200..600 {
-            assert_ne!(classify_raw_reply(phase, &code.to_string()).0, K::Accepted, "{phase:?} {code}");
+            assert_ne!(classify_raw_reply(phase, &code.to_string()).0, Kind::Accepted, "{phase:?} {code}");
         }
     }
     for code in 300..600 {
-        assert_ne!(classify_raw_reply(SmtpPhase::Dot, &code.to_string()).0, K::Accepted, "{code}");
+        assert_ne!(classify_raw_reply(SmtpPhase::Dot, &code.to_string()).0, Kind::Accepted, "{code}");
     }
 }
 
@@ -133,23 +133,23 @@ fn only_a_2yz_after_the_dot_is_success() {
 fn failures_without_a_reply_are_classified_by_phase() {
     use SmtpPhase::{Auth, Body, Connect, Dot, Mail, Rcpt, Tls};
     for (phase, result, kind, code) in [
-        (Connect, SmtpStepResult::Disconnected, K::NotAccepted, ReasonCode::Unreachable),
-        (Connect, SmtpStepResult::TimedOut, K::NotAccepted, ReasonCode::TimedOutBefore),
-        (Connect, SmtpStepResult::PoolExhausted, K::Throttled, ReasonCode::TimedOutBefore),
-        (Tls, SmtpStepResult::Disconnected, K::NotAccepted, ReasonCode::TlsFailed),
-        (Tls, SmtpStepResult::TimedOut, K::NotAccepted, ReasonCode::TimedOutBefore),
-        (Tls, SmtpStepResult::TlsFailed("x"), K::NotAccepted, ReasonCode::TlsFailed),
-        (Rcpt, SmtpStepResult::Disconnected, K::NotAccepted, ReasonCode::Unreachable),
-        (Rcpt, SmtpStepResult::InvalidReply, K::NotAccepted, ReasonCode::Unrecognised),
-        (Body, SmtpStepResult::Disconnected, K::NotAccepted, ReasonCode::Unreachable),
-        (Body, SmtpStepResult::TimedOut, K::NotAccepted, ReasonCode::TimedOutBefore),
-        (Body, SmtpStepResult::LeaseLost, K::NotAccepted, ReasonCode::LeaseLost),
-        (Dot, SmtpStepResult::Disconnected, K::Unknown, ReasonCode::CutAfter),
-        (Dot, SmtpStepResult::TimedOut, K::Unknown, ReasonCode::TimedOutAfter),
-        (Dot, SmtpStepResult::InvalidReply, K::Unknown, ReasonCode::Unrecognised),
-        (Mail, SmtpStepResult::TooLarge, K::Refused, ReasonCode::TooLarge),
-        (Mail, SmtpStepResult::Unsupported("x"), K::Refused, ReasonCode::NotSupported),
-        (Auth, SmtpStepResult::Unsupported("x"), K::Throttled, ReasonCode::CredentialRefused),
+        (Connect, SmtpStepResult::Disconnected, Kind::NotAccepted, ReasonCode::Unreachable),
+        (Connect, SmtpStepResult::TimedOut, Kind::NotAccepted, ReasonCode::TimedOutBefore),
+        (Connect, SmtpStepResult::PoolExhausted, Kind::Throttled, ReasonCode::TimedOutBefore),
+        (Tls, SmtpStepResult::Disconnected, Kind::NotAccepted, ReasonCode::TlsFailed),
+        (Tls, SmtpStepResult::TimedOut, Kind::NotAccepted, ReasonCode::TimedOutBefore),
+        (Tls, SmtpStepResult::TlsFailed("x"), Kind::NotAccepted, ReasonCode::TlsFailed),
+        (Rcpt, SmtpStepResult::Disconnected, Kind::NotAccepted, ReasonCode::Unreachable),
+        (Rcpt, SmtpStepResult::InvalidReply, Kind::NotAccepted, ReasonCode::Unrecognised),
+        (Body, SmtpStepResult::Disconnected, Kind::NotAccepted, ReasonCode::Unreachable),
+        (Body, SmtpStepResult::TimedOut, Kind::NotAccepted, ReasonCode::TimedOutBefore),
+        (Body, SmtpStepResult::LeaseLost, Kind::NotAccepted, ReasonCode::LeaseLost),
+        (Dot, SmtpStepResult::Disconnected, Kind::Unknown, ReasonCode::CutAfter),
+        (Dot, SmtpStepResult::TimedOut, Kind::Unknown, ReasonCode::TimedOutAfter),
+        (Dot, SmtpStepResult::InvalidReply, Kind::Unknown, ReasonCode::Unrecognised),
+        (Mail, SmtpStepResult::TooLarge, Kind::Refused, ReasonCode::TooLarge),
+        (Mail, SmtpStepResult::Unsupported("x"), Kind::Refused, ReasonCode::NotSupported),
+        (Auth, SmtpStepResult::Unsupported("x"), Kind::Throttled, ReasonCode::CredentialRefused),
     ] {
         let outcome = classify(phase, &result, REDACTIONS);
         assert_eq!((outcome.kind(), outcome.reason().code), (kind, code), "{phase:?} {result:?}");
@@ -167,7 +167,7 @@ fn authentication_failure_throttles_the_credential() {
 }
 
 #[test]
-fn a_421_throttles_the_provider_and_is_stale_only_before_the_dot() {
+fn a_421_throttles_the_provider_and_means_a_stale_connection_only_before_the_dot() {
     let result = SmtpStepResult::Reply(Reply::from_wire("421 4.4.2 idle too long"));
     for phase in [SmtpPhase::Mail, SmtpPhase::Rcpt, SmtpPhase::Data, SmtpPhase::Body] {
         assert!(is_stale_connection(phase, &result) && is_stale_connection(phase, &SmtpStepResult::Disconnected));
@@ -200,7 +200,7 @@ fn throttle_scope_and_reason(
     redactions: &Redactions<'_>,
 ) -> Option<(ThrottleScope, ReasonCode)> {
     match classify(phase, &SmtpStepResult::Reply(Reply::from_wire(raw_reply)), redactions) {
-        Outcome::Throttled { scope, reason: why, .. } => Some((scope, why.code)),
+        Outcome::Throttled { scope, reason, .. } => Some((scope, reason.code)),
         _ => None,
     }
 }

@@ -15,12 +15,12 @@ use belfry_email::ses::config::SesConfig;
 use belfry_test_support::api_stub::{ApiReply, ApiRequest, ApiStub};
 use serde_json::{Value, json};
 
-use super::{API_KEY, Section, parse_section};
+use super::{API_KEY, ConfigSection, parse_section};
 
 pub(super) struct ApiCase {
     pub kind: &'static str,
     /// Parses the provider's configuration section. Set to `parse_section` for the provider's configuration type.
-    pub parse: fn(Value) -> Box<dyn Section>,
+    pub parse: fn(Value) -> Box<dyn ConfigSection>,
     /// Returns the required settings besides `url` and `from`. May start a server, such as a token endpoint.
     pub settings: fn() -> Value,
     /// Returns a request's body with raw MIME decoded, so that its headers can be searched.
@@ -155,9 +155,9 @@ pub(super) fn graph() -> ApiCase {
         kind: "graph",
         parse: parse_section::<GraphConfig>,
         settings: || {
-            let tokens =
+            let token_endpoint =
                 ApiStub::start([ApiReply::json(200, &json!({"access_token": API_KEY, "token_type": "Bearer"}))]);
-            json!({"oauth2": {"token_url": tokens.url, "client_id": "app", "client_secret": "secret"}})
+            json!({"oauth2": {"token_url": token_endpoint.url, "client_id": "app", "client_secret": "secret"}})
         },
         readable_body: |request| decode_mime(&request.body),
         accepted: ApiReply::text(202, ""),

@@ -22,7 +22,7 @@ async fn a_display_name_cannot_add_a_recipient() {
 }
 
 #[tokio::test]
-async fn headers_are_single_ascii_lines_and_cannot_replace_the_mark() {
+async fn headers_are_single_ascii_lines_and_cannot_replace_the_tracking_mark() {
     let headers = vec![("X-Note".to_owned(), "Grüße ".repeat(30)), ("x-belfry-mark".to_owned(), "forged".to_owned())];
     let outgoing = outgoing_email(EmailMessage { subject: "Grüße\r\nBcc: x".to_owned(), headers, ..plain_email() });
     let request = resend().request_for(&outgoing).await;
@@ -49,14 +49,14 @@ async fn unsupported_content_is_refused_with_the_reason_and_without_a_call() {
     let large_file = Attachment { base64: "AAAA".repeat(3 << 20), ..attachment("big.pdf", "application/pdf") };
     let calendar = AlternativeBody { content_type: "text/calendar".to_owned(), text: "BEGIN:VCALENDAR".to_owned() };
     let invitation = EmailMessage { alternatives: vec![calendar], ..plain_email() };
-    let international = EmailMessage { reply_to: vec![mailbox("josé@example.com")], ..plain_email() };
+    let non_ascii_mail = EmailMessage { reply_to: vec![mailbox("josé@example.com")], ..plain_email() };
     let with_headers = |names: &[&str]| EmailMessage {
         raw_headers: names.iter().map(|name| ((*name).to_owned(), "a".to_owned())).collect(),
         ..plain_email()
     };
-    for (mail, refusing_kinds, wording) in [
+    for (mail, refusing_kinds, expected_phrase) in [
         (invitation, "postmark resend", "alternative bodies"),
-        (international, "sendgrid postmark resend", "non-ASCII"),
+        (non_ascii_mail, "sendgrid postmark resend", "non-ASCII"),
         (with_headers(&["X-Tag", "x-tag"]), "sendgrid resend", "the header x-tag more than once"),
         (with_headers(&["X-SG-ID"]), "sendgrid", "reserved header"),
         (EmailMessage { subject: String::new(), ..plain_email() }, "sendgrid resend", "without a subject"),
@@ -70,9 +70,9 @@ async fn unsupported_content_is_refused_with_the_reason_and_without_a_call() {
             let stub = ApiStub::start([case.accepted.clone()]);
             let provider = case.provider(&stub.url);
             let problem = provider.unsupported_content(&outgoing.message, &outgoing.address);
-            assert_eq!(problem.is_some(), refusing_kinds.contains(case.kind), "{} {wording}", case.kind);
+            assert_eq!(problem.is_some(), refusing_kinds.contains(case.kind), "{} {expected_phrase}", case.kind);
             let Some(problem) = problem else { continue };
-            assert!(problem.contains(wording), "{problem}");
+            assert!(problem.contains(expected_phrase), "{problem}");
             let reason = Reason::with_detail(ReasonCode::ContentRefused, problem);
             assert_eq!(provider.send(&outgoing, &leased_call()).await, Outcome::Refused { reason });
             assert!(stub.requests().is_empty());

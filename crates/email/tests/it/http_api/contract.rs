@@ -13,14 +13,14 @@ use belfry_test_support::ports::closed_address;
 use serde_json::json;
 
 use super::cases::cases;
-use super::{API_KEY, UNSUBSCRIBE_LINK, full_email, mark_of};
+use super::{API_KEY, UNSUBSCRIBE_LINK, full_email, tracking_mark_of};
 
-fn summary(outcome: &Outcome) -> (OutcomeKind, ReasonCode) {
+fn kind_and_code(outcome: &Outcome) -> (OutcomeKind, ReasonCode) {
     (outcome.kind(), outcome.reason().code)
 }
 
 #[tokio::test]
-async fn an_accepted_email_carries_its_content_and_the_mark() {
+async fn an_accepted_email_carries_its_content_and_the_tracking_mark() {
     let outgoing = outgoing_email(full_email());
     for case in cases() {
         let (outcome, request) = case.exchange(&outgoing, case.accepted.clone()).await;
@@ -29,7 +29,7 @@ async fn an_accepted_email_carries_its_content_and_the_mark() {
         let body = (case.readable_body)(&request);
         let parts =
             ["help@example.com", "invoice.pdf", "logo.png", "X-Order", UNSUBSCRIBE_LINK, "List-Unsubscribe-Post"];
-        for part in parts.into_iter().chain(["X-Belfry-Mark", mark_of(&outgoing).as_str()]) {
+        for part in parts.into_iter().chain(["X-Belfry-Mark", tracking_mark_of(&outgoing).as_str()]) {
             assert!(body.contains(part), "{} lacks {part}: {body}", case.kind);
         }
     }
@@ -53,8 +53,8 @@ async fn a_bcc_copy_goes_to_its_own_recipient() {
         assert!(body.contains("bob@example.com") || request.body.contains("bob@example.com"), "{}", case.kind);
         // Other recipients may appear only in the headers of raw MIME, whose envelope is sent separately.
         let is_header = |line: &&str| line.starts_with("To: ") || line.starts_with("Cc: ");
-        let rest: String = body.lines().filter(|line| !is_header(line)).collect();
-        assert!(!rest.contains("ann@") && !rest.contains("cy@"), "{}: {body}", case.kind);
+        let other_lines: String = body.lines().filter(|line| !is_header(line)).collect();
+        assert!(!other_lines.contains("ann@") && !other_lines.contains("cy@"), "{}: {body}", case.kind);
     }
 }
 
@@ -64,7 +64,7 @@ async fn a_failure_before_the_request_is_not_accepted() {
     for case in cases() {
         let call = leased_call();
         let outcome = case.provider(&format!("http://{}", closed_address())).send(&outgoing, &call).await;
-        assert_eq!(summary(&outcome), (OutcomeKind::NotAccepted, ReasonCode::Unreachable), "{}", case.kind);
+        assert_eq!(kind_and_code(&outcome), (OutcomeKind::NotAccepted, ReasonCode::Unreachable), "{}", case.kind);
         assert!(!call.is_committed(), "{}", case.kind);
     }
 }
@@ -74,7 +74,7 @@ async fn nothing_is_sent_without_a_lease() {
     for case in cases() {
         let stub = ApiStub::start([case.accepted.clone()]);
         let outcome = case.provider(&stub.url).send(&outgoing_email(plain_email()), &expired_lease_call()).await;
-        assert_eq!(summary(&outcome), (OutcomeKind::NotAccepted, ReasonCode::LeaseLost), "{}", case.kind);
+        assert_eq!(kind_and_code(&outcome), (OutcomeKind::NotAccepted, ReasonCode::LeaseLost), "{}", case.kind);
         assert!(stub.requests().is_empty(), "{}", case.kind);
     }
 }
@@ -90,7 +90,7 @@ async fn a_disconnect_or_a_server_error_after_the_request_is_unknown_and_not_rep
         ];
         for (reply, reason) in server_errors.into_iter().chain(other_failures) {
             let (outcome, _) = case.exchange(&outgoing, reply.clone()).await;
-            assert_eq!(summary(&outcome), (OutcomeKind::Unknown, reason), "{} {reply:?}", case.kind);
+            assert_eq!(kind_and_code(&outcome), (OutcomeKind::Unknown, reason), "{} {reply:?}", case.kind);
         }
     }
 }
@@ -108,7 +108,7 @@ async fn a_stall_after_the_request_is_unknown() {
                 break outcome;
             }
         };
-        assert_eq!(summary(&outcome), (OutcomeKind::Unknown, ReasonCode::TimedOutAfter), "{}", case.kind);
+        assert_eq!(kind_and_code(&outcome), (OutcomeKind::Unknown, ReasonCode::TimedOutAfter), "{}", case.kind);
         assert!(stub.requests().len() <= 1, "{}", case.kind);
     }
 }
@@ -140,7 +140,7 @@ async fn a_refusal_affects_the_account_the_sender_or_only_the_message() {
                 _ => (OutcomeKind::Refused, None),
             };
             assert_eq!(
-                (summary(&outcome), scope),
+                (kind_and_code(&outcome), scope),
                 ((expected_kind, reason), expected_scope),
                 "{} {reply:?}",
                 case.kind
@@ -150,14 +150,14 @@ async fn a_refusal_affects_the_account_the_sender_or_only_the_message() {
 }
 
 #[tokio::test]
-async fn an_unrecognised_refusal_counts_towards_a_streak_and_is_redacted() {
+async fn a_refusal_with_an_unknown_cause_is_reported_as_unrecognised_and_redacted() {
     let mail = EmailMessage { text: "Your code is 482913".to_owned(), ..plain_email() };
     let text = "no 482913 for ann@example.com";
     let error = json!({"message": text, "code": "New"});
     let body = json!({"message": text, "Message": text, "errors": [error], "error": error});
     for case in cases() {
         let (outcome, _) = case.exchange(&outgoing_email(mail.clone()), ApiReply::json(400, &body)).await;
-        assert_eq!(summary(&outcome), (OutcomeKind::Refused, ReasonCode::Unrecognised), "{}", case.kind);
+        assert_eq!(kind_and_code(&outcome), (OutcomeKind::Refused, ReasonCode::Unrecognised), "{}", case.kind);
         let provider = case.provider(&format!("http://{}", closed_address()));
         assert!(provider.is_unrecognised_refusal(outcome.reason()), "{}", case.kind);
         let detail = outcome.reason().detail.as_deref().unwrap();

@@ -55,17 +55,21 @@ fn token_endpoint(tokens: &[&str]) -> ApiStub {
     )
 }
 
-fn oauth2(endpoint: &ApiStub) -> Value {
+fn oauth2_overrides(endpoint: &ApiStub) -> Value {
     json!({"oauth2": {"token_url": endpoint.url, "client_id": "app", "client_secret": "s+&=~"}})
 }
 
 #[tokio::test]
 async fn the_requests_equal_those_of_msal_and_the_graph_sdk() {
-    let (tokens, api) = (token_endpoint(&["first"]), ApiStub::start([graph().accepted]));
-    graph().section(&api.url, &oauth2(&tokens)).provider().send(&outgoing_email(full_email()), &leased_call()).await;
+    let (token_stub, api) = (token_endpoint(&["first"]), ApiStub::start([graph().accepted]));
+    graph()
+        .section(&api.url, &oauth2_overrides(&token_stub))
+        .provider()
+        .send(&outgoing_email(full_email()), &leased_call())
+        .await;
 
     let form: BTreeMap<String, String> =
-        form_urlencoded::parse(tokens.only_request().body.as_bytes()).into_owned().collect();
+        form_urlencoded::parse(token_stub.only_request().body.as_bytes()).into_owned().collect();
     let msal_form = stdout_of(python(MSAL).args(["app", "s+&=~"]).arg(format!("{}/.default", api.url)));
     assert_eq!(json!(form), serde_json::from_str::<Value>(&msal_form).unwrap());
 
@@ -79,10 +83,10 @@ async fn the_requests_equal_those_of_msal_and_the_graph_sdk() {
 
 #[tokio::test]
 async fn the_token_is_reused_until_graph_refuses_it() {
-    let tokens = token_endpoint(&["first", "second"]);
+    let token_stub = token_endpoint(&["first", "second"]);
     let refusal = ApiReply::json(401, &json!({"error": {"code": "InvalidAuthenticationToken", "message": "first"}}));
     let api = ApiStub::start([graph().accepted, refusal, graph().accepted]);
-    let provider = graph().section(&api.url, &oauth2(&tokens)).provider();
+    let provider = graph().section(&api.url, &oauth2_overrides(&token_stub)).provider();
     for expected in [ReasonCode::Ok, ReasonCode::CredentialRefused, ReasonCode::Ok] {
         let outcome = provider.send(&outgoing_email(plain_email()), &leased_call()).await;
         assert_eq!(outcome.reason().code, expected);
@@ -94,7 +98,7 @@ async fn the_token_is_reused_until_graph_refuses_it() {
 }
 
 #[tokio::test]
-async fn the_mailbox_never_depends_on_the_message() {
+async fn the_sending_mailbox_comes_from_the_configuration_not_the_from_header() {
     let outgoing = outgoing_email(EmailMessage { from: Some(mailbox("ceo@example.com")), ..plain_email() });
     assert_eq!(graph().request_for(&outgoing).await.request_line, "POST /v1.0/users/shop@example.com/sendMail");
     let api = ApiStub::start([graph().accepted]);
@@ -122,11 +126,12 @@ async fn a_probe_needs_no_permission_to_read_the_user() {
 
 #[tokio::test]
 async fn a_refused_client_secret_is_reported_and_nothing_is_sent() {
-    let tokens = ApiStub::start([ApiReply::json(401, &json!({"error": "invalid_client", "error_codes": [7_000_222]}))]);
+    let token_stub =
+        ApiStub::start([ApiReply::json(401, &json!({"error": "invalid_client", "error_codes": [7_000_222]}))]);
     let api = ApiStub::start([graph().accepted]);
-    let problem = graph().probe(&api.url, &oauth2(&tokens)).await.unwrap_err();
+    let problem = graph().probe(&api.url, &oauth2_overrides(&token_stub)).await.unwrap_err();
     assert!(problem.ends_with("invalid_client AADSTS7000222"), "{problem}");
-    let provider = graph().section(&api.url, &oauth2(&tokens)).provider();
+    let provider = graph().section(&api.url, &oauth2_overrides(&token_stub)).provider();
     let outcome = provider.send(&outgoing_email(plain_email()), &leased_call()).await;
     assert_eq!(outcome.reason().code, ReasonCode::CredentialRefused);
     assert!(api.requests().is_empty());
@@ -134,13 +139,13 @@ async fn a_refused_client_secret_is_reported_and_nothing_is_sent() {
 
 #[test]
 fn an_invalid_setting_is_reported_by_key() {
-    fn client(token_url: &str, client_id: &str, secret: Option<&str>) -> Value {
+    fn client_settings(token_url: &str, client_id: &str, secret: Option<&str>) -> Value {
         json!({"oauth2": {"token_url": token_url, "client_id": client_id, "client_secret": secret}})
     }
     for (overrides, key) in [
-        (client("http://login.example.com", "app", Some("hunter2")), "oauth2.token_url"),
-        (client("https://login.example.com", "", Some("hunter2")), "oauth2.client_id"),
-        (client("https://login.example.com", "app", None), "oauth2.client_secret_file"),
+        (client_settings("http://login.example.com", "app", Some("hunter2")), "oauth2.token_url"),
+        (client_settings("https://login.example.com", "", Some("hunter2")), "oauth2.client_id"),
+        (client_settings("https://login.example.com", "app", None), "oauth2.client_secret_file"),
         (json!({"mailbox": "Shop <shop@example.com>"}), "mailbox"),
         (json!({"mailbox": "me"}), "mailbox"),
     ] {

@@ -10,7 +10,7 @@ use belfry_test_support::ports::closed_address;
 use serde_json::json;
 
 use super::cases::{mailgun, postmark, resend, sendgrid};
-use super::mark_of;
+use super::tracking_mark_of;
 
 #[test]
 fn each_provider_declares_its_duplicate_protection() {
@@ -45,9 +45,9 @@ async fn an_idempotency_conflict_at_resend_is_unknown() {
 }
 
 #[tokio::test]
-async fn postmark_is_searched_for_the_mark() {
+async fn postmark_lookup_searches_by_tracking_mark() {
     let outgoing = outgoing_email(plain_email());
-    let mark = mark_of(&outgoing);
+    let mark = tracking_mark_of(&outgoing);
     let page =
         |mark: &str| ApiReply::json(200, &json!({"Messages": [{"MessageID": "m-1", "Metadata": {"belfry": mark}}]}));
     for (reply, expected) in [

@@ -32,11 +32,11 @@ const API_KEY: &str = "test-key-0123456789";
 const UNSUBSCRIBE_LINK: &str = "<https://notify.example.com/u/token>";
 
 /// A provider's configuration section, whatever its kind.
-trait Section: ProviderKind {
+trait ConfigSection: ProviderKind {
     fn provider(&self) -> Arc<dyn Provider>;
 }
 
-impl<C: EmailApiConfig> Section for EmailApiKind<C> {
+impl<C: EmailApiConfig> ConfigSection for EmailApiKind<C> {
     fn provider(&self) -> Arc<dyn Provider> {
         let state = RetainedState::default();
         let context = BuildContext::standalone(Arc::new(SystemClock), &state);
@@ -44,13 +44,13 @@ impl<C: EmailApiConfig> Section for EmailApiKind<C> {
     }
 }
 
-fn parse_section<C: EmailApiConfig + DeserializeOwned>(settings: Value) -> Box<dyn Section> {
+fn parse_section<C: EmailApiConfig + DeserializeOwned>(settings: Value) -> Box<dyn ConfigSection> {
     Box::new(serde_json::from_value::<EmailApiKind<C>>(settings).unwrap())
 }
 
 impl ApiCase {
     /// Returns the section for an API at `url`, with timeouts that never fire unless `overrides` shortens them.
-    fn section(&self, url: &str, overrides: &Value) -> Box<dyn Section> {
+    fn section(&self, url: &str, overrides: &Value) -> Box<dyn ConfigSection> {
         let timeouts = json!({"connect": "60s", "response": "60s", "body": "60s"});
         let mut settings = json!({"url": url, "from": "Shop <shop@example.com>", "timeouts": timeouts});
         for layer in [&(self.settings)(), overrides] {
@@ -84,7 +84,7 @@ fn mark_key() -> MarkKey {
     MarkKey::new(&[7; 32])
 }
 
-fn mark_of(outgoing: &OutgoingMessage) -> String {
+fn tracking_mark_of(outgoing: &OutgoingMessage) -> String {
     mark_key().sign(outgoing.delivery, outgoing.send).to_string()
 }
 

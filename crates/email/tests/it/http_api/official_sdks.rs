@@ -7,7 +7,7 @@ use belfry_test_support::programs::{node, stdout_of};
 use serde_json::{Value, json};
 
 use super::cases::{ApiCase, mailgun, postmark, resend, sendgrid};
-use super::{API_KEY, UNSUBSCRIBE_LINK, full_email, mark_of};
+use super::{API_KEY, UNSUBSCRIBE_LINK, full_email, tracking_mark_of};
 
 /// Defines the variables that the scripts below use: the arguments, and the parts of `full_email`.
 const PRELUDE: &str = r#"
@@ -76,12 +76,13 @@ new Response(process.argv[2], { headers: { 'content-type': process.argv[1] } }).
 });
 ";
 
+/// Runs an SDK script against a stub server, and returns the request that the SDK made.
 fn sdk_request(case: &ApiCase, script: &str, outgoing: &OutgoingMessage, mime: &Value) -> ApiRequest {
     let stub = ApiStub::start([case.accepted.clone()]);
     let arguments = json!({
         "url": stub.url,
         "key": API_KEY,
-        "mark": mark_of(outgoing),
+        "mark": tracking_mark_of(outgoing),
         "unsubscribe": UNSUBSCRIBE_LINK,
         "messageId": format!("<{}@example.com>", outgoing.message_key),
         "sendKey": outgoing.send_key.to_string(),
@@ -91,8 +92,8 @@ fn sdk_request(case: &ApiCase, script: &str, outgoing: &OutgoingMessage, mime: &
     stub.only_request()
 }
 
-/// Returns the parts of a request's head that the API reads.
-fn head(request: &ApiRequest) -> (&str, Option<&str>, [Option<&str>; 3]) {
+/// Returns the request line, the media type, and the authentication and idempotency headers.
+fn request_line_and_headers(request: &ApiRequest) -> (&str, Option<&str>, [Option<&str>; 3]) {
     let media_type = request.header("content-type").and_then(|content_type| content_type.split(';').next());
     let headers = ["authorization", "x-postmark-server-token", "idempotency-key"].map(|name| request.header(name));
     (&request.request_line, media_type, headers)
@@ -104,7 +105,12 @@ async fn json_requests_equal_those_of_the_sdks() {
     for (case, script) in [(sendgrid(), SENDGRID), (postmark(), POSTMARK), (resend(), RESEND)] {
         let (belfry_request, official_request) =
             (case.request_for(&outgoing).await, sdk_request(&case, script, &outgoing, &Value::Null));
-        assert_eq!(head(&belfry_request), head(&official_request), "{}", case.kind);
+        assert_eq!(
+            request_line_and_headers(&belfry_request),
+            request_line_and_headers(&official_request),
+            "{}",
+            case.kind
+        );
         assert_eq!(belfry_request.json(), official_request.json(), "{}", case.kind);
     }
 }
@@ -119,6 +125,6 @@ async fn the_mailgun_form_equals_that_of_the_sdk() {
     let belfry_request = mailgun().request_for(&outgoing).await;
     let form = parse_form(&belfry_request);
     let official_request = sdk_request(&mailgun(), MAILGUN, &outgoing, &form["message"]["file"]);
-    assert_eq!(head(&belfry_request), head(&official_request));
+    assert_eq!(request_line_and_headers(&belfry_request), request_line_and_headers(&official_request));
     assert_eq!(form, parse_form(&official_request));
 }

@@ -37,12 +37,12 @@ async fn a_probe_reports_a_wrong_key_and_an_unreachable_server() {
 
 #[tokio::test]
 async fn a_probe_reports_a_valid_key_that_cannot_send() {
-    for (case, body, wording) in [
+    for (case, body, expected_phrase) in [
         (sendgrid(), json!({"scopes": ["alerts.read"]}), "lacks the Mail Send permission"),
         (mailgun(), json!({"domain": {"state": "unverified"}}), "the domain is unverified"),
     ] {
         let stub = ApiStub::start([ApiReply::json(200, &body)]);
-        assert!(case.probe(&stub.url, &json!({})).await.unwrap_err().ends_with(wording), "{}", case.kind);
+        assert!(case.probe(&stub.url, &json!({})).await.unwrap_err().ends_with(expected_phrase), "{}", case.kind);
     }
 }
 

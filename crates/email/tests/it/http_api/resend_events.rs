@@ -6,7 +6,7 @@ use belfry_email::receipts::events::parse_resend;
 use belfry_test_support::mail::{outgoing_email, plain_email};
 use serde_json::json;
 
-use super::mark_of;
+use super::tracking_mark_of;
 
 #[test]
 fn only_a_permanent_bounce_is_a_hard_bounce() {
@@ -32,8 +32,8 @@ fn only_a_permanent_bounce_is_a_hard_bounce() {
 }
 
 #[test]
-fn the_mark_is_read_from_the_tags_or_the_headers() {
-    let mark = mark_of(&outgoing_email(plain_email()));
+fn the_tracking_mark_is_read_from_the_tags_or_the_headers() {
+    let mark = tracking_mark_of(&outgoing_email(plain_email()));
     for data in [json!({"tags": {"belfry": mark}}), json!({"headers": [{"name": "x-belfry-mark", "value": mark}]})] {
         let event = json!({"type": "email.sent", "data": data});
         let receipt = parse_resend(event.to_string().as_bytes()).unwrap().remove(0);

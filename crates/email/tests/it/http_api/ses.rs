@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 
 use super::cases::ses;
 use super::configuration::assert_invalid;
-use super::{full_email, mark_key, mark_of};
+use super::{full_email, mark_key, tracking_mark_of};
 
-fn with_tags(tags: &str) -> EmailMessage {
+fn email_with_tags(tags: &str) -> EmailMessage {
     EmailMessage { headers: vec![("X-SES-MESSAGE-TAGS".to_owned(), tags.to_owned())], ..plain_email() }
 }
 
@@ -44,7 +44,7 @@ async fn moto_accepts_the_signature_and_refuses_a_wrong_key_or_sender() {
     assert_eq!(emails[0]["id"].as_str(), provider_ref.as_deref());
     assert_eq!(emails[0]["destinations"][0], "bob@example.com");
     let raw = emails[0]["raw"].as_str().unwrap();
-    assert!(raw.contains(&mark_of(&outgoing)) && raw.contains("invoice.pdf"), "{raw}");
+    assert!(raw.contains(&tracking_mark_of(&outgoing)) && raw.contains("invoice.pdf"), "{raw}");
 }
 
 #[tokio::test]
@@ -68,10 +68,10 @@ print(json.dumps([request['method'] + ' ' + request['url_path'], json.loads(requ
 
 #[tokio::test]
 async fn an_event_with_the_tags_of_the_request_identifies_the_delivery() {
-    let outgoing = outgoing_email(with_tags("campaign=spring, belfry=forged"));
+    let outgoing = outgoing_email(email_with_tags("campaign=spring, belfry=forged"));
     let body = ses().request_for(&outgoing).await.json();
     let expected_tags =
-        json!([{"Name": "campaign", "Value": "spring"}, {"Name": "belfry", "Value": mark_of(&outgoing)}]);
+        json!([{"Name": "campaign", "Value": "spring"}, {"Name": "belfry", "Value": tracking_mark_of(&outgoing)}]);
     assert_eq!(body["EmailTags"], expected_tags);
     let event =
         json!({"eventType": "Send", "mail": {"messageId": "1", "tags": {"belfry": [body["EmailTags"][1]["Value"]]}}});
@@ -85,7 +85,7 @@ async fn an_event_with_the_tags_of_the_request_identifies_the_delivery() {
 fn invalid_tags_are_refused_at_accept() {
     let provider = ses().provider(&format!("http://{}", closed_address()));
     for (tags, is_valid) in [("a=b,c-1 = d_2", true), ("a", false), ("a=b c", false)] {
-        let outgoing = outgoing_email(with_tags(tags));
+        let outgoing = outgoing_email(email_with_tags(tags));
         assert_eq!(provider.unsupported_content(&outgoing.message, &outgoing.address).is_none(), is_valid, "{tags}");
     }
 }
@@ -96,7 +96,7 @@ async fn a_probe_reads_the_account() {
         ApiReply::json(200, &json!({"SendingEnabled": is_enabled, "ProductionAccessEnabled": is_production}))
     };
     let error = |code| ApiReply::json(403, &json!({})).with_header("x-amzn-errortype", code);
-    for (reply, is_ok, wording) in [
+    for (reply, is_ok, expected_phrase) in [
         (account(true, true), true, "accepts the credentials"),
         (error("AccessDeniedException"), true, "accepts the credentials"),
         (account(false, true), false, "sending is disabled"),
@@ -107,7 +107,7 @@ async fn a_probe_reads_the_account() {
         let stub = ApiStub::start([reply]);
         let result = ses().probe(&stub.url, &json!({})).await;
         let (Ok(text) | Err(text)) = &result;
-        assert!(result.is_ok() == is_ok && text.contains(wording), "{result:?}");
+        assert!(result.is_ok() == is_ok && text.contains(expected_phrase), "{result:?}");
         assert_eq!(stub.only_request().request_line, "GET /v2/email/account");
     }
 }
