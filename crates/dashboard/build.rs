@@ -11,7 +11,7 @@ use std::{env, fs};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// Relative to this package, which is a build script's working directory.
+/// The built dashboard files, relative to this package, which is a build script's working directory.
 const DIST: &str = "../../dashboard/dist";
 
 #[expect(clippy::disallowed_methods, reason = "Cargo passes the output folder in the environment")]

@@ -76,13 +76,13 @@ pub(crate) async fn list(
     request: Request,
 ) -> Result<Json<ActivityPage>, Problem> {
     let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let is_for_any_role =
+        let is_allowed_for_all_roles =
             |name: &str| name == "asked_by" || LIST_PARAMETERS.contains(&name) || ACTIVITY_FIELDS.contains(&name);
         let provider = object.text("provider", single_line(255), problems);
         Some(ActivityRequest {
             query: SearchQuery { provider, ..parse_search(&api, &auth.caller, object, problems) },
             address_variant_hashes: address_variant_hashes(&api, object),
-            has_support_filter: object.members().any(|(name, _)| !is_for_any_role(name)),
+            has_support_filter: object.members().any(|(name, _)| !is_allowed_for_all_roles(name)),
             known_head: object.get("head").and_then(|node| node.text()).map(str::to_owned),
             refresh_ids: parse_ids(object, "refresh", problems),
         })
@@ -93,11 +93,12 @@ pub(crate) async fn list(
         admin.audit_denial(DeniedActor::User(&session.name), "POST /admin/api/activity", detail).await;
         return Err(Problem::new(Code::Forbidden, detail));
     }
-    let unfiltered = || SearchQuery::for_owner(auth.caller.owner());
+    let unfiltered_query = || SearchQuery::for_owner(auth.caller.owner());
     // Read the newest id before searching, so that a notification that arrives in between changes `head` at the next
     // poll and is not missed.
-    let newest = api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered() })).await?;
-    let head = newest.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
+    let newest_page =
+        api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered_query() })).await?;
+    let head = newest_page.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
     let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.query);
     let page = if is_unchanged {
         NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
@@ -107,13 +108,15 @@ pub(crate) async fn list(
     let refreshed = if request.refresh_ids.is_empty() {
         Vec::new()
     } else {
-        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered() }, &[]).await?.0.data
+        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered_query() }, &[]).await?.0.data
     };
-    let ids = page.data.iter().flat_map(|row| [row.group.clone(), row.asked_by.clone()]).flatten().collect();
-    let names = find_names(&api, &auth.caller.owner(), ids).await;
+    let group_and_key_ids =
+        page.data.iter().flat_map(|row| [row.group.clone(), row.asked_by.clone()]).flatten().collect();
+    let names = find_names(&api, &auth.caller.owner(), group_and_key_ids).await;
     Ok(Json(ActivityPage { page, head, unchanged: is_unchanged, refreshed, names }))
 }
 
+/// Returns the recipients and subjects of the given notifications, and audits the access.
 pub(crate) async fn reveal_content(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -128,6 +131,7 @@ pub(crate) async fn reveal_content(
     Ok(Json(json!({"data": summaries})))
 }
 
+/// Lists other notifications that may have delivered the same content to one of this notification's addresses.
 pub(crate) async fn list_same_content(
     State(api): State<SharedApi>,
     admin: AdminExtension,

@@ -64,7 +64,7 @@ impl Asset {
             (header::ETAG, self.etag),
             (header::VARY, "accept-encoding"),
         ];
-        if list_items(request_headers, header::IF_NONE_MATCH).any(|etag| etag == self.etag) {
+        if header_items(request_headers, header::IF_NONE_MATCH).any(|etag| etag == self.etag) {
             return (StatusCode::NOT_MODIFIED, headers).into_response();
         }
         match self.gzip.filter(|_| accepts_gzip(request_headers)) {
@@ -75,7 +75,7 @@ impl Asset {
 }
 
 /// Returns the items of a comma-separated header.
-fn list_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+fn header_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let lines = headers.get_all(name).into_iter().filter_map(|line| HeaderValue::to_str(line).ok());
     lines.flat_map(|line| line.split(',')).map(str::trim)
 }

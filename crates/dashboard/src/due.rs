@@ -28,7 +28,7 @@ const FAR_FUTURE: UnixMs = UnixMs(1 << 48);
 pub(crate) async fn list_due(
     State(api): State<SharedApi>,
     admin: AdminExtension,
-    Id(view_name): Id<String>,
+    Id(list_name): Id<String>,
     uri: Uri,
 ) -> JsonResult {
     let mut params = QueryParams::from_uri(&uri, &["lane", "cursor"]);
@@ -36,15 +36,15 @@ pub(crate) async fn list_due(
     let cursor = params.parsed("cursor", "must be a `next_cursor` of this list", |text| text.parse::<u64>().ok());
     params.finish()?;
     let now = api.deps.clock.now();
-    let (from, until, should_include): (_, _, fn(&Delivery) -> bool) = match view_name.as_str() {
+    let (from, until, should_include): (_, _, fn(&Delivery) -> bool) = match list_name.as_str() {
         "stuck" => (UnixMs(0), now.minus(STUCK_AFTER), |_| true),
         // Deliveries that are due later are either deferred or scheduled. Only deferred ones are retrying.
         "retrying" => (now, FAR_FUTURE, |delivery| delivery.state.name() == StateName::Deferred),
         _ => return Err(Problem::not_found()),
     };
     let after = cursor.map_or(from, |at| from.max(UnixMs(i64::try_from(at).unwrap_or(FAR_FUTURE.0).min(FAR_FUTURE.0))));
-    let due_request = DueQuery { lane: lane.ok_or_else(Problem::not_found)?, after, until, limit: PAGE_SIZE + 1 };
-    let mut due_deliveries = api.call_store("due", admin.deps.due_index.list_earliest_due(due_request)).await?;
+    let due_query = DueQuery { lane: lane.ok_or_else(Problem::not_found)?, after, until, limit: PAGE_SIZE + 1 };
+    let mut due_deliveries = api.call_store("due", admin.deps.due_index.list_earliest_due(due_query)).await?;
     let next_page = truncate_page(&mut due_deliveries);
     let view_context = wait_context(&api).await;
     let to_row = |(delivery, notification): (Delivery, Notification)| {

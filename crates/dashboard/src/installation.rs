@@ -28,6 +28,7 @@ pub(crate) async fn stream_overview(State(api): State<SharedApi>, admin: AdminEx
     let events = futures::stream::iter(0..EVENTS_PER_STREAM).then(move |event_index| {
         let (api, admin) = (api.clone(), admin.clone());
         async move {
+            // The first event is sent without delay.
             tokio::time::sleep(EVENT_INTERVAL * event_index.min(1)).await;
             Ok::<_, std::convert::Infallible>(
                 Event::default().retry(EVENT_INTERVAL).data(overview_snapshot(&api, &admin).await.to_string()),
@@ -61,20 +62,22 @@ async fn overview_snapshot(api: &SharedApi, admin: &Admin) -> Value {
     overview
 }
 
+/// Returns the counters of the last `minutes` minutes, with the chart annotations.
 pub(crate) async fn history(State(api): State<SharedApi>, admin: AdminExtension, Id(minutes): Id<i64>) -> JsonResult {
     let mut body = json!(api.call_store("history", admin.history(minutes)).await?);
     body["marks"] = json!(api.call_store("history", admin.read_log(LogKind::Annotations, None)).await?.0);
     Ok(Json(body))
 }
 
-async fn log_page(api: &SharedApi, admin: &Admin, kind: LogKind, RawQuery(query): RawQuery) -> JsonResult {
-    let after = query.and_then(|query| query.strip_prefix("cursor=")?.parse().ok());
-    let (lines, next_key) = api.call_store("audit", admin.read_log(kind, after)).await?;
+async fn read_log_page(api: &SharedApi, admin: &Admin, kind: LogKind, RawQuery(query): RawQuery) -> JsonResult {
+    let cursor = query.and_then(|query| query.strip_prefix("cursor=")?.parse().ok());
+    let (lines, next_key) = api.call_store("audit", admin.read_log(kind, cursor)).await?;
     Ok(Json(json!({"data": lines, "next_cursor": next_key.map(|key| key.to_string())})))
 }
 
+/// Returns a page of the audit log.
 pub(crate) async fn audit(State(api): State<SharedApi>, admin: AdminExtension, query: RawQuery) -> JsonResult {
-    log_page(&api, &admin, LogKind::Audit, query).await
+    read_log_page(&api, &admin, LogKind::Audit, query).await
 }
 
 pub(crate) async fn rejected_requests(
@@ -82,13 +85,14 @@ pub(crate) async fn rejected_requests(
     admin: AdminExtension,
     query: RawQuery,
 ) -> JsonResult {
-    log_page(&api, &admin, LogKind::Refused, query).await
+    read_log_page(&api, &admin, LogKind::Refused, query).await
 }
 
 pub(crate) async fn reload(State(api): State<SharedApi>, admin: AdminExtension) -> Result<(), Problem> {
     api.call_store("reload", admin.request_reload()).await
 }
 
+/// Adds an operator's note to the chart annotations.
 pub(crate) async fn add_note(
     State(api): State<SharedApi>,
     admin: AdminExtension,

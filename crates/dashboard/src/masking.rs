@@ -21,8 +21,9 @@ pub(crate) async fn mask_response(response: Response) -> Result<Response, Proble
         return Ok(response);
     }
     let (mut parts, body) = response.into_parts();
-    let parsed = to_bytes(body, MAX_RESPONSE_BYTES).await.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    let mut json = parsed.ok_or_else(|| Problem::new(Code::Internal, "The response could not be masked."))?;
+    let parsed_json =
+        to_bytes(body, MAX_RESPONSE_BYTES).await.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let mut json = parsed_json.ok_or_else(|| Problem::new(Code::Internal, "The response could not be masked."))?;
     mask_json(&mut json);
     parts.headers.remove(header::CONTENT_LENGTH);
     Ok(Response::from_parts(parts, Body::from(json.to_string())))

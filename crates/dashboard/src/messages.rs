@@ -29,6 +29,7 @@ use crate::{AdminExtension, JsonResult};
 /// Number of a broadcast's rows that are rendered for its sample.
 const SAMPLE_ROWS: usize = 3;
 
+/// Converts a message to JSON for display: without attachment contents, and with the segment count of an SMS.
 pub(crate) fn message_json(mut message: RenderedContent) -> Value {
     let segments = if let RenderedContent::Sms { text, .. } = &message { Some(count_sms_segments(text)) } else { None };
     if let RenderedContent::Email(email) = &mut message {
@@ -39,6 +40,7 @@ pub(crate) fn message_json(mut message: RenderedContent) -> Value {
     body
 }
 
+/// Renders a delivery's message from its stored inputs. Login codes are never shown.
 pub(crate) async fn reveal_message(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -108,7 +110,7 @@ pub(crate) async fn list_templates(State(api): State<SharedApi>, admin: AdminExt
         (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect();
     run_blocking(move || {
         let findings = lint_catalog(&catalog, &unsubscribe_by_class);
-        let describe = |name: &str| {
+        let template_json = |name: &str| {
             let meta = catalog.meta(name)?;
             let lint = Value::from_iter(findings.iter().filter(|finding| finding.template == name).map(finding_json));
             let (description, channels, locale) = (&meta.description, &meta.channels, &meta.locale);
@@ -116,7 +118,7 @@ pub(crate) async fn list_templates(State(api): State<SharedApi>, admin: AdminExt
                 json!({"name": name, "description": description, "channels": channels, "locale": locale, "lint": lint}),
             )
         };
-        catalog.names().filter_map(describe).collect()
+        catalog.names().filter_map(template_json).collect()
     })
     .await
 }

@@ -19,6 +19,7 @@ use serde_json::json;
 
 use crate::JsonResult;
 
+/// Allows one more code request for a recipient and purpose that have reached the request limit.
 pub(crate) async fn lift_cap(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
@@ -59,10 +60,10 @@ pub(crate) async fn resend_on_channel(
     api.call_store("code", otp.lift_cap(caller, &scope)).await?;
     let request_json =
         json!({"recipient": scope.recipient, "purpose": scope.purpose, "channels": [channel]}).to_string();
-    let (arrival, node) = (
+    let (arrival, request_node) = (
         Arrival { key, via: EntryPoint::Http, traceparent: None },
         belfry_api::request::body::parse_json(request_json.as_bytes())?,
     );
-    let outcome = api.call_store("code", otp.send(caller, &arrival, &node)).await?;
+    let outcome = api.call_store("code", otp.send(caller, &arrival, &request_node)).await?;
     Ok(Json(json!(into_response_body(outcome.map_err(|refusal| code_request_problem(&api, refusal))?)?.0)))
 }

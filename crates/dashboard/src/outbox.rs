@@ -26,10 +26,10 @@ const MAX_LISTED: u16 = 100;
 
 pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>, uri: Uri) -> JsonResult {
     let mut params = QueryParams::from_uri(&uri, &["after"]);
-    let after = params.parsed("after", "must be a `seq`", |text| u64::try_from(text.parse::<i64>().ok()?).ok());
+    let after_seq = params.parsed("after", "must be a `seq`", |text| u64::try_from(text.parse::<i64>().ok()?).ok());
     params.finish()?;
     let owner = auth.caller.owner();
-    let messages = api.call_store("outbox.list", api.deps.outbox.list(&owner, None, after, MAX_LISTED)).await?;
+    let messages = api.call_store("outbox.list", api.deps.outbox.list(&owner, None, after_seq, MAX_LISTED)).await?;
     let mut notification_ids = Vec::from_iter(messages.iter().map(|message| message.notification));
     notification_ids.sort_by_key(|id| id.0);
     notification_ids.dedup();
@@ -57,10 +57,11 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
     Ok(Json(messages.into_iter().map(to_row).collect()))
 }
 
+/// Returns the address and content of the outbox message with sequence number `seq`.
 pub(crate) async fn open(State(api): State<SharedApi>, auth: Authorized<CanRead>, Id(seq): Id<i64>) -> JsonResult {
     let (owner, deliveries) = (auth.caller.owner(), &api.deps.deliveries);
-    let after = u64::try_from(seq.saturating_sub(1)).ok();
-    let messages = api.call_store("outbox.list", api.deps.outbox.list(&owner, None, after, MAX_LISTED)).await?;
+    let after_seq = u64::try_from(seq.saturating_sub(1)).ok();
+    let messages = api.call_store("outbox.list", api.deps.outbox.list(&owner, None, after_seq, MAX_LISTED)).await?;
     let gone_error = || Problem::new(Code::NotFound, "The message is no longer among the 100 most recent.");
     let message = messages.into_iter().find(|message| Ok(message.seq) == seq.try_into()).ok_or_else(gone_error)?;
     let record = api.call_store("read", deliveries.read(&owner, message.notification)).await?;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{AdminExtension, JsonResult};
 
 /// Number of a tenant's oldest API keys that are checked to see whether a user has created one.
-const CHECKED_KEYS: u16 = 20;
+const MAX_KEYS_TO_CHECK: u16 = 20;
 
 pub(crate) async fn read_outcomes(
     State(api): State<SharedApi>,
@@ -25,6 +25,7 @@ pub(crate) async fn read_outcomes(
     Ok(Json(json!(api.call_store("history", admin.outcome_report(range)).await?)))
 }
 
+/// Returns which steps of the onboarding checklist are done.
 pub(crate) async fn read_first_steps(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -33,7 +34,7 @@ pub(crate) async fn read_first_steps(
     let (deps, owner) = (&api.deps, auth.caller.owner());
     let reads = try_join5(
         deps.deliveries.search(SearchQuery { limit: 1, ..SearchQuery::for_owner(owner.clone()) }),
-        deps.api_keys.list_key_page(Some(&owner.tenant), None, CHECKED_KEYS),
+        deps.api_keys.list_key_page(Some(&owner.tenant), None, MAX_KEYS_TO_CHECK),
         deps.templates.is_used_by(&owner),
         deps.intake.brands().is_used_by(&owner),
         admin.list_users(),
@@ -57,6 +58,7 @@ pub(crate) async fn read_first_steps(
     })))
 }
 
+/// Returns the classes, channels and providers that filters and forms offer.
 pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let policy = (api.deps.policy)();
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));

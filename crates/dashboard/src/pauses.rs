@@ -36,8 +36,8 @@ impl UnfinishedBroadcasts {
 
     fn held_by(&self, api: &Api, pause: &Pause) -> Vec<&Broadcast> {
         let (policy, now) = ((api.deps.policy)(), api.deps.clock.now());
-        let held = self.broadcasts.iter().filter(|unfinished| unfinished.is_held_by(pause, &policy, now));
-        held.map(|unfinished| &unfinished.broadcast).collect()
+        let held_broadcasts = self.broadcasts.iter().filter(|unfinished| unfinished.is_held_by(pause, &policy, now));
+        held_broadcasts.map(|unfinished| &unfinished.broadcast).collect()
     }
 
     /// Like [`find_names`], but also resolves the ids of other owners' unfinished broadcasts.
@@ -60,28 +60,29 @@ pub(crate) async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>
     if pauses.is_empty() {
         return Ok(Json(json!({"data": [], "names": {}})));
     }
-    let (unfinished, mut ids, mut rows) = (UnfinishedBroadcasts::load(&api).await, BTreeSet::new(), Vec::new());
+    let (unfinished, mut ids_to_name, mut rows) = (UnfinishedBroadcasts::load(&api).await, BTreeSet::new(), Vec::new());
     for mut counted_pause in pauses {
-        ids.insert(counted_pause.record.set_by.clone());
-        ids.extend(counted_pause.record.pause.target.name().map(str::to_owned));
+        ids_to_name.insert(counted_pause.record.set_by.clone());
+        ids_to_name.extend(counted_pause.record.pause.target.name().map(str::to_owned));
         counted_pause.is_lower_bound |= !unfinished.is_complete;
         let unsent_rows = count_unsent_rows(&unfinished.held_by(&api, &counted_pause.record.pause));
         let mut row = json!(PauseWithCountView::new(&api, counted_pause));
         row["unsent_rows"] = json!(unsent_rows);
         rows.push(row);
     }
-    let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;
+    let names = unfinished.find_names(&api, &auth.caller.owner(), ids_to_name).await;
     Ok(Json(json!({"data": rows, "names": names})))
 }
 
+/// Counts what a pause would hold, without creating the pause.
 pub(crate) async fn preview(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let record = api.deps.pauses.parse(&parse_json(&body.bytes)?, None, "").map_err(Problem::invalid)?;
     let (counted_pause, unfinished) =
         join(api.deps.pauses.preview_pause(record), UnfinishedBroadcasts::load(&api)).await;
     let pause = &counted_pause.record.pause;
-    let ids = BTreeSet::from_iter(pause.target.name().map(str::to_owned));
-    let names = unfinished.find_names(&api, &auth.caller.owner(), ids).await;
+    let ids_to_name = BTreeSet::from_iter(pause.target.name().map(str::to_owned));
+    let names = unfinished.find_names(&api, &auth.caller.owner(), ids_to_name).await;
     let held_broadcasts = unfinished.held_by(&api, pause);
     let unsent_rows = count_unsent_rows(&held_broadcasts);
     let broadcasts = Value::from_iter(held_broadcasts.iter().map(|broadcast| {

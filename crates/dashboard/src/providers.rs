@@ -18,9 +18,11 @@ use crate::{AdminExtension, JsonResult};
 
 #[derive(Clone, Copy)]
 enum ProviderAction {
+    /// Makes a trial call now, although the provider's circuit is open.
     TrialCall,
     /// Limits the provider to this many calls per second. `None` restores the configured rate.
     LimitRate(Option<u32>),
+    /// Starts (`true`) or stops routing the provider's messages to its fallback providers.
     Divert(bool),
 }
 
@@ -94,7 +96,7 @@ pub(crate) async fn apply_override(
         return Err(Problem::not_found());
     }
     // Check against the stored overrides, because this node's policy may be a few seconds out of date.
-    let change = |overrides: &mut ProviderOverrides| {
+    let try_apply_action = |overrides: &mut ProviderOverrides| {
         if matches!(action, ProviderAction::Divert(true))
             && fallback_providers(&overrides.apply_to((*policy).clone()), &provider).is_empty()
         {
@@ -108,7 +110,7 @@ pub(crate) async fn apply_override(
         }
         true
     };
-    if !api.call_store("order", admin.update_overrides(change)).await? {
+    if !api.call_store("order", admin.update_overrides(try_apply_action)).await? {
         let detail = "requires another provider on the same channel (email or sms) that is not itself diverted";
         return Err(Problem::invalid(vec![FieldProblem::new("/what", detail)]));
     }

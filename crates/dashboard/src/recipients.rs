@@ -29,7 +29,7 @@ use serde_json::{Value, json};
 use crate::{AdminExtension, JsonResult};
 
 /// Number of a recipient's latest notifications whose addresses are checked for suppressions.
-const CHECKED_NOTIFICATIONS: u16 = 20;
+const MAX_NOTIFICATIONS_TO_CHECK: u16 = 20;
 
 async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
     api.parse_fields(request, &["recipient"], |object, problems| {
@@ -59,33 +59,35 @@ pub(crate) async fn list(
         let text = if is_blank { None } else { object.text("query", single_line(255), problems) };
         Some((text, object.text("cursor", single_line(4_096), problems), reveal == "true"))
     };
-    let (text, cursor, wants_addresses) = api.parse_fields(request, &["query", "cursor", "reveal"], parse).await?;
+    let (text, cursor, is_reveal_requested) = api.parse_fields(request, &["query", "cursor", "reveal"], parse).await?;
     let owner = auth.caller.owner();
-    let is_revealed = wants_addresses && session.permissions.contains(&DashboardPermission::Operate);
-    if is_revealed {
+    let reveals_addresses = is_reveal_requested && session.permissions.contains(&DashboardPermission::Operate);
+    if reveals_addresses {
         api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients' addresses")).await?;
     }
     let search = text.as_deref().map(str::trim).map(|text| RecipientSearch {
         recipient: named_recipient(&api, &owner, text.to_owned()),
         address_hashes: address::all_hashes_inferring_channel(api.deps.intake.secret(), text),
-        matches_partial_addresses: is_revealed,
+        matches_partial_addresses: reveals_addresses,
     });
     let page = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
-    let rows = Value::from_iter(page.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, is_revealed)));
-    Ok(Json(json!({"data": rows, "next_cursor": page.next_cursor, "revealed": is_revealed})))
+    let rows =
+        Value::from_iter(page.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, reveals_addresses)));
+    Ok(Json(json!({"data": rows, "next_cursor": page.next_cursor, "revealed": reveals_addresses})))
 }
 
-fn to_row(id: &str, profile: Option<Profile>, is_revealed: bool) -> Value {
-    let show = |channel, value: Address| if is_revealed { value.0 } else { address::mask(channel, &value) };
+fn to_row(id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value {
+    let format_address =
+        |channel, value: Address| if reveals_addresses { value.0 } else { address::mask(channel, &value) };
     let is_stored = profile.is_some();
     let Profile { email, phone, locale, time_zone, .. } = profile.unwrap_or_default();
-    let name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| is_revealed);
+    let name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| reveals_addresses);
     json!({
         "id": id,
         "stored": is_stored,
         "name": name,
-        "email": email.map(|mailbox| show(ChannelKind::Email, mailbox.email)),
-        "phone": phone.map(|number| show(ChannelKind::Sms, number)),
+        "email": email.map(|mailbox| format_address(ChannelKind::Email, mailbox.email)),
+        "phone": phone.map(|number| format_address(ChannelKind::Sms, number)),
         "locale": locale,
         "time_zone": time_zone,
     })
@@ -117,13 +119,13 @@ async fn find_suppressions(
     profile: Option<&Profile>,
 ) -> Result<Vec<SuppressionView>, Problem> {
     let recipient = Some(named_recipient(api, owner, id.to_owned()));
-    let query = SearchQuery { recipient, limit: CHECKED_NOTIFICATIONS, ..SearchQuery::for_owner(owner.clone()) };
+    let query = SearchQuery { recipient, limit: MAX_NOTIFICATIONS_TO_CHECK, ..SearchQuery::for_owner(owner.clone()) };
     let mut addresses = BTreeSet::new();
     for record in api.call_store("search", api.deps.deliveries.search(query)).await?.records {
-        let own_deliveries = record.deliveries.iter().filter(|delivery| {
+        let recipient_deliveries = record.deliveries.iter().filter(|delivery| {
             supports_suppression(delivery.channel) && delivery.recipient_id(&record.notification).is_some()
         });
-        addresses.extend(own_deliveries.map(|delivery| (delivery.channel, delivery.address_hash.clone())));
+        addresses.extend(recipient_deliveries.map(|delivery| (delivery.channel, delivery.address_hash.clone())));
     }
     let email = profile.and_then(|profile| Some((ChannelKind::Email, &profile.email.as_ref()?.email)));
     let phone = profile.and_then(|profile| Some((ChannelKind::Sms, profile.phone.as_ref()?)));

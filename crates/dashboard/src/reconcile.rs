@@ -25,9 +25,9 @@ pub(crate) fn routes() -> Router<SharedApi> {
         .route("/admin/reconcile/reports", get(list_reports).post(save_report))
 }
 
-/// Checks for an operator key and returns the reconciliation service. A session's key counts as an operator key on the
+/// Checks for an operator key and returns the reconciliation store. A session's key counts as an operator key on the
 /// routes that [`crate::permissions`] allows.
-fn reconcile_service(
+fn authorize_reconcile_store(
     api: &SharedApi,
     admin: &AdminExtension,
     auth: &Authorized<CanAdmin>,
@@ -58,11 +58,11 @@ async fn list_reports(
     auth: Authorized<CanAdmin>,
     RawQuery(query): RawQuery,
 ) -> JsonResult {
-    let service = reconcile_service(&api, &admin, &auth)?;
+    let reconcile_store = authorize_reconcile_store(&api, &admin, &auth)?;
     let after = query.and_then(|query| query.strip_prefix("cursor=")?.parse().ok());
     // Read the open runs first: a run that finishes between the two reads is then shown twice instead of being missed.
-    let open_runs = api.call_store("reconcile", service.open_runs()).await?;
-    let (reports, next_cursor) = api.call_store("reconcile", service.list_reports(after)).await?;
+    let open_runs = api.call_store("reconcile", reconcile_store.open_runs()).await?;
+    let (reports, next_cursor) = api.call_store("reconcile", reconcile_store.list_reports(after)).await?;
     Ok(Json(json!({"open": open_runs, "data": reports, "next_cursor": next_cursor})))
 }
 
@@ -81,16 +81,16 @@ async fn request_run(
         }
         Some(TimeRange::new(from?, until))
     };
-    let (service, period) =
-        (reconcile_service(&api, &admin, &auth)?, api.parse_fields(request, &["from", "until"], parse).await?);
-    let is_queued = api.call_store("reconcile", service.request_run(period, &auth.caller.key_id)).await?;
+    let (reconcile_store, period) =
+        (authorize_reconcile_store(&api, &admin, &auth)?, api.parse_fields(request, &["from", "until"], parse).await?);
+    let is_queued = api.call_store("reconcile", reconcile_store.request_run(period, &auth.caller.key_id)).await?;
     let detail = "Too many reconciliation runs are waiting. Check that a node has the scheduler role.";
     is_queued.then_some(()).ok_or_else(|| Problem::new(Code::InvalidState, detail))
 }
 
 async fn read_scope(State(api): State<SharedApi>, admin: AdminExtension, auth: Authorized<CanAdmin>) -> JsonResult {
-    let service = reconcile_service(&api, &admin, &auth)?;
-    Ok(Json(json!(api.call_store("reconcile", service.scope()).await?)))
+    let reconcile_store = authorize_reconcile_store(&api, &admin, &auth)?;
+    Ok(Json(json!(api.call_store("reconcile", reconcile_store.scope()).await?)))
 }
 
 async fn list_intents(
@@ -99,8 +99,9 @@ async fn list_intents(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> JsonResult {
-    let (service, page_request) = (reconcile_service(&api, &admin, &auth)?, parse_body(&api, request).await?);
-    Ok(Json(json!(api.call_store("search", service.fetch_page(&page_request)).await?)))
+    let (reconcile_store, page_request) =
+        (authorize_reconcile_store(&api, &admin, &auth)?, parse_body(&api, request).await?);
+    Ok(Json(json!(api.call_store("search", reconcile_store.fetch_page(&page_request)).await?)))
 }
 
 async fn save_report(
@@ -109,10 +110,10 @@ async fn save_report(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> JsonResult {
-    let (service, report) =
-        (reconcile_service(&api, &admin, &auth)?, parse_body::<ReconcileReport>(&api, request).await?);
+    let (reconcile_store, report) =
+        (authorize_reconcile_store(&api, &admin, &auth)?, parse_body::<ReconcileReport>(&api, request).await?);
     // Clamp to now: a report dated in the future would stay at the top of the list.
     let requested_at = report.requested_at.min(to_timestamp(api.deps.clock.now()));
     let report = ReconcileReport { requested_by: auth.caller.key_id.clone(), requested_at, ..report };
-    Ok(Json(json!({"id": api.call_store("reconcile", service.save_report(&report)).await?})))
+    Ok(Json(json!({"id": api.call_store("reconcile", reconcile_store.save_report(&report)).await?})))
 }

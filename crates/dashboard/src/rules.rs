@@ -96,21 +96,22 @@ pub(crate) async fn notification_details(
     let duplicates = api.call_store("read", admin.deps.support.list_duplicates(id)).await?;
     let inputs =
         if deliveries.iter().any(|delivery| delivery.state.is_waiting()) { load_inputs(&api, id).await? } else { None };
-    let (view_context, mut by_delivery) = (wait_context(&api).await, Map::new());
+    let (view_context, mut details_by_delivery) = (wait_context(&api).await, Map::new());
     for delivery in &deliveries {
         let rules = if delivery.state.is_waiting() {
             blocking_rules(&api, &admin, (delivery, &notification), inputs.as_ref(), &view_context).await?
         } else {
             Vec::new()
         };
-        by_delivery.insert(delivery.id.to_string(), json!({"lease_ms": delivery.lease.as_millis(), "waits": rules}));
+        details_by_delivery
+            .insert(delivery.id.to_string(), json!({"lease_ms": delivery.lease.as_millis(), "waits": rules}));
     }
     let duplicates = Value::from_iter(
         duplicates
             .iter()
             .map(|duplicate| json!({"at": duplicate.at, "hop": duplicate.entry_point, "by": duplicate.requested_by})),
     );
-    Ok(Json(json!({"repeats": duplicates, "deliveries": by_delivery})))
+    Ok(Json(json!({"repeats": duplicates, "deliveries": details_by_delivery})))
 }
 
 async fn blocking_rules(
@@ -126,29 +127,35 @@ async fn blocking_rules(
         add_rule("restore", None, None);
     }
     // Each rule is evaluated at the earliest time that the rules before it allow.
-    let mut earliest = now;
+    let mut earliest_send_at = now;
     if let Some((rule, until)) = delivery.intrinsic_wait().filter(|(_, until)| *until > now) {
         add_rule(rule, None, Some(until));
-        earliest = until;
+        earliest_send_at = until;
     }
-    for stored_pause in view_context.pauses.matching_pauses(delivery, Some(notification), earliest) {
+    for stored_pause in view_context.pauses.matching_pauses(delivery, Some(notification), earliest_send_at) {
         add_rule("pause", Some(describe_pause_target(&stored_pause.pause.target, true)), stored_pause.pause.until);
-        earliest = earliest.max(stored_pause.pause.until.unwrap_or(earliest));
+        earliest_send_at = earliest_send_at.max(stored_pause.pause.until.unwrap_or(earliest_send_at));
     }
     let phone_number = inputs.and_then(|inputs| inputs.to.phone.as_ref()).map(|phone_number| phone_number.0.as_str());
     for (cap, ledger) in applicable_caps(api, (delivery, notification), phone_number) {
-        if let Some(lifts_at) =
-            api.call_store("caps", admin.deps.support.cap_usage(ledger)).await?.available_at.filter(|at| *at > earliest)
+        if let Some(lifts_at) = api
+            .call_store("caps", admin.deps.support.cap_usage(ledger))
+            .await?
+            .available_at
+            .filter(|at| *at > earliest_send_at)
         {
             add_rule("cap", Some(cap.name), Some(lifts_at));
-            earliest = lifts_at;
+            earliest_send_at = lifts_at;
         }
     }
     // Check quiet hours last, because they apply to the time at which all other waits have ended.
     let zone = inputs.and_then(|inputs| inputs.time_zone.as_deref());
-    let lifts_at =
-        policy.admission_rules(&delivery.class).quiet_hours.as_ref().map(|hours| hours.next_allowed_at(earliest, zone));
-    if lifts_at.is_some_and(|lifts_at| lifts_at > earliest) {
+    let lifts_at = policy
+        .admission_rules(&delivery.class)
+        .quiet_hours
+        .as_ref()
+        .map(|hours| hours.next_allowed_at(earliest_send_at, zone));
+    if lifts_at.is_some_and(|lifts_at| lifts_at > earliest_send_at) {
         add_rule("quiet_hours", zone.map(str::to_owned), lifts_at);
     }
     Ok(rules)
@@ -237,14 +244,15 @@ pub(crate) async fn list_cap_usage(
     let usages = query.distinct_caps(&api, &auth.caller.owner()).await?;
     let lookups = try_join_all(usages.iter().map(|(_, ledger)| admin.deps.support.cap_usage(*ledger)));
     let current_usages = api.call_store("caps", lookups).await?;
-    let with_counts = usages.into_iter().zip(current_usages).map(|((usage, _), current)| CapUsage {
+    let usages_with_counts = usages.into_iter().zip(current_usages).map(|((usage, _), current)| CapUsage {
         places: current.reservation_count,
         opens: current.available_at,
         ..usage
     });
-    Ok(Json(json!({"data": Vec::from_iter(with_counts)})))
+    Ok(Json(json!({"data": Vec::from_iter(usages_with_counts)})))
 }
 
+/// Frees capacity for one more call under the named cap.
 pub(crate) async fn lift_cap(
     State(api): State<SharedApi>,
     admin: AdminExtension,

@@ -124,9 +124,9 @@ async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &str, action: 
 
 /// Records duplicate and rejected send requests for the dashboard, by API key.
 fn record_send_outcome(admin: &Admin, route: &str, bearer: &str, response: &Response) {
-    let sender = || secret::public_id(&secret::hash(bearer.rsplit(' ').next().unwrap_or_default()));
+    let sender_key_id = || secret::public_id(&secret::hash(bearer.rsplit(' ').next().unwrap_or_default()));
     if response.headers().contains_key("idempotency-replayed") {
-        admin.record_duplicate(&sender());
+        admin.record_duplicate(&sender_key_id());
     }
     if let Some(problem) = response.extensions().get::<Problem>().filter(|_| response.status().is_client_error()) {
         // Omit errors whose pointer looks like an address: an unknown field is reported by its name, and a caller may
@@ -136,8 +136,11 @@ fn record_send_outcome(admin: &Admin, route: &str, bearer: &str, response: &Resp
             .iter()
             .filter(|error| !error.pointer.contains(['@', '+']))
             .map(|error| format!(" {} {}.", error.pointer, error.detail));
-        let mut line =
-            admin.new_log_line(&sender(), route, &fields.fold(problem.detail.clone(), |text, field| text + &field));
+        let mut line = admin.new_log_line(
+            &sender_key_id(),
+            route,
+            &fields.fold(problem.detail.clone(), |text, field| text + &field),
+        );
         line.status = Some(response.status().as_u16());
         admin.record_refusal(line);
     }
@@ -240,6 +243,7 @@ async fn summarize_body(
     Ok((fields.map(audit_summary).unwrap_or_default(), Body::from(body)))
 }
 
+/// Formats a JSON body as `name=value` pairs. Values of fields outside [`AUDITED_FIELDS`] are redacted.
 fn audit_summary(body: Value) -> String {
     let Value::Object(members) = body else { return format!("={body}") };
     let format_member = |(name, value): (String, Value)| {
@@ -252,11 +256,11 @@ fn audit_summary(body: Value) -> String {
 /// authorised the request.
 fn session_key(api: &SharedApi, session: &Session, owner: &str) -> Option<ApiKey> {
     let (tenant, environment) = owner.split_once('/')?;
-    let is_known = secret::name_error(tenant).is_none()
+    let is_valid_owner = secret::name_error(tenant).is_none()
         && secret::environment_error(environment, &(api.deps.environments)()).is_none();
     // The id appears in logs and user names may be email addresses, so drop the domain.
     let id = format!("user:{}~{}", session.name.split('@').next()?, &secret::hash(&session.name)[..4]);
-    is_known.then(|| ApiKey {
+    is_valid_owner.then(|| ApiKey {
         hash: id.clone(),
         id,
         name: None,

@@ -44,13 +44,13 @@ fn redirect(url: &str, cookies: Vec<String>) -> Response {
     (cookies, other_headers, Redirect::to(url)).into_response()
 }
 
-async fn call_provider<T>(call: impl Future<Output = Result<T, String>>) -> Result<T, SignInError> {
+async fn with_provider_timeout<T>(call: impl Future<Output = Result<T, String>>) -> Result<T, SignInError> {
     let result = tokio::time::timeout(PROVIDER_TIMEOUT, call).await.unwrap_or_else(|_| Err("timed out".into()));
     result.map_err(|cause| ("provider", cause))
 }
 
-async fn deny_sign_in(admin: &Admin, subject: DeniedActor<'_>, (error_code, cause): SignInError) -> Response {
-    admin.audit_denial(subject, "sign in by OpenID Connect", &cause).await;
+async fn deny_sign_in(admin: &Admin, actor: DeniedActor<'_>, (error_code, cause): SignInError) -> Response {
+    admin.audit_denial(actor, "sign in by OpenID Connect", &cause).await;
     redirect(&format!("/admin#refused/{error_code}"), Vec::new())
 }
 
@@ -58,7 +58,7 @@ pub(crate) async fn start(State(api): State<SharedApi>, admin: AdminExtension) -
     let sso = admin.deps.sso.as_ref().ok_or_else(Problem::not_found)?;
     let (pending_sign_in, sealed_state) =
         admin.begin_sign_in(format!("{}/admin/oidc/back", (api.deps.policy)().links.base_url));
-    Ok(match call_provider(sso.identity_provider.authorization_url(&pending_sign_in)).await {
+    Ok(match with_provider_timeout(sso.identity_provider.authorization_url(&pending_sign_in)).await {
         Ok(url) => redirect(&url, vec![state_cookie(&api, &sealed_state, SIGN_IN_TIMEOUT)]),
         Err(error) => deny_sign_in(&admin, DeniedActor::Unauthenticated, error).await,
     })
@@ -77,9 +77,12 @@ async fn verify_callback(admin: &Admin, sso: &Sso, headers: &HeaderMap, query: &
         let error = String::from_iter(params.get("error").into_iter().flat_map(|text| text.chars().take(64)));
         return Err(("declined", format!("the identity provider returned the error {error}")));
     };
-    let claims =
-        call_provider(sso.identity_provider.exchange_code(&pending_sign_in, code, [&sso.name_claim, &sso.role_claim]))
-            .await?;
+    let claims = with_provider_timeout(sso.identity_provider.exchange_code(
+        &pending_sign_in,
+        code,
+        [&sso.name_claim, &sso.role_claim],
+    ))
+    .await?;
     sso.identity_from_claims(&claims).map_err(|cause| ("name", cause))
 }
 

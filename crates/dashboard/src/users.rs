@@ -83,9 +83,9 @@ async fn verify_password(
     }
 }
 
-pub(crate) fn build_cookie(api: &SharedApi, prefix: &str, max_age: Duration) -> String {
+pub(crate) fn build_cookie(api: &SharedApi, value_and_attributes: &str, max_age: Duration) -> String {
     let secure = if (api.deps.policy)().links.base_url.starts_with("https:") { "; Secure" } else { "" };
-    format!("{prefix}; Max-Age={}; HttpOnly{secure}", max_age.as_secs())
+    format!("{value_and_attributes}; Max-Age={}; HttpOnly{secure}", max_age.as_secs())
 }
 
 pub(crate) fn session_cookie(api: &SharedApi, token: &str, max_age: Duration) -> String {
@@ -94,14 +94,14 @@ pub(crate) fn session_cookie(api: &SharedApi, token: &str, max_age: Duration) ->
 
 /// Returns the name of the cookie that marks a browser as previously used for sign-in. The name is per user, because
 /// several users may share a browser.
-fn known_browser_cookie_name(name: &str) -> String {
-    format!("belfry_known_{}=", &secret::hash(name)[..8])
+fn known_browser_cookie_name(user_name: &str) -> String {
+    format!("belfry_known_{}=", &secret::hash(user_name)[..8])
 }
 
-fn known_browser_cookie(api: &SharedApi, name: &str, value: &str) -> String {
+fn known_browser_cookie(api: &SharedApi, user_name: &str, browser_token: &str) -> String {
     build_cookie(
         api,
-        &format!("{}{value}; Path=/admin/login; SameSite=Strict", known_browser_cookie_name(name)),
+        &format!("{}{browser_token}; Path=/admin/login; SameSite=Strict", known_browser_cookie_name(user_name)),
         BROWSER_TOKEN_TTL,
     )
 }
@@ -128,9 +128,9 @@ async fn with_audit<T: Send>(
 fn client_address(admin: &Admin, request: &Request) -> ClientAddress {
     let Some(PeerAddress(peer)) = request.extensions().get::<PeerAddress>() else { return ClientAddress::UNKNOWN };
     // Decode lossily: rejecting a header with invalid bytes would let a client hide the entry that the proxy appended.
-    let lines =
+    let forwarded_for_lines =
         request.headers().get_all("x-forwarded-for").iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-    admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(lines).join(","))
+    admin.deps.trusted_proxies.client_address(*peer, &Vec::from_iter(forwarded_for_lines).join(","))
 }
 
 /// Signs a user in. With the setup link's token or an operator key, the user is first made an admin. Requiring JSON
@@ -194,6 +194,7 @@ pub(crate) async fn log_out(
     Ok(no_content_with_cookies([session_cookie(&api, "", Duration::ZERO)]))
 }
 
+/// Returns the signed-in user and the `tenant/environment` pairs that the dashboard can select.
 pub(crate) async fn session(State(api): State<SharedApi>, Extension(session): Extension<Session>) -> Json<Value> {
     let (key_owners, policy) =
         (api.call_store("keys", api.deps.api_keys.list_owners()).await.unwrap_or_default(), (api.deps.policy)());

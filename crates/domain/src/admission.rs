@@ -21,8 +21,10 @@ use crate::time::UnixMs;
 /// Whether the provider may be called now, and what happens otherwise.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdmissionVerdict {
+    /// The provider may be called now.
     Call,
     Expire,
+    /// End the delivery as cancelled or superseded.
     Stop(StopRequest),
     /// End the delivery as suppressed.
     Suppress(Reason),
@@ -138,8 +140,8 @@ pub fn check_expiry_and_stop_requests(
     if now >= delivery.expires_at {
         return AdmissionVerdict::Expire;
     }
-    if let Some(stop) = &delivery.stop_request {
-        return AdmissionVerdict::Stop(stop.clone());
+    if let Some(stop_request) = &delivery.stop_request {
+        return AdmissionVerdict::Stop(stop_request.clone());
     }
     match (own_version, newest_version) {
         (Some(version), Some(newest)) if newest > version && !delivery.this_send_may_have_arrived() => {
@@ -153,7 +155,7 @@ pub fn check_expiry_and_stop_requests(
 /// have raised the limit or removed the quiet hours.
 pub const MAX_RECHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// Maximum delay before rechecking a full cap whose capacity in-flight calls may still release.
+/// Maximum delay before rechecking a full cap while in-flight calls may still release some of its capacity.
 pub const IN_FLIGHT_RECHECK_DELAY: Duration = Duration::from_secs(30);
 
 /// Decides what happens to a delivery when a cap is full. All times must come from one clock.

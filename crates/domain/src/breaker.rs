@@ -126,7 +126,7 @@ impl CircuitBreaker {
     pub const FAILURE_THRESHOLD: u32 = 5;
     const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
     const MAX_BACKOFF: Duration = Duration::from_secs(60);
-    const MAX_BACKOFF_FOR_TOKENS: Duration = Duration::from_secs(5);
+    const MAX_TOKEN_REJECTION_BACKOFF: Duration = Duration::from_secs(5);
     /// Concurrent calls allowed right after the circuit closes; doubles every [`Self::RAMP_STEP`].
     const RAMP_INITIAL_CALLS: u16 = 2;
     const RAMP_STEP: Duration = Duration::from_secs(1);
@@ -214,6 +214,7 @@ impl CircuitBreaker {
         matches!(self.open_until, Some((_, CircuitOpenReason::TokensRejected)))
     }
 
+    /// Updates the circuit with a call's outcome.
     pub fn record(&mut self, outcome: &Outcome, now: Duration) -> CircuitChange {
         if let Some(reason) = Self::failure_reason(outcome).filter(|_| !self.is_open_for_tokens()) {
             return self.record_failure(reason, now);
@@ -271,11 +272,15 @@ impl CircuitBreaker {
         }
     }
 
+    /// Opens the circuit for `retry_after` if given, otherwise for the current backoff.
     fn trip(&mut self, now: Duration, reason: CircuitOpenReason, retry_after: Option<Duration>) -> CircuitChange {
         let reason_changed = self.open_until.is_none_or(|(_, previous)| previous != reason);
         // Use a shorter backoff for rejected tokens: each trial tests one token, and a good one may be rare.
-        let max_backoff =
-            if reason == CircuitOpenReason::TokensRejected { Self::MAX_BACKOFF_FOR_TOKENS } else { Self::MAX_BACKOFF };
+        let max_backoff = if reason == CircuitOpenReason::TokensRejected {
+            Self::MAX_TOKEN_REJECTION_BACKOFF
+        } else {
+            Self::MAX_BACKOFF
+        };
         let backoff = Self::INITIAL_BACKOFF.saturating_mul(1 << self.open_count.min(6)).min(max_backoff);
         let until = now + retry_after.map_or(backoff, |retry_after| retry_after.min(crate::retry::MAX_RETRY_AFTER));
         // Failures of calls that were in flight when the circuit opened count as one trip.
@@ -286,6 +291,7 @@ impl CircuitBreaker {
         if reason_changed { CircuitChange::Opened(reason) } else { CircuitChange::None }
     }
 
+    /// Records that the provider responded, which resets the failure count and closes the circuit.
     fn record_response(&mut self, now: Duration) -> CircuitChange {
         self.consecutive_failures = 0;
         self.open_count = 0;
@@ -310,7 +316,7 @@ mod tests {
         Outcome::Accepted { provider_ref: None, reason: Reason::new(ReasonCode::Ok) }
     }
 
-    const fn at(seconds: u64) -> Duration {
+    const fn secs(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
@@ -318,18 +324,18 @@ mod tests {
     fn opens_after_five_consecutive_failures_with_increasing_backoff() {
         let mut breaker = CircuitBreaker::default();
         for _ in 0..4 {
-            assert_eq!(breaker.record(&unreachable_outcome(), at(10)), CircuitChange::None);
+            assert_eq!(breaker.record(&unreachable_outcome(), secs(10)), CircuitChange::None);
         }
         assert_eq!(
-            breaker.record(&unreachable_outcome(), at(10)),
+            breaker.record(&unreachable_outcome(), secs(10)),
             CircuitChange::Opened(CircuitOpenReason::Unreachable)
         );
-        assert!(!breaker.allows_calls(at(10)));
-        assert!(breaker.allows_calls(at(11)));
-        assert_eq!(breaker.record(&unreachable_outcome(), at(11)), CircuitChange::None);
-        assert!(!breaker.allows_calls(at(12)));
-        assert!(breaker.allows_calls(at(13)));
-        assert_eq!(breaker.record(&accepted_outcome(), at(13)), CircuitChange::Closed);
+        assert!(!breaker.allows_calls(secs(10)));
+        assert!(breaker.allows_calls(secs(11)));
+        assert_eq!(breaker.record(&unreachable_outcome(), secs(11)), CircuitChange::None);
+        assert!(!breaker.allows_calls(secs(12)));
+        assert!(breaker.allows_calls(secs(13)));
+        assert_eq!(breaker.record(&accepted_outcome(), secs(13)), CircuitChange::Closed);
         assert!(!breaker.is_tripped());
     }
 
@@ -338,25 +344,25 @@ mod tests {
         let timeout = Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::TimedOutAfter) };
         let mut breaker = CircuitBreaker::default();
         for _ in 0..4 {
-            breaker.record(&timeout, at(10));
+            breaker.record(&timeout, secs(10));
         }
-        breaker.record(&accepted_outcome(), at(10));
-        assert!(breaker.is_idle(at(10)), "a response resets the failure count");
-        let changes: Vec<_> = (0..5).map(|_| breaker.record(&timeout, at(10))).collect();
+        breaker.record(&accepted_outcome(), secs(10));
+        assert!(breaker.is_idle(secs(10)), "a response resets the failure count");
+        let changes: Vec<_> = (0..5).map(|_| breaker.record(&timeout, secs(10))).collect();
         assert_eq!(changes[3..], [CircuitChange::None, CircuitChange::Opened(CircuitOpenReason::Unresponsive)]);
         // A dropped connection fails at once and occupies no concurrency slot.
         let dropped_connection = Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) };
         let mut other_breaker = CircuitBreaker::default();
-        assert!((0..9).all(|_| other_breaker.record(&dropped_connection, at(10)) == CircuitChange::None));
+        assert!((0..9).all(|_| other_breaker.record(&dropped_connection, secs(10)) == CircuitChange::None));
         // During a trial, one failure of either kind reopens the circuit.
         assert_eq!(
-            breaker.record(&unreachable_outcome(), at(11)),
+            breaker.record(&unreachable_outcome(), secs(11)),
             CircuitChange::Opened(CircuitOpenReason::Unreachable)
         );
-        assert!(!breaker.allows_calls(at(12)) && !breaker.is_idle(at(12)));
-        assert_eq!(breaker.record(&accepted_outcome(), at(13)), CircuitChange::Closed);
+        assert!(!breaker.allows_calls(secs(12)) && !breaker.is_idle(secs(12)));
+        assert_eq!(breaker.record(&accepted_outcome(), secs(13)), CircuitChange::Closed);
         assert_eq!(
-            (breaker.is_idle(at(13)), breaker.is_idle(at(23))),
+            (breaker.is_idle(secs(13)), breaker.is_idle(secs(23))),
             (false, true),
             "not idle while the backlog drains"
         );
@@ -366,15 +372,15 @@ mod tests {
     fn rejected_credentials_open_the_circuit_immediately() {
         let mut breaker = CircuitBreaker::default();
         let credentials_rejected = Outcome::Throttled {
-            retry_after: at(60),
+            retry_after: secs(60),
             scope: ThrottleScope::Credential,
             reason: Reason::new(ReasonCode::CredentialRefused),
         };
         assert_eq!(
-            breaker.record(&credentials_rejected, at(1)),
+            breaker.record(&credentials_rejected, secs(1)),
             CircuitChange::Opened(CircuitOpenReason::CredentialsRejected)
         );
-        assert!(!breaker.allows_calls(at(1)));
+        assert!(!breaker.allows_calls(secs(1)));
     }
 
     #[test]
@@ -392,51 +398,51 @@ mod tests {
             ),
             (ThrottleScope::Sender, ReasonCode::SenderRefused, CircuitChange::None),
         ] {
-            let outcome = Outcome::Throttled { retry_after: at(60), scope, reason: Reason::new(code) };
-            assert_eq!(CircuitBreaker::default().record(&outcome, at(1)), expected, "{code}");
+            let outcome = Outcome::Throttled { retry_after: secs(60), scope, reason: Reason::new(code) };
+            assert_eq!(CircuitBreaker::default().record(&outcome, secs(1)), expected, "{code}");
         }
     }
 
     #[test]
     fn the_backlog_drains_at_an_increasing_rate() {
         let mut breaker = CircuitBreaker::default();
-        assert_eq!(breaker.concurrency_limit(at(1)), None);
+        assert_eq!(breaker.concurrency_limit(secs(1)), None);
         let account_error = |code| Outcome::Throttled {
-            retry_after: at(0),
+            retry_after: secs(0),
             scope: ThrottleScope::Credential,
             reason: Reason::new(code),
         };
         assert_eq!(
-            breaker.record(&account_error(ReasonCode::SetupRefused), at(1)),
+            breaker.record(&account_error(ReasonCode::SetupRefused), secs(1)),
             CircuitChange::Opened(CircuitOpenReason::Misconfigured)
         );
-        assert_eq!(breaker.record(&accepted_outcome(), at(20)), CircuitChange::Closed);
-        let limits: Vec<_> = [20, 21, 22, 29, 30].map(|second| breaker.concurrency_limit(at(second))).to_vec();
+        assert_eq!(breaker.record(&accepted_outcome(), secs(20)), CircuitChange::Closed);
+        let limits: Vec<_> = [20, 21, 22, 29, 30].map(|second| breaker.concurrency_limit(secs(second))).to_vec();
         assert_eq!(limits, [Some(2), Some(4), Some(8), Some(1024), None]);
         // The same ramp-up applies after an operator resets the circuit.
         assert_eq!(
-            breaker.record(&account_error(ReasonCode::BadToken), at(40)),
+            breaker.record(&account_error(ReasonCode::BadToken), secs(40)),
             CircuitChange::Opened(CircuitOpenReason::TokensRejected)
         );
-        breaker.reset(at(50));
-        assert!(breaker.allows_calls(at(50)) && !breaker.is_tripped());
-        assert_eq!(breaker.concurrency_limit(at(51)), Some(4));
+        breaker.reset(secs(50));
+        assert!(breaker.allows_calls(secs(50)) && !breaker.is_tripped());
+        assert_eq!(breaker.concurrency_limit(secs(51)), Some(4));
         // A circuit that was not open has no backlog to drain.
         let mut closed_breaker = CircuitBreaker::default();
-        closed_breaker.reset(at(50));
-        assert_eq!(closed_breaker.concurrency_limit(at(50)), None);
+        closed_breaker.reset(secs(50));
+        assert_eq!(closed_breaker.concurrency_limit(secs(50)), None);
     }
 
     #[test]
     fn local_rejections_do_not_change_the_circuit() {
         let mut breaker = CircuitBreaker::default();
         for _ in 0..5 {
-            breaker.record(&unreachable_outcome(), at(1));
+            breaker.record(&unreachable_outcome(), secs(1));
         }
         for code in [ReasonCode::TokenMalformed, ReasonCode::InternalEndpoint] {
-            assert_eq!(breaker.record(&Outcome::Refused { reason: Reason::new(code) }, at(1)), CircuitChange::None);
+            assert_eq!(breaker.record(&Outcome::Refused { reason: Reason::new(code) }, secs(1)), CircuitChange::None);
         }
-        assert!(!breaker.allows_calls(at(1)));
+        assert!(!breaker.allows_calls(secs(1)));
     }
 
     #[test]
@@ -444,39 +450,39 @@ mod tests {
         let refusal = |code| Outcome::Refused { reason: Reason::new(code) };
         let mut breaker = CircuitBreaker::default();
         let rejection_spike = Outcome::Throttled {
-            retry_after: at(0),
+            retry_after: secs(0),
             scope: ThrottleScope::Credential,
             reason: Reason::new(ReasonCode::BadToken),
         };
-        assert_eq!(breaker.record(&rejection_spike, at(1)), CircuitChange::Opened(CircuitOpenReason::TokensRejected));
+        assert_eq!(breaker.record(&rejection_spike, secs(1)), CircuitChange::Opened(CircuitOpenReason::TokensRejected));
         // Long after the rejections that opened the circuit.
         for outcome in [refusal(ReasonCode::TooLarge), refusal(ReasonCode::BadToken), unreachable_outcome()] {
-            assert_eq!(breaker.record(&outcome, at(10_000)), CircuitChange::None);
+            assert_eq!(breaker.record(&outcome, secs(10_000)), CircuitChange::None);
             assert!(breaker.is_open_for_tokens());
         }
-        assert_eq!(breaker.record(&accepted_outcome(), at(10_000)), CircuitChange::Closed);
+        assert_eq!(breaker.record(&accepted_outcome(), secs(10_000)), CircuitChange::Closed);
     }
 
     #[test]
     fn a_reload_keeps_a_wait_requested_by_the_provider() {
         let mut breaker = CircuitBreaker::default();
         let throttled_outcome = Outcome::Throttled {
-            retry_after: at(3600),
+            retry_after: secs(3600),
             scope: ThrottleScope::Provider,
             reason: Reason::new(ReasonCode::RateLimited),
         };
-        assert_eq!(breaker.record(&throttled_outcome, at(1)), CircuitChange::Opened(CircuitOpenReason::Throttled));
-        breaker.reset(at(2));
-        assert!(!breaker.allows_calls(at(3600)));
+        assert_eq!(breaker.record(&throttled_outcome, secs(1)), CircuitChange::Opened(CircuitOpenReason::Throttled));
+        breaker.reset(secs(2));
+        assert!(!breaker.allows_calls(secs(3600)));
     }
 
     #[test]
     fn a_refused_recipient_resets_the_failure_count() {
         let mut breaker = CircuitBreaker::default();
         for _ in 0..4 {
-            breaker.record(&unreachable_outcome(), at(1));
+            breaker.record(&unreachable_outcome(), secs(1));
         }
-        breaker.record(&Outcome::Refused { reason: Reason::new(ReasonCode::PolicyRefused) }, at(1));
-        assert_eq!(breaker.record(&unreachable_outcome(), at(1)), CircuitChange::None);
+        breaker.record(&Outcome::Refused { reason: Reason::new(ReasonCode::PolicyRefused) }, secs(1));
+        assert_eq!(breaker.record(&unreachable_outcome(), secs(1)), CircuitChange::None);
     }
 }

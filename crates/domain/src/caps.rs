@@ -9,11 +9,11 @@
 //! [`CapLedger`] is the reference model for every store. The stores implement it with bounded work per operation:
 //!
 //! - Redis: one sorted set per cap key, alone in its hash slot. Members are reservations (12 bytes) and scores are
-//!   their latest times. *Reserve* is one script that reads the server's `TIME`. An existing member that still counts
-//!   is a retry and is raised (`ZADD XX GT`). Otherwise `ZCOUNT` of the members that still count decides. Below the
-//!   limit: `ZADD`, and a key expiry at the then highest score plus the window. At the limit: the reply is `ZREVRANGE`
-//!   at rank `limit - 1`, the number of ended calls, and the first score in the future. Each reserve removes at most
-//!   128 expired members by rank. That is more than it adds, so a key holds little more than its limit. *Commit* is
+//!   their latest times. *Reserve* is one script that reads the server's `TIME`. A member that is already in the window
+//!   is a retry, and its score is raised (`ZADD XX GT`). Otherwise `ZCOUNT` counts the window's members. Below the
+//!   limit: `ZADD`, and the key expires at the highest score plus the window. At the limit: the reply is `ZREVRANGE` at
+//!   rank `limit - 1`, the number of ended calls, and the first score in the future. Each reserve removes at most 128
+//!   expired members by rank. That is more than it adds, so a key holds little more than its limit. *Commit* is
 //!   `ZADD XX LT` with the server's time; *release* is `ZREM`.
 //! - SQLite: rows of (cap key, reservation, latest time), unique on the first two columns and indexed on the first and
 //!   last. All reservations of a call are one transaction: if one cap is full, none is written.

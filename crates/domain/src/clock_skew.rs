@@ -4,11 +4,11 @@
 /// Maximum difference, in milliseconds, between clocks that agree.
 pub const MAX_SKEW_MS: i64 = 5_000;
 
-/// Returns how far `local` is ahead of the agreeing clocks in milliseconds, if those are a majority and `local` is not
-/// one of them. All values are offsets from the same reference clock, and `others` must not include `local`.
+/// Returns how far the local clock is ahead of the agreeing clocks in milliseconds, if those are a majority and it is
+/// not one of them. All offsets are from the same reference clock, and `other_offsets_ms` excludes the local clock.
 #[must_use]
-pub fn skew_from_majority(local: i64, others: &[i64]) -> Option<i64> {
-    let mut clocks: Vec<i64> = others.iter().copied().chain([local]).collect();
+pub fn skew_from_majority(local_offset_ms: i64, other_offsets_ms: &[i64]) -> Option<i64> {
+    let mut clocks: Vec<i64> = other_offsets_ms.iter().copied().chain([local_offset_ms]).collect();
     clocks.sort_unstable();
     let group_starting_at = |start_index: usize| {
         let end = clocks.partition_point(|clock| clock.saturating_sub(clocks[start_index]) <= MAX_SKEW_MS);
@@ -16,7 +16,7 @@ pub fn skew_from_majority(local: i64, others: &[i64]) -> Option<i64> {
     };
     let largest_group = (0..clocks.len()).map(group_starting_at).max_by_key(|group| group.len())?;
     let (earliest, latest) = (*largest_group.first()?, *largest_group.last()?);
-    let ahead_ms = local.saturating_sub(local.clamp(earliest, latest));
+    let ahead_ms = local_offset_ms.saturating_sub(local_offset_ms.clamp(earliest, latest));
     (largest_group.len() * 2 > clocks.len() && ahead_ms.saturating_abs() > MAX_SKEW_MS).then_some(ahead_ms)
 }
 
@@ -58,9 +58,11 @@ mod tests {
     proptest! {
         #[test]
         fn a_majority_of_clocks_is_never_skewed(clocks in prop::collection::vec(-20_000i64..20_000, 1..12)) {
-            let without = |index: usize| [&clocks[..index], &clocks[index + 1..]].concat();
-            let skewed = (0..clocks.len()).filter(|index| skew_from_majority(clocks[*index], &without(*index)).is_some()).count();
-            prop_assert!(skewed * 2 < clocks.len(), "{skewed} of {clocks:?}");
+            let clocks_except = |index: usize| [&clocks[..index], &clocks[index + 1..]].concat();
+            let skewed_count = (0..clocks.len())
+                .filter(|index| skew_from_majority(clocks[*index], &clocks_except(*index)).is_some())
+                .count();
+            prop_assert!(skewed_count * 2 < clocks.len(), "{skewed_count} of {clocks:?}");
         }
     }
 }

@@ -89,8 +89,8 @@ pub struct Delivery {
     pub first_unknown_at: Option<UnixMs>,
     /// Whether an earlier call of the current send may have taken effect.
     pub maybe_sent: bool,
-    /// Whether a call of any send took effect, or a call of an earlier send may have. The recipient may then have a
-    /// copy, whatever happens to the current send.
+    /// Whether a provider definitely took the message in any send, or may have in an earlier send. The recipient may
+    /// then have a copy, whatever happens to the current send.
     #[serde(default, skip_serializing_if = "is_false")]
     #[serde(rename = "reached")]
     pub possibly_reached: bool,
@@ -111,7 +111,7 @@ pub struct Delivery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "stop")]
     pub stop_request: Option<StopRequest>,
-    /// Set if the first send is to be merged into a digest with the other items of this digest slot.
+    /// Set if the delivery's first send is batched into a digest instead of being sent individually.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "gathering")]
     pub digest_membership: Option<DigestMembership>,

@@ -122,12 +122,12 @@ impl SkippedDevice {
     }
 }
 
-/// Whether a token rejection applies to the registration made at `registered_at`. The rejection dates from `since`, or
-/// from `received_at` if the provider gives no time. An APNs 410 carries the time at which APNs last found the token
-/// dead; it does not apply to a later registration.
+/// Whether a token rejection applies to the registration made at `registered_at`. The rejection dates from
+/// `rejected_at`, or from `received_at` if the provider gives no time. An APNs 410 carries the time at which APNs last
+/// found the token dead; it does not apply to a later registration.
 #[must_use]
-pub fn applies_to_registration(registered_at: UnixMs, since: Option<UnixMs>, received_at: UnixMs) -> bool {
-    since.unwrap_or(received_at) >= registered_at
+pub fn applies_to_registration(registered_at: UnixMs, rejected_at: Option<UnixMs>, received_at: UnixMs) -> bool {
+    rejected_at.unwrap_or(received_at) >= registered_at
 }
 
 /// Turns a "recipient gone" outcome into a retry if the device registered again (at `registered_at`) after the token

@@ -67,7 +67,7 @@ impl FromStr for ConfigDuration {
     }
 }
 
-/// Parses one number and its unit into whole milliseconds. A day is 24 hours; longer units are rejected.
+/// Parses one term (a number and its unit) into whole milliseconds. A day is 24 hours; longer units are rejected.
 fn parse_term_ms(term: &str) -> Option<u64> {
     static PARSER: SpanParser = SpanParser::new();
     let (number, unit) = term.split_at(term.find(|c: char| c.is_ascii_alphabetic())?);

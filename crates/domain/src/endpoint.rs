@@ -35,7 +35,7 @@ pub struct EndpointRules {
     pub retry_schedule: Vec<Duration>,
     /// An endpoint is disabled after failing continuously for this long.
     pub disable_after: Duration,
-    /// The limit applies to each receiver separately.
+    /// Maximum concurrent calls to each receiver.
     pub max_concurrent_calls: u16,
 }
 
@@ -197,6 +197,7 @@ impl EndpointHealth {
         Self { disabled: self.disabled.or(Some((DisabledReason::ByHand, now))), ..self }
     }
 
+    /// Returns the health after a call's outcome. An endpoint that keeps failing for `disable_after` is disabled.
     #[must_use]
     pub fn with_outcome(mut self, outcome: &Outcome, disable_after: Duration, now: UnixMs) -> Self {
         match outcome.reason().code {
@@ -263,14 +264,14 @@ impl Endpoint {
         std::iter::once(&self.signing_key).chain(previous_keys.map(|(key, _)| key)).map(String::as_str)
     }
 
-    /// Makes `key` the signing key and expires all earlier keys by `until`, because a rotation after a leak must retire
-    /// all of them.
-    pub fn rotate(&mut self, rotation: (Key, String), key: String, until: UnixMs) {
+    /// Makes `new_key` the signing key and expires all earlier keys by `old_keys_expire_at`, because a rotation after
+    /// a leak must retire all of them.
+    pub fn rotate(&mut self, rotation: (Key, String), new_key: String, old_keys_expire_at: UnixMs) {
         self.rotations.insert(0, rotation);
         self.rotations.truncate(MAX_ROTATIONS);
-        self.previous_keys.insert(0, (std::mem::replace(&mut self.signing_key, key), until));
+        self.previous_keys.insert(0, (std::mem::replace(&mut self.signing_key, new_key), old_keys_expire_at));
         self.previous_keys.truncate(MAX_SIGNING_KEYS - 1);
-        self.previous_keys.iter_mut().for_each(|(_, expires_at)| *expires_at = until.min(*expires_at));
+        self.previous_keys.iter_mut().for_each(|(_, expires_at)| *expires_at = old_keys_expire_at.min(*expires_at));
     }
 }
 
@@ -292,8 +293,8 @@ impl Delivery {
         Cow::from(format!("{}{QUEUE_SEPARATOR}{}", self.tenant, &receiver_hash[..8]))
     }
 
-    /// Whether the delivery is parked for a replay when it expires, so that it is not lost if its endpoint is down for
-    /// several days.
+    /// Whether expiry parks the delivery so that an operator can replay it. It is then not lost if its endpoint is down
+    /// for several days.
     #[must_use]
     pub fn parks_on_expiry(&self, notification: &Notification, class: &Class) -> bool {
         let waits_for_endpoint = |event: &TimelineEvent| {

@@ -111,8 +111,8 @@ impl Delivery {
         Self { escalation_stage: stage, ..self }
     }
 
-    /// Returns the stage while earlier stages still decide whether the delivery is sent. `None` once an operator has
-    /// acted, a call may have arrived or the delivery has ended.
+    /// Returns the delivery's stage as long as earlier stages can still prevent its sending. `None` once an operator
+    /// has acted, a call may have arrived or the delivery has ended.
     #[must_use]
     pub fn pending_stage(&self) -> Option<EscalationStage> {
         self.escalation_stage.filter(|_| self.actions.is_empty() && !self.may_have_arrived() && !self.has_ended())
@@ -224,6 +224,7 @@ pub fn decide_escalation(
         earlier.definitely_failed() || is_urgent && is_stuck(earlier) && !earlier.may_have_arrived()
     };
     let call_times = earlier_stages().filter(|_| delay_starts_at_first_call).filter_map(Delivery::first_call_at);
+    // The stage's delay is counted from `began_at`.
     let began_at = earlier_stages().filter_map(Delivery::effective_start).chain(call_times).fold(due_at, Ord::max);
     let escalate_at = began_at.plus(stage.delay);
     let max_interval =

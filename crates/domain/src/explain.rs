@@ -26,10 +26,10 @@ impl Delivery {
             State::Expired if self.blocking_cap().is_some() => {
                 format!("Expired while waiting for a frequency cap: {}.", self.describe_last_reason(""))
             }
-            State::Expired if self.describe_final_wait().is_some() => {
+            State::Expired if self.describe_last_wait().is_some() => {
                 format!(
                     "Expired before it could be sent: it was waiting for {}.",
-                    self.describe_final_wait().unwrap_or_default()
+                    self.describe_last_wait().unwrap_or_default()
                 )
             }
             State::Expired if self.maybe_sent || self.attempts > 0 => "Expired before it could be retried.".into(),
@@ -50,7 +50,7 @@ impl Delivery {
             State::Parked { reason } => self.explain_parked(reason),
         };
         match self.duplicate_warning() {
-            Some(note) => format!("{sentence} {note}"),
+            Some(warning) => format!("{sentence} {warning}"),
             None => sentence,
         }
     }
@@ -273,7 +273,7 @@ impl Delivery {
     }
 
     /// Describes what the delivery was waiting for when it ended, other than a retry or a cap.
-    fn describe_final_wait(&self) -> Option<&'static str> {
+    fn describe_last_wait(&self) -> Option<&'static str> {
         let mut entries = self.timeline.entries.iter().rev();
         let last_entry = entries.find(|entry| !matches!(entry.event, TimelineEvent::Ended { .. }))?;
         let TimelineEvent::Deferred { reason, .. } = last_entry.event else { return None };

@@ -100,6 +100,7 @@ impl SlownessTracker {
 }
 
 impl Delivery {
+    /// Returns the current send's failovers as `(previous provider, cause, earliest time to return to it)`.
     fn failovers(&self) -> impl Iterator<Item = (&str, FailoverCause, UnixMs)> {
         self.timeline.entries_for_send(self.send).iter().filter_map(|entry| match &entry.event {
             TimelineEvent::FailedOver { from, cause, until, .. } => Some((from.as_str(), *cause, *until)),
@@ -127,10 +128,11 @@ impl Delivery {
     /// Whether the next call is the first to the current provider, rather than a retry.
     #[must_use]
     pub fn is_new_to_provider(&self) -> bool {
-        let newest_first = self.timeline.entries.iter().rev().map(|entry| &entry.event);
-        let mut since_last_call = newest_first.take_while(|event| !matches!(event, TimelineEvent::Attempt { .. }));
+        let events_newest_first = self.timeline.entries.iter().rev().map(|entry| &entry.event);
+        let mut events_since_last_call =
+            events_newest_first.take_while(|event| !matches!(event, TimelineEvent::Attempt { .. }));
         self.attempts == 0
-            || since_last_call.any(|event| matches!(event, TimelineEvent::FailedOver { .. }))
+            || events_since_last_call.any(|event| matches!(event, TimelineEvent::FailedOver { .. }))
                 && !self.has_failed_over_from(&self.lane.provider)
     }
 }

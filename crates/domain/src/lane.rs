@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+/// Defines an enum whose variants each have a stable text name, used by serde, `Display` and `FromStr`.
 macro_rules! named_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $text:literal),+ $(,)? }) => {
         $(#[$doc])*
@@ -75,8 +76,8 @@ named_enum!(
 impl ChannelKind {
     /// The channels that reach devices, which requests and templates call `push`.
     pub const PUSH: [Self; 4] = [Self::Apns, Self::Fcm, Self::WebPush, Self::Expo];
-    /// The push channels that a recipient's `push` preference turns on or off. Expo follows the settings of APNs and
-    /// FCM.
+    /// The push channels that a recipient's `push` preference turns on or off. Expo is not listed, because it
+    /// inherits the settings of APNs and FCM.
     pub const DIRECT_PUSH: [Self; 3] = [Self::Apns, Self::Fcm, Self::WebPush];
 }
 

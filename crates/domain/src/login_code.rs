@@ -16,7 +16,7 @@ pub const MAX_CODE_VALIDITY: Duration = Duration::from_secs(10 * 60);
 /// Maximum lockout, and how long a lockout is remembered after it ends.
 const MAX_LOCKOUT: Duration = Duration::from_secs(24 * 3_600);
 /// Maximum number of stored codes, of stored checks and of stored notification ids.
-const MAX_HISTORY: usize = 32;
+const MAX_HISTORY_ENTRIES: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CodeRules {
@@ -24,7 +24,7 @@ pub struct CodeRules {
     pub validity: Duration,
     /// Number of wrong guesses that triggers a lockout.
     pub max_tries: u8,
-    /// Length of a lockout, and how long a wrong guess counts. Doubles after every `max_tries` wrong guesses.
+    /// Length of a lockout, and how long a wrong guess is remembered. Doubles after every `max_tries` wrong guesses.
     pub lockout: Duration,
     /// Maximum number of code requests in any `request_window`.
     pub request_limit: u8,
@@ -137,6 +137,7 @@ pub struct LoginCodeStatus {
     pub valid_until: Option<UnixMs>,
     pub tries_left: u8,
     pub locked_until: Option<UnixMs>,
+    /// Until when the request limit blocks new codes.
     pub capped_until: Option<UnixMs>,
 }
 
@@ -182,7 +183,9 @@ impl LoginCodeState {
         }
         self.address_hashes.extend(address_hashes.clone());
         match self.codes.last() {
-            Some(newest) if !newest.used && newest.expires_at.since(now) * 3 >= rules.validity => Ok(newest.clone()),
+            Some(newest_code) if !newest_code.used && newest_code.expires_at.since(now) * 3 >= rules.validity => {
+                Ok(newest_code.clone())
+            }
             _ => {
                 self.codes.push(new_code.clone());
                 Ok(new_code.clone())
@@ -194,9 +197,11 @@ impl LoginCodeState {
     /// codes as used.
     pub fn check(&mut self, idempotency_key: Key, guess_mac: Key, rules: &CodeRules, now: UnixMs) -> CodeCheckResponse {
         self.prune(now);
-        if let Some(previous) = self.checks.iter().find(|previous| previous.idempotency_key == idempotency_key) {
-            return if previous.guess_mac == guess_mac {
-                CodeCheckResponse::Duplicate(previous.result)
+        if let Some(previous_check) =
+            self.checks.iter().find(|previous_check| previous_check.idempotency_key == idempotency_key)
+        {
+            return if previous_check.guess_mac == guess_mac {
+                CodeCheckResponse::Duplicate(previous_check.result)
             } else {
                 CodeCheckResponse::KeyReused
             };
@@ -213,9 +218,9 @@ impl LoginCodeState {
             self.codes.iter_mut().for_each(|code| code.used = true);
             (self.wrong_guesses, self.total_wrong_guesses, self.wrong_guesses_until) = (0, 0, None);
         } else if consumes_try {
-            let completed_rounds = self.total_wrong_guesses / u32::from(rules.max_tries);
+            let earlier_lockout_count = self.total_wrong_guesses / u32::from(rules.max_tries);
             self.wrong_guesses_until =
-                Some(now.plus(rules.lockout.saturating_mul(1 << completed_rounds.min(20)).min(MAX_LOCKOUT)));
+                Some(now.plus(rules.lockout.saturating_mul(1 << earlier_lockout_count.min(20)).min(MAX_LOCKOUT)));
             (self.wrong_guesses, self.total_wrong_guesses) = (self.wrong_guesses + 1, self.total_wrong_guesses + 1);
         }
         let locked_until = self.locked_until(rules);
@@ -289,11 +294,11 @@ impl LoginCodeState {
 
     fn prune(&mut self, now: UnixMs) {
         self.codes.retain(|code| now.since(code.expires_at) < MAX_CODE_VALIDITY);
-        self.codes.drain(..self.codes.len().saturating_sub(MAX_HISTORY));
+        self.codes.drain(..self.codes.len().saturating_sub(MAX_HISTORY_ENTRIES));
         self.checks.retain(|check| now.since(check.at) < MAX_CODE_VALIDITY);
-        self.checks.drain(..self.checks.len().saturating_sub(MAX_HISTORY));
+        self.checks.drain(..self.checks.len().saturating_sub(MAX_HISTORY_ENTRIES));
         self.requests.retain(|(_, until)| now < *until);
-        self.notification_ids.drain(..self.notification_ids.len().saturating_sub(MAX_HISTORY));
+        self.notification_ids.drain(..self.notification_ids.len().saturating_sub(MAX_HISTORY_ENTRIES));
         if self.wrong_guesses_until.is_some_and(|until| now >= until) {
             self.wrong_guesses = 0;
         }

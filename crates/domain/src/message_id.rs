@@ -16,7 +16,7 @@ pub enum MessageIdVersion {
     /// From the notification id and the send number. Applies to a record that names no version.
     #[default]
     V1,
-    /// Like version 1, but also from the request's keyed fingerprint and the period in which the request was accepted.
+    /// Like version 1, but also from the request's keyed fingerprint and the time bucket in which it was accepted.
     V2,
     /// Like version 2, but also from the expiry, which is that of the login code. If the store loses an accepted
     /// request and its code, the retry gets a new code. Its email needs a different Message-ID, or mail stores would
@@ -45,9 +45,9 @@ impl Notification {
     #[must_use]
     pub fn message_key(&self, send_number: u32) -> Key {
         let v2_key = |extra_parts: &[&[u8]]| {
-            let (send_number, period) = (send_number.to_be_bytes(), self.accept_period().to_be_bytes());
+            let (send_number, time_bucket) = (send_number.to_be_bytes(), self.accept_time_bucket().to_be_bytes());
             let parts: [&[u8]; 4] =
-                [self.id.0.as_bytes(), &send_number, self.fingerprint.short_hash().as_bytes(), &period];
+                [self.id.0.as_bytes(), &send_number, self.fingerprint.short_hash().as_bytes(), &time_bucket];
             derive_key(KeyKind::Message, &[parts.as_slice(), extra_parts].concat())
         };
         match self.message_id_version {
@@ -57,10 +57,11 @@ impl Notification {
         }
     }
 
-    /// Returns the number of the period of acceptance: floor(`created_at` ÷ deduplication window). An idempotency key
-    /// can be reused only after a whole window, so a reuse always falls in a later period. A retry of a request that
-    /// the store lost nearly always falls in the same period.
-    fn accept_period(&self) -> i64 {
+    /// Returns the index of the time bucket in which the request was accepted:
+    /// floor(`created_at` ÷ deduplication window). An idempotency key can be reused only after a whole window, so a
+    /// reuse always falls in a later bucket. A retry of a request that the store lost nearly always falls in the same
+    /// bucket.
+    fn accept_time_bucket(&self) -> i64 {
         let window_ms = self.dedup_until.0.saturating_sub(self.created_at.0).max(1);
         self.created_at.0.div_euclid(window_ms)
     }

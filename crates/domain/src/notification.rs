@@ -137,7 +137,7 @@ impl Fingerprint {
         self.request_hash.get(..32).unwrap_or(&self.request_hash)
     }
 
-    /// Returns the JSON pointers of the parts that were changed, added or removed.
+    /// Returns the JSON pointers of the fields that were changed, added or removed.
     #[must_use]
     pub fn differing_fields(&self, other: &Self) -> Vec<String> {
         let mut pointers: Vec<String> = self
@@ -194,12 +194,12 @@ impl NotificationRecord {
 /// The least finished of `states`; a notification has at least one delivery.
 #[must_use]
 pub fn least_finished_state(states: impl Iterator<Item = StateName>) -> StateName {
-    states.min_by_key(|state| finished_rank(*state)).unwrap_or(StateName::Failed)
+    states.min_by_key(|state| progress_rank(*state)).unwrap_or(StateName::Failed)
 }
 
 /// Ranks a state by progress: lower is less finished. Among final states, those that need an operator's attention come
 /// first.
-const fn finished_rank(state: StateName) -> u8 {
+const fn progress_rank(state: StateName) -> u8 {
     match state {
         StateName::Scheduled => 0,
         StateName::Deferred => 1,

@@ -175,8 +175,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn ms(ms: u64) -> Duration {
-        Duration::from_millis(ms)
+    fn ms(millis: u64) -> Duration {
+        Duration::from_millis(millis)
     }
 
     #[test]

@@ -51,11 +51,11 @@ impl PaceShares {
             return 0;
         }
         let node_count = u32::try_from(self.nodes.len()).unwrap_or(u32::MAX).saturating_add(1);
-        let rank = self.nodes.keys().take_while(|name| name.as_str() < node).count();
-        let gets_remainder = u32::try_from(rank).unwrap_or(u32::MAX) < request.total_parts % node_count;
+        let node_index = self.nodes.keys().take_while(|name| name.as_str() < node).count();
+        let gets_remainder = u32::try_from(node_index).unwrap_or(u32::MAX) < request.total_parts % node_count;
         let fair_share = request.total_parts / node_count + u32::from(gets_remainder);
-        let parts_taken: u64 = self.nodes.values().map(|share| share.scaled_to(request.total_parts)).sum();
-        let parts_free = u64::from(request.total_parts).saturating_sub(parts_taken);
+        let parts_held_by_others: u64 = self.nodes.values().map(|share| share.scaled_to(request.total_parts)).sum();
+        let parts_free = u64::from(request.total_parts).saturating_sub(parts_held_by_others);
         let granted_parts = fair_share.min(u32::try_from(parts_free).unwrap_or(u32::MAX));
         let share = NodeShare {
             sequence,
@@ -69,9 +69,9 @@ impl PaceShares {
 }
 
 impl NodeShare {
-    /// Rescales the share to a limit with `parts` parts in total. Nodes disagree on that total while a changed limit
+    /// Rescales the share to a limit with `total_parts` parts. Nodes disagree on that total while a changed limit
     /// propagates.
-    fn scaled_to(&self, parts: u32) -> u64 {
-        (u64::from(self.parts_held) * u64::from(parts)).div_ceil(u64::from(self.total_parts))
+    fn scaled_to(&self, total_parts: u32) -> u64 {
+        (u64::from(self.parts_held) * u64::from(total_parts)).div_ceil(u64::from(self.total_parts))
     }
 }

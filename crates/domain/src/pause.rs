@@ -141,8 +141,8 @@ impl Pause {
     /// age, within bounds, so that a long pause costs few checks. Lifting a pause makes its deliveries due at once;
     /// this check is the fallback for any that were missed because of a crash or an outage.
     fn recheck_at(&self, now: UnixMs) -> UnixMs {
-        let elapsed = now.since(self.since).clamp(Self::MIN_RECHECK_INTERVAL, Self::MAX_RECHECK_INTERVAL);
-        let next_check = now.plus(elapsed);
+        let recheck_interval = now.since(self.since).clamp(Self::MIN_RECHECK_INTERVAL, Self::MAX_RECHECK_INTERVAL);
+        let next_check = now.plus(recheck_interval);
         self.until.map_or(next_check, |until| until.min(next_check))
     }
 }

@@ -43,10 +43,10 @@ impl ChannelToggles {
     /// Returns the channel's own setting. Without its own setting, Expo is off if APNs or FCM is off, and otherwise on
     /// if either is on.
     fn setting(&self, channel: ChannelKind) -> Option<bool> {
-        let get = |channel| self.channels.get(&channel).copied();
-        match get(channel) {
+        let own_setting = |channel| self.channels.get(&channel).copied();
+        match own_setting(channel) {
             None if channel == ChannelKind::Expo => {
-                [ChannelKind::Apns, ChannelKind::Fcm].into_iter().filter_map(get).min()
+                [ChannelKind::Apns, ChannelKind::Fcm].into_iter().filter_map(own_setting).min()
             }
             setting => setting,
         }
@@ -107,11 +107,14 @@ impl Preferences {
         let by_category_and_channel = category.and_then(|toggles| toggles.setting(channel));
         let by_category = category.and_then(|toggles| toggles.all);
         let by_channel = self.every.setting(channel);
-        let by_either = match (by_category, by_channel) {
+        let by_category_or_channel = match (by_category, by_channel) {
             (Some(category_on), Some(channel_on)) => Some(category_on && channel_on),
             (category_on, channel_on) => category_on.or(channel_on),
         };
-        by_category_and_channel.or(by_either).or(self.every.all).unwrap_or_else(|| defaults.is_enabled(channel))
+        by_category_and_channel
+            .or(by_category_or_channel)
+            .or(self.every.all)
+            .unwrap_or_else(|| defaults.is_enabled(channel))
     }
 
     /// Returns the required categories that these preferences try to turn off. Such preferences must be rejected, so

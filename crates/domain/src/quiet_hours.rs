@@ -80,18 +80,18 @@ impl QuietHours {
     pub fn next_allowed_at(&self, now: UnixMs, zone: Option<&str>) -> UnixMs {
         let recipient_zone = zone.and_then(|name| name.parse().ok());
         let zone = recipient_zone.as_ref().unwrap_or(&self.fallback_zone);
-        let mut candidate = now;
+        let mut search_from = now;
         // Past the year 9999 there are no zones and no quiet hours.
-        while let Some((offset_ms, transition)) = zone.offset_and_next_transition(candidate) {
-            let remaining_ms = self.remaining_ms((candidate.0 + offset_ms).rem_euclid(DAY_MS));
-            let end = UnixMs(candidate.0 + remaining_ms);
+        while let Some((offset_ms, transition)) = zone.offset_and_next_transition(search_from) {
+            let remaining_ms = self.remaining_ms((search_from.0 + offset_ms).rem_euclid(DAY_MS));
+            let quiet_ends_at = UnixMs(search_from.0 + remaining_ms);
             match transition {
                 // The UTC offset changes first, so evaluate again from the transition.
-                Some(transition) if remaining_ms > 0 && transition <= end => candidate = transition,
-                _ => return end,
+                Some(transition) if remaining_ms > 0 && transition <= quiet_ends_at => search_from = transition,
+                _ => return quiet_ends_at,
             }
         }
-        candidate
+        search_from
     }
 
     /// Returns the milliseconds of quiet hours remaining at a time of day; 0 outside them.

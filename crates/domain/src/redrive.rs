@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::lane::named_enum;
 
 named_enum!(
-    /// A preview's finding about a dead letter. `MayRepeat`, `Expired`, `OverCap` and `Suppressed` can apply together.
+    /// A preview's verdict on a dead letter. `MayRepeat`, `Expired`, `OverCap` and `Suppressed` can apply together.
     RedriveVerdict {
         Safe = "safe",
         /// An earlier call may have arrived.
@@ -26,7 +26,7 @@ named_enum!(
 );
 
 impl RedriveVerdict {
-    /// The findings that an operator may choose to redrive anyway.
+    /// The verdicts that an operator may choose to redrive anyway.
     pub const INCLUDABLE: [Self; 3] = [Self::MayRepeat, Self::Expired, Self::OverCap];
 }
 
@@ -60,8 +60,8 @@ pub struct RedriveOptions {
 }
 
 impl RedriveOptions {
-    /// Whether a dead letter with these findings is included. The options must include every finding: including expired
-    /// dead letters does not include those that may also be duplicates.
+    /// Whether a dead letter with these verdicts is redriven. The options must allow each verdict: allowing `Expired`
+    /// does not cover a dead letter that is both `Expired` and `MayRepeat`.
     #[must_use]
     pub fn includes(&self, verdicts: &BTreeSet<RedriveVerdict>) -> bool {
         verdicts.iter().all(|verdict| {
@@ -115,6 +115,7 @@ pub struct RedriveProgress {
     pub options: RedriveOptions,
     pub state: RedriveState,
     pub counts: RedriveCounts,
+    /// Whether an operator has resumed the redrive after its canary batch.
     resumed: bool,
 }
 
@@ -139,8 +140,8 @@ impl RedriveProgress {
         true
     }
 
-    /// Returns how many dead letters the next step may take: at most a quarter of a second's worth, so that an abort
-    /// takes effect quickly.
+    /// Returns how many dead letters the next step may redrive: at most a quarter of a second's worth, so that an
+    /// abort takes effect quickly.
     #[must_use]
     pub fn next_batch_size(&self) -> u32 {
         let limit = self.options.canary_size.filter(|_| !self.resumed).unwrap_or(u32::MAX).min(self.counts.included);

@@ -69,7 +69,7 @@ pub(crate) fn fnv1a(text: &str) -> u64 {
 mod tests {
     use super::*;
 
-    const fn at(seconds: u64) -> Duration {
+    const fn secs(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
@@ -77,39 +77,40 @@ mod tests {
     fn a_spike_needs_half_of_the_tokens_rejected() {
         let mut detector = RejectionSpikeDetector::default();
         for index in 0..6 {
-            assert!(!detector.record(&format!("good {index}"), false, at(1)));
+            assert!(!detector.record(&format!("good {index}"), false, secs(1)));
         }
-        let spikes: Vec<_> = (0..6).map(|index| detector.record(&format!("bad {index}"), true, at(2))).collect();
+        let is_spike_after_each: Vec<_> =
+            (0..6).map(|index| detector.record(&format!("bad {index}"), true, secs(2))).collect();
         // The sixth rejection makes six of twelve.
-        assert_eq!(spikes, [false, false, false, false, false, true]);
-        assert!(!detector.record("good 0", false, at(3)));
+        assert_eq!(is_spike_after_each, [false, false, false, false, false, true]);
+        assert!(!detector.record("good 0", false, secs(3)));
     }
 
     #[test]
     fn acceptances_still_count_after_clearing_rejections() {
         let mut detector = RejectionSpikeDetector::default();
         for index in 0..6 {
-            detector.record(&format!("good {index}"), false, at(1));
+            detector.record(&format!("good {index}"), false, secs(1));
         }
         let reject_six_tokens = |detector: &mut RejectionSpikeDetector| {
-            (0..6).map(|index| detector.record(&format!("bad {index}"), true, at(2))).collect::<Vec<_>>()
+            (0..6).map(|index| detector.record(&format!("bad {index}"), true, secs(2))).collect::<Vec<_>>()
         };
         assert!(reject_six_tokens(&mut detector)[5]);
         detector.clear_rejections();
-        detector.record("good 6", false, at(3));
+        detector.record("good 6", false, secs(3));
         assert!(!reject_six_tokens(&mut detector).contains(&true), "only six of thirteen tokens are rejected");
     }
 
     #[test]
     fn a_token_rejected_repeatedly_counts_once() {
         let mut detector = RejectionSpikeDetector::default();
-        assert!((0..50).all(|_| !detector.record("bad", true, at(1))));
+        assert!((0..50).all(|_| !detector.record("bad", true, secs(1))));
     }
 
     #[test]
     fn old_responses_are_ignored() {
         let mut detector = RejectionSpikeDetector::default();
-        assert!((0..4).all(|index| !detector.record(&index.to_string(), true, at(0))));
+        assert!((0..4).all(|index| !detector.record(&index.to_string(), true, secs(0))));
         assert!(!detector.record("4", true, RejectionSpikeDetector::WINDOW));
         assert!(detector.responses.len() == 1);
     }
@@ -118,7 +119,7 @@ mod tests {
     fn memory_is_bounded() {
         let mut detector = RejectionSpikeDetector::default();
         for token in 0..1000 {
-            detector.record(&token.to_string(), false, at(1));
+            detector.record(&token.to_string(), false, secs(1));
         }
         assert_eq!(detector.responses.len(), RejectionSpikeDetector::MAX_TOKENS);
     }

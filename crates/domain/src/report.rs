@@ -93,9 +93,9 @@ impl Delivery {
     /// or has failed over since a call that got no response.
     pub(crate) fn is_report_outdated(&self, report: &DeliveryReport) -> bool {
         let is_this_report = |event: &TimelineEvent| matches!(event, TimelineEvent::Reported(recorded_report) if recorded_report == report);
-        let newest_first = self.timeline.entries.iter().rev().map(|entry| &entry.event);
-        let mut since_report = newest_first.take_while(|event| !is_this_report(event));
-        since_report.any(|event| matches!(event, TimelineEvent::Redriven { .. }))
+        let events_newest_first = self.timeline.entries.iter().rev().map(|entry| &entry.event);
+        let mut events_since_report = events_newest_first.take_while(|event| !is_this_report(event));
+        events_since_report.any(|event| matches!(event, TimelineEvent::Redriven { .. }))
             || self.failed_over_after_unknown_outcome() && self.provider_ref.as_ref() != Some(&report.provider_ref)
     }
 

@@ -212,18 +212,19 @@ pub fn step(
     event: DeliveryEvent,
     context: StepContext,
 ) -> Result<Transition, StepError> {
-    let mut builder = TransitionBuilder { next: delivery.clone(), telemetry: Vec::new(), class, context };
+    let mut builder = TransitionBuilder { updated: delivery.clone(), telemetry: Vec::new(), class, context };
     builder.apply(event)?;
     if matches!(delivery.state, State::Sending { .. }) {
         // Reports that arrived during the claim were stored but not applied until now.
         builder.apply_reports();
     }
-    builder.next.rev += 1;
-    Ok(Transition { next: builder.next, telemetry: builder.telemetry })
+    builder.updated.rev += 1;
+    Ok(Transition { next: builder.updated, telemetry: builder.telemetry })
 }
 
 struct TransitionBuilder<'a> {
-    next: Delivery,
+    /// The delivery with the changes applied so far.
+    updated: Delivery,
     telemetry: Vec<StepTelemetry>,
     class: &'a Class,
     context: StepContext,
@@ -271,24 +272,24 @@ impl TransitionBuilder<'_> {
     }
 
     fn invalid_state(&self) -> StepError {
-        StepError::InvalidState(self.next.state.name())
+        StepError::InvalidState(self.updated.state.name())
     }
 
     /// Returns the claim's fence, or an error if the delivery is not claimed.
     fn require_sending(&self) -> Result<u64, StepError> {
-        match self.next.state {
+        match self.updated.state {
             State::Sending { fence } => Ok(fence),
             _ => Err(self.invalid_state()),
         }
     }
 
     fn end(&mut self, state: State) {
-        self.next.state = state;
-        self.next.ended_at.get_or_insert(self.context.now);
-        self.next.receipt_until = None;
-        self.next.manual_resolution = None;
-        self.next.timeline.push(self.context.now, TimelineEvent::Ended { state: state.name() });
-        let since_accept = self.context.now.since(self.next.created_at);
+        self.updated.state = state;
+        self.updated.ended_at.get_or_insert(self.context.now);
+        self.updated.receipt_until = None;
+        self.updated.manual_resolution = None;
+        self.updated.timeline.push(self.context.now, TimelineEvent::Ended { state: state.name() });
+        let since_accept = self.context.now.since(self.updated.created_at);
         self.telemetry.push(StepTelemetry::Ended { state: state.name(), since_accept });
     }
 
@@ -296,10 +297,10 @@ impl TransitionBuilder<'_> {
     /// recorded.
     fn defer(&mut self, until: UnixMs, reason: DeferReason) {
         let requested_until = until.max(self.context.now);
-        let until = until.min(self.next.expires_at).max(self.context.now);
-        self.next.marked_attempted = false;
-        self.next.state = State::Deferred { until, reason };
-        self.next.due_at = match reason {
+        let until = until.min(self.updated.expires_at).max(self.context.now);
+        self.updated.marked_attempted = false;
+        self.updated.state = State::Deferred { until, reason };
+        self.updated.due_at = match reason {
             DeferReason::Cap | DeferReason::QuietHours => until.min(self.context.now.plus(MAX_RECHECK_INTERVAL)),
             DeferReason::Retry
             | DeferReason::Budget
@@ -312,19 +313,19 @@ impl TransitionBuilder<'_> {
             // Add a grace period, so that the digest worker merges the delivery before it becomes due. The expiry is
             // still the limit.
             DeferReason::Gathering => {
-                requested_until.plus(MERGE_GRACE_PERIOD).min(self.next.expires_at).max(self.context.now)
+                requested_until.plus(MERGE_GRACE_PERIOD).min(self.updated.expires_at).max(self.context.now)
             }
         };
-        let mut cap_name = self.next.blocking_cap().map(str::to_owned);
+        let mut cap_name = self.updated.blocking_cap().map(str::to_owned);
         if reason != DeferReason::Cap && cap_name.take().is_some() {
             // The delivery no longer waits for the cap.
-            self.next.last_reason = None;
+            self.updated.last_reason = None;
         }
         // The timeline shows the real end of the wait, even if that is after the expiry, to explain why the delivery
         // expired.
-        let shown_until =
+        let timeline_until =
             if matches!(reason, DeferReason::QuietHours | DeferReason::Cap) { requested_until } else { until };
-        self.next.timeline.push_deferral(self.context.now, shown_until, reason, cap_name);
+        self.updated.timeline.push_deferral(self.context.now, timeline_until, reason, cap_name);
     }
 
     /// Defers the delivery, or ends it at once if a stop was requested meanwhile.
@@ -335,18 +336,18 @@ impl TransitionBuilder<'_> {
     }
 
     fn queue_now(&mut self) {
-        self.next.state = State::Queued;
-        self.next.due_at = self.context.now;
+        self.updated.state = State::Queued;
+        self.updated.due_at = self.context.now;
     }
 
     /// Requeues the delivery with its due time unchanged. A post-restore hold selects deliveries by due time, so a
     /// later due time would let a held delivery escape the hold.
     fn requeue(&mut self) {
-        self.next.state = State::Queued;
+        self.updated.state = State::Queued;
     }
 
-    fn end_as_stopped(&mut self, stop: &StopRequest) {
-        self.end(match stop {
+    fn end_as_stopped(&mut self, stop_request: &StopRequest) {
+        self.end(match stop_request {
             StopRequest::Cancel { .. } | StopRequest::MergeIntoDigest { .. } | StopRequest::Unneeded => {
                 State::Cancelled
             }
@@ -356,40 +357,41 @@ impl TransitionBuilder<'_> {
 
     /// Ends the delivery if a stop was requested meanwhile; returns whether it did.
     fn apply_pending_stop(&mut self) -> bool {
-        let Some(stop) = self.next.stop_request.clone().filter(|_| self.next.merging_into().is_none()) else {
+        let Some(stop_request) = self.updated.stop_request.clone().filter(|_| self.updated.merging_into().is_none())
+        else {
             return false;
         };
-        self.end_as_stopped(&stop);
+        self.end_as_stopped(&stop_request);
         true
     }
 
     fn on_admitted(&mut self, verdict: AdmissionVerdict) -> Result<(), StepError> {
         // A suppressed delivery can end at accept, before it is ever claimed.
         match &verdict {
-            AdmissionVerdict::Suppress(reason) if self.next.state.is_waiting() => {
-                self.next.suppressed_at_accept = Some(reason.code)
+            AdmissionVerdict::Suppress(reason) if self.updated.state.is_waiting() => {
+                self.updated.suppressed_at_accept = Some(reason.code)
             }
             _ => self.require_sending().map(drop)?,
         }
         match verdict {
             AdmissionVerdict::Call => return Err(StepError::Duplicate),
             AdmissionVerdict::Expire => self.end(State::Expired),
-            AdmissionVerdict::Stop(stop) => {
-                self.next.stop_request = Some(stop.clone());
-                self.end_as_stopped(&stop);
+            AdmissionVerdict::Stop(stop_request) => {
+                self.updated.stop_request = Some(stop_request.clone());
+                self.end_as_stopped(&stop_request);
             }
             AdmissionVerdict::Suppress(reason) => self.suppress(reason),
             AdmissionVerdict::SuppressForCap { cap, available_at } => {
                 if !self.apply_pending_stop() {
-                    self.next.last_reason = Some(Reason::with_detail(ReasonCode::CapReached, &cap));
-                    self.next.timeline.push(self.context.now, TimelineEvent::CapFull { cap, available_at });
+                    self.updated.last_reason = Some(Reason::with_detail(ReasonCode::CapReached, &cap));
+                    self.updated.timeline.push(self.context.now, TimelineEvent::CapFull { cap, available_at });
                     self.end(State::Suppressed);
                 }
             }
             AdmissionVerdict::Defer { until, reason } => self.defer_unless_stopped(until, reason),
             AdmissionVerdict::DeferForCap { until, cap } => {
                 if !self.apply_pending_stop() {
-                    self.next.last_reason = Some(Reason::with_detail(ReasonCode::CapReached, cap));
+                    self.updated.last_reason = Some(Reason::with_detail(ReasonCode::CapReached, cap));
                     self.defer(until, DeferReason::Cap);
                 }
             }
@@ -400,7 +402,7 @@ impl TransitionBuilder<'_> {
     /// Suppresses the delivery, unless a stop was requested meanwhile, which takes precedence.
     fn suppress(&mut self, reason: Reason) {
         if !self.apply_pending_stop() {
-            self.next.last_reason = Some(reason);
+            self.updated.last_reason = Some(reason);
             self.end(State::Suppressed);
         }
     }
@@ -408,7 +410,7 @@ impl TransitionBuilder<'_> {
     fn on_released(&mut self) -> Result<(), StepError> {
         self.require_sending()?;
         if !self.apply_pending_stop() {
-            self.next.marked_attempted = false;
+            self.updated.marked_attempted = false;
             self.requeue();
         }
         Ok(())
@@ -417,10 +419,10 @@ impl TransitionBuilder<'_> {
     /// Makes the delivery due now. The due time never moves later, so a delivery that is on hold after a restore from
     /// backup stays on hold.
     fn on_resumed(&mut self) -> Result<(), StepError> {
-        if !matches!(self.next.state, State::Deferred { reason: DeferReason::Paused, .. }) {
+        if !matches!(self.updated.state, State::Deferred { reason: DeferReason::Paused, .. }) {
             return Err(self.invalid_state());
         }
-        self.next.due_at = self.next.due_at.min(self.context.now);
+        self.updated.due_at = self.updated.due_at.min(self.context.now);
         self.requeue();
         Ok(())
     }
@@ -429,9 +431,9 @@ impl TransitionBuilder<'_> {
     /// not deduplicate it.
     fn on_rerouted(&mut self, lane: Lane) -> Result<(), StepError> {
         self.on_released()?;
-        if self.next.state == State::Queued && !self.next.maybe_sent {
-            self.next.lane = lane;
-        } else if self.next.state == State::Queued {
+        if self.updated.state == State::Queued && !self.updated.maybe_sent {
+            self.updated.lane = lane;
+        } else if self.updated.state == State::Queued {
             self.end(State::Parked { reason: ParkReason::MayHaveArrived });
         }
         Ok(())
@@ -440,7 +442,7 @@ impl TransitionBuilder<'_> {
     /// Moves the delivery to another provider: at once if that provider has not been tried, otherwise after the
     /// backoff. Without the backoff, two failing providers would pass it back and forth.
     fn fail_over(&mut self, target: FailoverTarget) {
-        let delivery = &self.next;
+        let delivery = &self.updated;
         let risks_duplicate = delivery.maybe_sent && (self.class.is_at_most_once() || !target.allowed_after_unknown);
         if !delivery.state.is_waiting()
             || risks_duplicate
@@ -454,13 +456,13 @@ impl TransitionBuilder<'_> {
         if !delivery.has_failed_over_from(&target.provider) {
             self.queue_now();
             // The deferral just recorded no longer applies.
-            self.next.timeline.entries.pop_if(|last_entry| {
+            self.updated.timeline.entries.pop_if(|last_entry| {
                 last_entry.at == self.context.now && matches!(last_entry.event, TimelineEvent::Deferred { .. })
             });
         }
-        let previous_provider = std::mem::replace(&mut self.next.lane.provider, target.provider.clone());
+        let previous_provider = std::mem::replace(&mut self.updated.lane.provider, target.provider.clone());
         self.telemetry.push(StepTelemetry::FailedOver { previous_provider: previous_provider.clone(), cause });
-        self.next.timeline.push(
+        self.updated.timeline.push(
             self.context.now,
             TimelineEvent::FailedOver { from: previous_provider, to: target.provider, cause, until: failback_at },
         );
@@ -474,8 +476,8 @@ impl TransitionBuilder<'_> {
             EscalationDecision::Unneeded => self.on_admitted(AdmissionVerdict::Stop(StopRequest::Unneeded))?,
             // Store the stage's start before any call. If a lease expires before that write, no call was made.
             EscalationDecision::Escalate => {
-                self.next.escalation_stage.iter_mut().for_each(|stage| stage.started_at = Some(self.context.now));
-                self.next.timeline.push(self.context.now, TimelineEvent::Escalated);
+                self.updated.escalation_stage.iter_mut().for_each(|stage| stage.started_at = Some(self.context.now));
+                self.updated.timeline.push(self.context.now, TimelineEvent::Escalated);
                 self.telemetry.push(StepTelemetry::Escalated);
                 self.requeue();
             }
@@ -493,13 +495,13 @@ impl TransitionBuilder<'_> {
 
     /// Points the delivery at the endpoint's new URL, ending any wait caused by the old URL.
     fn on_endpoint_rebound(&mut self, generation: u64) -> Result<(), StepError> {
-        if self.next.endpoint_generation.replace(generation) == Some(generation) {
+        if self.updated.endpoint_generation.replace(generation) == Some(generation) {
             return Err(StepError::Duplicate);
         }
         if let State::Deferred {
             reason: DeferReason::Retry | DeferReason::Pace | DeferReason::Breaker | DeferReason::Sender,
             ..
-        } = self.next.state
+        } = self.updated.state
         {
             self.queue_now();
         }
@@ -508,14 +510,14 @@ impl TransitionBuilder<'_> {
 
     fn on_build_failed(&mut self, reason: Reason) -> Result<(), StepError> {
         self.require_sending()?;
-        self.next.last_reason = Some(reason);
+        self.updated.last_reason = Some(reason);
         self.end(State::Failed);
         Ok(())
     }
 
     fn on_undeliverable(&mut self, reason: UndeliverableReason) -> Result<(), StepError> {
         self.require_sending()?;
-        self.next.last_reason = Some(Reason::new(reason.code()));
+        self.updated.last_reason = Some(Reason::new(reason.code()));
         self.end(State::Suppressed);
         Ok(())
     }
@@ -523,26 +525,27 @@ impl TransitionBuilder<'_> {
     /// Records a new token; the claim continues under the new `rev`. Not allowed after a call that may have arrived.
     fn on_token_changed(&mut self, hash: String, mask: String) -> Result<(), StepError> {
         self.require_sending()?;
-        if self.next.this_send_may_have_arrived() {
+        if self.updated.this_send_may_have_arrived() {
             return Err(self.invalid_state());
         }
-        let previous_hash = std::mem::replace(&mut self.next.address_hash, hash);
-        self.next.original_address_hash.get_or_insert(previous_hash);
-        self.next.address_mask = mask;
-        self.next.timeline.push(self.context.now, TimelineEvent::TokenChanged);
+        let previous_hash = std::mem::replace(&mut self.updated.address_hash, hash);
+        self.updated.original_address_hash.get_or_insert(previous_hash);
+        self.updated.address_mask = mask;
+        self.updated.timeline.push(self.context.now, TimelineEvent::TokenChanged);
         Ok(())
     }
 
     /// Assigns a digest slot, either before the first claim or when a worker finds the item still unmerged.
     fn on_joined_digest_slot(&mut self, slot: DigestSlot) -> Result<(), StepError> {
-        let is_new = self.next.state.is_waiting() && self.next.digest_membership.is_none() && self.next.rev == 0;
-        let is_sending = matches!(self.next.state, State::Sending { .. });
-        let still_unmerged = is_sending && self.next.pending_digest().is_some();
-        if !(is_new || still_unmerged) {
+        let is_new_delivery =
+            self.updated.state.is_waiting() && self.updated.digest_membership.is_none() && self.updated.rev == 0;
+        let is_sending = matches!(self.updated.state, State::Sending { .. });
+        let still_unmerged = is_sending && self.updated.pending_digest().is_some();
+        if !(is_new_delivery || still_unmerged) {
             return Err(self.invalid_state());
         }
-        let digest_id = self.next.merging_into();
-        self.next.digest_membership = Some(DigestMembership { slot, digest_id });
+        let digest_id = self.updated.merging_into();
+        self.updated.digest_membership = Some(DigestMembership { slot, digest_id });
         self.defer_unless_stopped(slot.ends_at, DeferReason::Gathering);
         Ok(())
     }
@@ -550,12 +553,12 @@ impl TransitionBuilder<'_> {
     /// Starts the merge. From now on a stop request is answered with "in progress", and nothing ends the delivery until
     /// it is known whether the stored digest includes it. Merging into two digests would send it twice.
     fn on_merge_started(&mut self, digest_id: NotificationId) -> Result<(), StepError> {
-        match self.next.pending_digest().filter(|_| self.next.state.is_waiting()) {
+        match self.updated.pending_digest().filter(|_| self.updated.state.is_waiting()) {
             Some(DigestMembership { digest_id: Some(current_digest_id), .. }) if current_digest_id == digest_id => {
                 return Err(StepError::Duplicate);
             }
             Some(DigestMembership { digest_id: None, slot }) => {
-                self.next.digest_membership = Some(DigestMembership { slot, digest_id: Some(digest_id) })
+                self.updated.digest_membership = Some(DigestMembership { slot, digest_id: Some(digest_id) })
             }
             _ => return Err(self.invalid_state()),
         }
@@ -564,9 +567,9 @@ impl TransitionBuilder<'_> {
 
     /// Aborts the merge. A stop requested meanwhile now takes effect.
     fn on_merge_aborted(&mut self, digest_id: NotificationId) -> Result<(), StepError> {
-        match self.next.pending_digest().filter(|_| self.next.state.is_waiting()) {
+        match self.updated.pending_digest().filter(|_| self.updated.state.is_waiting()) {
             Some(DigestMembership { digest_id: Some(current_digest_id), slot }) if current_digest_id == digest_id => {
-                self.next.digest_membership = Some(DigestMembership::new(slot));
+                self.updated.digest_membership = Some(DigestMembership::new(slot));
             }
             _ => return Err(self.invalid_state()),
         }
@@ -576,12 +579,12 @@ impl TransitionBuilder<'_> {
 
     /// Completes the merge. A stop requested meanwhile is too late: the item is in the digest.
     fn on_merged(&mut self, digest_id: NotificationId) -> Result<(), StepError> {
-        if !self.next.state.is_waiting() || self.next.pending_digest().is_none() {
+        if !self.updated.state.is_waiting() || self.updated.pending_digest().is_none() {
             return Err(self.invalid_state());
         }
         let stop_request = StopRequest::MergeIntoDigest { digest_id };
-        self.next.stop_request = Some(stop_request.clone());
-        self.next.timeline.push(self.context.now, TimelineEvent::MergedIntoDigest { digest_id });
+        self.updated.stop_request = Some(stop_request.clone());
+        self.updated.timeline.push(self.context.now, TimelineEvent::MergedIntoDigest { digest_id });
         self.end_as_stopped(&stop_request);
         Ok(())
     }
@@ -592,25 +595,25 @@ impl TransitionBuilder<'_> {
         }
         // A throttle concerns the provider or the send rate, never this message. It does not count as an attempt, so
         // the next call has the same number.
-        let attempt_number = self.next.attempts + 1;
+        let attempt_number = self.updated.attempts + 1;
         if !matches!(outcome, Outcome::Throttled { .. }) {
-            self.next.attempts = attempt_number;
+            self.updated.attempts = attempt_number;
         }
-        if self.next.maybe_sent {
+        if self.updated.maybe_sent {
             self.telemetry.push(StepTelemetry::Resent);
             let may_have_effect = matches!(outcome, Outcome::Accepted { .. } | Outcome::Unknown { .. });
-            self.next.possibly_duplicated |= may_have_effect
+            self.updated.possibly_duplicated |= may_have_effect
                 && !self.provider_deduplicates()
                 && self.context.duplicate_protection != DuplicateProtection::Collapse;
         }
-        // The call now has an outcome, so clear the flag. `maybe_sent` tracks an unknown outcome.
-        self.next.marked_attempted = false;
+        // The call has an outcome, so `marked_attempted` is cleared. `maybe_sent` tracks an unknown outcome.
+        self.updated.marked_attempted = false;
         let reason = outcome.reason().clone();
         self.telemetry.push(StepTelemetry::Attempted { outcome: outcome.kind(), reason: reason.code, duration });
-        self.next.timeline.push(
+        self.updated.timeline.push(
             self.context.now,
             TimelineEvent::Attempt {
-                send: self.next.send,
+                send: self.updated.send,
                 attempt: attempt_number,
                 claim,
                 outcome: outcome.kind(),
@@ -618,7 +621,7 @@ impl TransitionBuilder<'_> {
                 duration,
             },
         );
-        self.next.last_reason = Some(reason.clone());
+        self.updated.last_reason = Some(reason.clone());
         match outcome {
             Outcome::Accepted { provider_ref, .. } => self.on_accepted(provider_ref),
             Outcome::Refused { .. } => self.end(State::Failed),
@@ -631,13 +634,13 @@ impl TransitionBuilder<'_> {
     }
 
     fn on_accepted(&mut self, provider_ref: Option<String>) {
-        self.next.possibly_reached = true;
-        self.next.provider_ref = provider_ref.or(self.next.provider_ref.take());
+        self.updated.possibly_reached = true;
+        self.updated.provider_ref = provider_ref.or(self.updated.provider_ref.take());
         if self.context.expects_receipts {
-            self.next.state = State::Accepted;
-            self.next.ended_at = None;
-            self.next.manual_resolution = None;
-            self.next.receipt_until = Some(self.context.now.plus(self.class.receipt_window));
+            self.updated.state = State::Accepted;
+            self.updated.ended_at = None;
+            self.updated.manual_resolution = None;
+            self.updated.receipt_until = Some(self.context.now.plus(self.class.receipt_window));
         } else {
             self.end(State::Accepted);
         }
@@ -647,12 +650,12 @@ impl TransitionBuilder<'_> {
         if self.apply_pending_stop() {
             return;
         }
-        if reason == ReasonCode::Unrecognised && self.next.attempts >= MAX_UNRECOGNISED_ATTEMPTS {
+        if reason == ReasonCode::Unrecognised && self.updated.attempts >= MAX_UNRECOGNISED_ATTEMPTS {
             self.end(State::Parked { reason: ParkReason::UnrecognisedAnswer });
-        } else if self.next.attempts >= self.class.retry.max_attempts {
+        } else if self.updated.attempts >= self.class.retry.max_attempts {
             // An at-least-once message is never dropped, so an operator decides. An at-most-once message may fail here.
             let park_reason =
-                if self.next.maybe_sent { ParkReason::MayHaveArrived } else { ParkReason::AttemptsExhausted };
+                if self.updated.maybe_sent { ParkReason::MayHaveArrived } else { ParkReason::AttemptsExhausted };
             self.end(if self.class.is_at_most_once() { State::Failed } else { State::Parked { reason: park_reason } });
         } else {
             self.schedule_retry(retry_after);
@@ -660,7 +663,7 @@ impl TransitionBuilder<'_> {
     }
 
     fn schedule_retry(&mut self, retry_after: Option<Duration>) {
-        let delay = retry::backoff(&self.class.retry, self.next.attempts, retry_after, self.context.jitter);
+        let delay = retry::backoff(&self.class.retry, self.updated.attempts, retry_after, self.context.jitter);
         self.defer(self.context.now.plus(delay), DeferReason::Retry);
     }
 
@@ -673,7 +676,7 @@ impl TransitionBuilder<'_> {
             // wait.
             ThrottleScope::Credential => (backoff(None), DeferReason::Breaker),
             ThrottleScope::Sender => {
-                let recheck_after = recheck_delay(now.since(self.next.created_at), jitter);
+                let recheck_after = recheck_delay(now.since(self.updated.created_at), jitter);
                 (recheck_after.max(retry_after.min(retry::MAX_RETRY_AFTER)), DeferReason::Sender)
             }
         };
@@ -681,14 +684,14 @@ impl TransitionBuilder<'_> {
     }
 
     fn on_unknown(&mut self, retry_after: Option<Duration>, reason: ReasonCode) {
-        self.next.unknown_outcomes += 1;
+        self.updated.unknown_outcomes += 1;
         self.mark_maybe_sent();
         self.telemetry.push(StepTelemetry::UnknownOutcome { reason });
         if self.class.is_at_most_once() {
             self.end(State::Unknown);
         } else if self.apply_pending_stop() {
-        } else if self.next.attempts >= self.class.retry.max_attempts
-            || (self.next.unknown_outcomes > self.class.resend_limit && !self.provider_deduplicates())
+        } else if self.updated.attempts >= self.class.retry.max_attempts
+            || (self.updated.unknown_outcomes > self.class.resend_limit && !self.provider_deduplicates())
         {
             self.end(State::Parked { reason: ParkReason::MayHaveArrived });
         } else {
@@ -697,8 +700,8 @@ impl TransitionBuilder<'_> {
     }
 
     fn mark_maybe_sent(&mut self) {
-        self.next.maybe_sent = true;
-        self.next.first_unknown_at.get_or_insert(self.context.now);
+        self.updated.maybe_sent = true;
+        self.updated.first_unknown_at.get_or_insert(self.context.now);
     }
 
     /// Whether the provider's deduplication window is still open, so that a resend under the same key is not a second
@@ -706,9 +709,9 @@ impl TransitionBuilder<'_> {
     fn provider_deduplicates(&self) -> bool {
         match self.context.duplicate_protection {
             DuplicateProtection::IdempotencyKey(window) => {
-                !self.next.failed_over_after_unknown_outcome()
+                !self.updated.failed_over_after_unknown_outcome()
                     && self
-                        .next
+                        .updated
                         .first_unknown_at
                         .is_some_and(|first_unknown_at| self.context.now.since(first_unknown_at) < window)
             }
@@ -719,22 +722,22 @@ impl TransitionBuilder<'_> {
     fn on_looked_up(&mut self, lookup: ProviderLookup) -> Result<(), StepError> {
         self.require_sending()?;
         let found = matches!(lookup, ProviderLookup::Found { .. });
-        self.next.timeline.push(self.context.now, TimelineEvent::LookedUp { found });
+        self.updated.timeline.push(self.context.now, TimelineEvent::LookedUp { found });
         match lookup {
             ProviderLookup::Found { provider_ref } => self.on_accepted(provider_ref),
             // A report arrived during the lookup.
-            _ if self.next.is_reported_accepted() => self.requeue(),
+            _ if self.updated.is_reported_accepted() => self.requeue(),
             ProviderLookup::Inconclusive => {
                 self.defer_unless_stopped(self.context.now.plus(LOOKUP_RETRY_DELAY), DeferReason::Retry)
             }
-            ProviderLookup::Unlisted if self.next.last_reason != Some(Reason::new(ReasonCode::LookedUpAbsent)) => {
-                self.next.last_reason = Some(Reason::new(ReasonCode::LookedUpAbsent));
+            ProviderLookup::Unlisted if self.updated.last_reason != Some(Reason::new(ReasonCode::LookedUpAbsent)) => {
+                self.updated.last_reason = Some(Reason::new(ReasonCode::LookedUpAbsent));
                 self.defer_unless_stopped(self.context.now.plus(LOOKUP_RETRY_DELAY), DeferReason::Retry);
             }
             // The message never arrived, so the next call is not a duplicate. The claim continues under the new `rev`.
             ProviderLookup::Absent | ProviderLookup::Unlisted => {
-                self.next.maybe_sent = false;
-                self.next.last_reason = Some(Reason::new(ReasonCode::LookedUpAbsent));
+                self.updated.maybe_sent = false;
+                self.updated.last_reason = Some(Reason::new(ReasonCode::LookedUpAbsent));
             }
         }
         Ok(())
@@ -742,23 +745,25 @@ impl TransitionBuilder<'_> {
 
     fn on_lease_expired(&mut self, claim: ClaimRef, was_alone: bool) -> Result<(), StepError> {
         self.require_sending()?;
-        let was_attempted = std::mem::take(&mut self.next.marked_attempted);
+        let was_attempted = std::mem::take(&mut self.updated.marked_attempted);
         // No call is made while the delivery waits for a digest or for its escalation stage.
         let may_have_sent = was_attempted
-            || !self.class.is_at_most_once() && self.next.pending_digest().is_none() && !self.next.awaits_escalation();
-        self.next.expired_leases += 1;
-        self.next.expired_leases_alone += u32::from(was_alone);
-        self.next.timeline.push(self.context.now, TimelineEvent::LeaseExpired { claim, may_have_sent });
+            || !self.class.is_at_most_once()
+                && self.updated.pending_digest().is_none()
+                && !self.updated.awaits_escalation();
+        self.updated.expired_leases += 1;
+        self.updated.expired_leases_alone += u32::from(was_alone);
+        self.updated.timeline.push(self.context.now, TimelineEvent::LeaseExpired { claim, may_have_sent });
         self.telemetry.push(StepTelemetry::LeaseExpired { may_have_sent });
         if may_have_sent {
             self.mark_maybe_sent();
-            self.next.last_reason = Some(Reason::new(ReasonCode::WorkerDied));
+            self.updated.last_reason = Some(Reason::new(ReasonCode::WorkerDied));
             self.telemetry.push(StepTelemetry::UnknownOutcome { reason: ReasonCode::WorkerDied });
         }
         if was_attempted {
             self.end(State::Unknown);
         } else if self.apply_pending_stop() {
-        } else if self.next.expired_leases_alone >= POISON_THRESHOLD {
+        } else if self.updated.expired_leases_alone >= POISON_THRESHOLD {
             self.end(State::Parked { reason: ParkReason::Poison });
         } else {
             self.requeue();
@@ -771,16 +776,16 @@ impl TransitionBuilder<'_> {
     fn on_stale_outcome(&mut self, send: u32, claim: ClaimRef, outcome: &Outcome) {
         let kind = outcome.kind();
         let reason = outcome.reason().clone();
-        self.next.timeline.push(self.context.now, TimelineEvent::StaleReport { claim, outcome: kind, reason });
+        self.updated.timeline.push(self.context.now, TimelineEvent::StaleReport { claim, outcome: kind, reason });
         self.telemetry.push(StepTelemetry::StaleReport { outcome: kind });
-        self.next.possibly_reached |= matches!(kind, OutcomeKind::Accepted | OutcomeKind::Unknown);
+        self.updated.possibly_reached |= matches!(kind, OutcomeKind::Accepted | OutcomeKind::Unknown);
         let is_unresolved =
-            self.next.state.is_waiting() || matches!(self.next.state, State::Unknown | State::Parked { .. });
+            self.updated.state.is_waiting() || matches!(self.updated.state, State::Unknown | State::Parked { .. });
         match outcome {
             // A later report says that this message did not arrive.
-            Outcome::Accepted { provider_ref: Some(id), .. } if self.next.failure_report(id).is_some() => {}
+            Outcome::Accepted { provider_ref: Some(id), .. } if self.updated.failure_report(id).is_some() => {}
             // An earlier send's acceptance says nothing about the current one.
-            Outcome::Accepted { provider_ref, .. } if is_unresolved && send == self.next.send => {
+            Outcome::Accepted { provider_ref, .. } if is_unresolved && send == self.updated.send => {
                 self.on_accepted(provider_ref.clone())
             }
             _ => {}
@@ -788,60 +793,60 @@ impl TransitionBuilder<'_> {
     }
 
     fn on_stop_requested(&mut self, stop_request: StopRequest) -> Result<(), StepError> {
-        if self.next.stop_request.is_some() {
+        if self.updated.stop_request.is_some() {
             return Err(StepError::Duplicate);
         }
         if let StopRequest::Cancel { cancelled_by: actor, reason } = &stop_request {
             let timeline_event = TimelineEvent::StopRequested { actor: actor.clone(), reason: reason.clone() };
-            self.next.timeline.push(self.context.now, timeline_event);
+            self.updated.timeline.push(self.context.now, timeline_event);
         }
-        self.next.stop_request = Some(stop_request.clone());
-        match self.next.state {
+        self.updated.stop_request = Some(stop_request.clone());
+        match self.updated.state {
             // A call may be in flight, so only record the request. The worker applies it when it settles the claim.
             State::Sending { .. } => Ok(()),
             // The digest may already include this item, so the request takes effect only if the merge is aborted.
-            state if state.is_waiting() && self.next.merging_into().is_some() => Ok(()),
+            state if state.is_waiting() && self.updated.merging_into().is_some() => Ok(()),
             state if state.is_waiting() => {
                 self.end_as_stopped(&stop_request);
                 Ok(())
             }
-            // Record the request although the delivery has ended: it is requeued if its token turns out to be good.
+            // Record the request even on this failed delivery, which may be requeued if its token turns out to be good.
             State::Failed if self.may_requeue_after_token_rejection() => Ok(()),
             // Likewise, a replay may requeue a webhook.
-            _ if self.next.endpoint_name().is_some()
-                && matches!(self.next.state, State::Failed | State::Parked { .. }) =>
+            _ if self.updated.endpoint_name().is_some()
+                && matches!(self.updated.state, State::Failed | State::Parked { .. }) =>
             {
                 Ok(())
             }
             // Likewise, an SMS is retried if its carrier reports that it did not arrive.
-            State::Accepted if self.next.channel == ChannelKind::Sms && !self.next.has_ended() => Ok(()),
-            State::Parked { .. } if self.next.channel == ChannelKind::Sms && self.next.maybe_sent => Ok(()),
+            State::Accepted if self.updated.channel == ChannelKind::Sms && !self.updated.has_ended() => Ok(()),
+            State::Parked { .. } if self.updated.channel == ChannelKind::Sms && self.updated.maybe_sent => Ok(()),
             _ => Err(self.invalid_state()),
         }
     }
 
     fn on_receipt(&mut self, kind: ReceiptKind) -> Result<(), StepError> {
         let receipt = TimelineEvent::Receipt { kind };
-        if self.next.timeline.entries_for_send(self.next.send).iter().any(|entry| entry.event == receipt) {
+        if self.updated.timeline.entries_for_send(self.updated.send).iter().any(|entry| entry.event == receipt) {
             return Err(StepError::Duplicate);
         }
         // If a call may have taken effect, the receipt proves that it did.
-        let confirms_call = self.next.maybe_sent && !matches!(self.next.state, State::Sending { .. });
-        let applies = match self.next.state {
+        let confirms_call = self.updated.maybe_sent && !matches!(self.updated.state, State::Sending { .. });
+        let is_applicable = match self.updated.state {
             State::Accepted | State::Delivered | State::Bounced | State::Unknown | State::Parked { .. } => true,
             // An inbox receipt proves that the message is in Belfry's own inbox, whatever is recorded about the call. A
             // complaint proves that an email arrived.
-            _ => confirms_call || self.next.channel == ChannelKind::Inbox || kind == ReceiptKind::Complained,
+            _ => confirms_call || self.updated.channel == ChannelKind::Inbox || kind == ReceiptKind::Complained,
         };
-        if !applies {
+        if !is_applicable {
             // The receipt precedes the record of its call, which is still in flight or was lost.
-            let is_early = self.next.state.is_waiting() || matches!(self.next.state, State::Sending { .. });
+            let is_early = self.updated.state.is_waiting() || matches!(self.updated.state, State::Sending { .. });
             return Err(if is_early { StepError::EarlyReceipt } else { self.invalid_state() });
         }
-        self.next.timeline.push(self.context.now, receipt);
-        self.next.possibly_reached = true;
+        self.updated.timeline.push(self.context.now, receipt);
+        self.updated.possibly_reached = true;
         self.telemetry.push(StepTelemetry::ReceiptApplied { kind });
-        match (kind, self.next.state) {
+        match (kind, self.updated.state) {
             // The state only advances, in the order accepted, delivered, bounced.
             (ReceiptKind::Delivered, State::Delivered | State::Bounced) | (ReceiptKind::Bounced, State::Bounced) => {}
             (ReceiptKind::Delivered, _) => self.end(State::Delivered),
@@ -852,31 +857,31 @@ impl TransitionBuilder<'_> {
     }
 
     fn on_reported(&mut self, send_number: u32, report: DeliveryReport) -> Result<(), StepError> {
-        if send_number != self.next.send {
-            return Err(StepError::OutdatedSend { current_send: self.next.send });
+        if send_number != self.updated.send {
+            return Err(StepError::OutdatedSend { current_send: self.updated.send });
         }
         let reported_ref = Some(report.provider_ref.as_str());
         let known_statuses: Vec<ReportStatus> = self
-            .next
+            .updated
             .reports()
             .filter(|earlier_report| earlier_report.provider_ref == report.provider_ref)
             .map(|earlier_report| earlier_report.status)
             .collect();
         // Providers report every intermediate stage; these add nothing once acceptance is known.
         if report.status == ReportStatus::Accepted
-            && (self.next.provider_ref.as_deref() == reported_ref || !known_statuses.is_empty())
+            && (self.updated.provider_ref.as_deref() == reported_ref || !known_statuses.is_empty())
         {
             return Err(self.invalid_state());
         }
         // A soft bounce may be followed by a hard bounce.
         let is_new_hard_bounce = report.reason.code == ReasonCode::NoSuchRecipient
-            && self.next.channel == ChannelKind::Email
-            && !self.next.reports().any(|earlier_report| earlier_report.reason.code == ReasonCode::NoSuchRecipient);
+            && self.updated.channel == ChannelKind::Email
+            && !self.updated.reports().any(|earlier_report| earlier_report.reason.code == ReasonCode::NoSuchRecipient);
         if known_statuses.contains(&report.status) && !is_new_hard_bounce {
             return Err(StepError::Duplicate);
         }
-        self.next.possibly_reached = true;
-        self.next.timeline.push(self.context.now, TimelineEvent::Reported(report));
+        self.updated.possibly_reached = true;
+        self.updated.timeline.push(self.context.now, TimelineEvent::Reported(report));
         self.apply_reports();
         Ok(())
     }
@@ -884,7 +889,7 @@ impl TransitionBuilder<'_> {
     /// Derives the state from all reports, never moving backwards: accepted < delivered < bounced. Does not change a
     /// delivery that is claimed or was resolved manually.
     fn apply_reports(&mut self) {
-        let delivery = &self.next;
+        let delivery = &self.updated;
         if delivery.reports().next().is_none()
             || delivery.manual_resolution.is_some()
             || matches!(delivery.state, State::Sending { .. } | State::Bounced)
@@ -922,15 +927,16 @@ impl TransitionBuilder<'_> {
         if report.status == ReportStatus::Undelivered && report.reason.code.is_account_or_sender_error() {
             return self.on_reported_account_error(report);
         }
-        let is_final = self.class.is_at_most_once()
-            || self.next.has_ended()
-            || self.next.reports().filter(|earlier_report| earlier_report.is_failure()).count() >= MAX_FAILURE_REPORTS;
-        let awaits_receipt = matches!(self.next.state, State::Accepted | State::Unknown);
-        if report.status == ReportStatus::Bounced || awaits_receipt && is_final {
+        let is_retry_ruled_out = self.class.is_at_most_once()
+            || self.updated.has_ended()
+            || self.updated.reports().filter(|earlier_report| earlier_report.is_failure()).count()
+                >= MAX_FAILURE_REPORTS;
+        let awaits_receipt = matches!(self.updated.state, State::Accepted | State::Unknown);
+        if report.status == ReportStatus::Bounced || awaits_receipt && is_retry_ruled_out {
             self.end_as_reported(ReceiptKind::Bounced, report);
         } else if awaits_receipt {
-            self.next.receipt_until = None;
-            self.next.last_reason = Some(report.reason.clone());
+            self.updated.receipt_until = None;
+            self.updated.last_reason = Some(report.reason.clone());
             self.on_not_accepted(None, report.reason.code);
         }
     }
@@ -938,30 +944,31 @@ impl TransitionBuilder<'_> {
     /// Fails the delivery, so that it can be redriven once the account or sender is fixed. It is not retried, because
     /// the provider would accept the message, bill it and drop it again.
     fn on_reported_account_error(&mut self, report: DeliveryReport) {
-        let is_unresolved = self.next.state.is_waiting() || matches!(self.next.state, State::Accepted | State::Unknown);
-        if is_unresolved && !self.next.is_report_outdated(&report) && !self.apply_pending_stop() {
-            self.next.last_reason = Some(report.reason);
+        let is_unresolved =
+            self.updated.state.is_waiting() || matches!(self.updated.state, State::Accepted | State::Unknown);
+        if is_unresolved && !self.updated.is_report_outdated(&report) && !self.apply_pending_stop() {
+            self.updated.last_reason = Some(report.reason);
             self.end(State::Failed);
         }
     }
 
     fn end_as_reported(&mut self, kind: ReceiptKind, report: DeliveryReport) {
-        self.next.provider_ref = Some(report.provider_ref);
-        self.next.last_reason = Some(report.reason);
+        self.updated.provider_ref = Some(report.provider_ref);
+        self.updated.last_reason = Some(report.reason);
         self.telemetry.push(StepTelemetry::ReceiptApplied { kind });
         self.end(if kind == ReceiptKind::Delivered { State::Delivered } else { State::Bounced });
     }
 
     fn on_receipt_polled(&mut self, provider_ref: String, result: PollResult) -> Result<(), StepError> {
-        let awaits_receipt = self.next.state == State::Accepted && self.next.receipt_until.is_some();
-        if !awaits_receipt || self.next.provider_ref.as_ref() != Some(&provider_ref) {
+        let awaits_receipt = self.updated.state == State::Accepted && self.updated.receipt_until.is_some();
+        if !awaits_receipt || self.updated.provider_ref.as_ref() != Some(&provider_ref) {
             return Err(self.invalid_state());
         }
         match result {
-            PollResult::NotReady { next_poll_at } => self.next.receipt_until = Some(next_poll_at),
+            PollResult::NotReady { next_poll_at } => self.updated.receipt_until = Some(next_poll_at),
             PollResult::PassedOn(reason) => {
                 let report = DeliveryReport { provider_ref, status: ReportStatus::Accepted, reason };
-                self.next.timeline.push(self.context.now, TimelineEvent::Reported(report));
+                self.updated.timeline.push(self.context.now, TimelineEvent::Reported(report));
                 self.end(State::Accepted);
             }
         }
@@ -969,7 +976,7 @@ impl TransitionBuilder<'_> {
     }
 
     fn on_receipt_window_closed(&mut self) -> Result<(), StepError> {
-        match (self.next.state, self.next.receipt_until) {
+        match (self.updated.state, self.updated.receipt_until) {
             (State::Accepted, Some(until)) if self.context.now >= until => {
                 self.end(State::Accepted);
                 Ok(())
@@ -980,16 +987,17 @@ impl TransitionBuilder<'_> {
 
     /// Recognises a duplicate action, rejects a different action under the same key, and records and applies a new one.
     fn on_operator_action(&mut self, actor: String, action: Action) -> Result<(), StepError> {
-        if let Some(previous_action) = self.next.actions.iter().find(|stored_action| stored_action.key == action.key) {
+        if let Some(previous_action) = self.updated.actions.iter().find(|stored_action| stored_action.key == action.key)
+        {
             let differing_fields = previous_action.request.differing_fields(&action.request);
             let key_reused_error =
                 StepError::KeyReused { action_name: previous_action.request.name(), differing_fields };
             return Err(if differing_fields.is_empty() { StepError::Duplicate } else { key_reused_error });
         }
-        if self.next.actions.len() == MAX_STORED_ACTIONS {
-            self.next.actions.remove(0);
+        if self.updated.actions.len() == MAX_STORED_ACTIONS {
+            self.updated.actions.remove(0);
         }
-        self.next.actions.push(action.clone());
+        self.updated.actions.push(action.clone());
         match action.request {
             ActionRequest::Redrive { after_send } => self.redrive(actor, after_send),
             ActionRequest::SendAgain { after_send } => self.send_again(actor, after_send),
@@ -997,31 +1005,32 @@ impl TransitionBuilder<'_> {
         }
     }
 
+    /// Queues an ended delivery again, with reset counters and an extended expiry.
     fn reopen(&mut self) {
-        self.next.attempts = 0;
-        self.next.unknown_outcomes = 0;
-        self.next.expired_leases = 0;
-        self.next.expired_leases_alone = 0;
-        self.next.marked_attempted = false;
-        self.next.stop_request = None;
-        self.next.ended_at = None;
-        self.next.receipt_until = None;
-        self.next.manual_resolution = None;
+        self.updated.attempts = 0;
+        self.updated.unknown_outcomes = 0;
+        self.updated.expired_leases = 0;
+        self.updated.expired_leases_alone = 0;
+        self.updated.marked_attempted = false;
+        self.updated.stop_request = None;
+        self.updated.ended_at = None;
+        self.updated.receipt_until = None;
+        self.updated.manual_resolution = None;
         // The previous attempt's reason does not explain anything that happens from now on.
-        self.next.last_reason = None;
+        self.updated.last_reason = None;
         let new_expiry = self.context.now.plus(self.class.expiry);
-        self.next.expires_at = self.next.expires_at.max(new_expiry);
+        self.updated.expires_at = self.updated.expires_at.max(new_expiry);
         self.queue_now();
     }
 
     fn redrive(&mut self, actor: String, after_send: u32) -> Result<(), StepError> {
-        if self.next.send != after_send {
-            return Err(StepError::OutdatedSend { current_send: self.next.send });
+        if self.updated.send != after_send {
+            return Err(StepError::OutdatedSend { current_send: self.updated.send });
         }
-        if !matches!(self.next.state, State::Failed | State::Parked { .. }) {
+        if !matches!(self.updated.state, State::Failed | State::Parked { .. }) {
             return Err(self.invalid_state());
         }
-        self.next.timeline.push(self.context.now, TimelineEvent::Redriven { actor });
+        self.updated.timeline.push(self.context.now, TimelineEvent::Redriven { actor });
         self.reopen();
         Ok(())
     }
@@ -1029,13 +1038,13 @@ impl TransitionBuilder<'_> {
     /// Requeues a delivery whose token was wrongly rejected, keeping its original expiry.
     fn on_token_rejection_reverted(&mut self) -> Result<(), StepError> {
         // A stop request also prevents this automatic requeue.
-        if !self.may_requeue_after_token_rejection() || self.next.stop_request.is_some() {
+        if !self.may_requeue_after_token_rejection() || self.updated.stop_request.is_some() {
             return Err(self.invalid_state());
         }
-        let expires_at = self.next.expires_at;
-        self.next.timeline.push(self.context.now, TimelineEvent::Redriven { actor: SYSTEM_ACTOR.into() });
+        let expires_at = self.updated.expires_at;
+        self.updated.timeline.push(self.context.now, TimelineEvent::Redriven { actor: SYSTEM_ACTOR.into() });
         self.reopen();
-        self.next.expires_at = expires_at;
+        self.updated.expires_at = expires_at;
         Ok(())
     }
 
@@ -1045,49 +1054,49 @@ impl TransitionBuilder<'_> {
         let is_token_rejection = |reason: &Reason| matches!(reason.code, ReasonCode::BadToken | ReasonCode::WrongApp);
         let is_automatic_redrive =
             |event: &TimelineEvent| matches!(event, TimelineEvent::Redriven { actor } if actor == SYSTEM_ACTOR);
-        self.next.state == State::Failed
-            && self.next.manual_resolution.is_none()
-            && self.next.last_reason.as_ref().is_some_and(is_token_rejection)
+        self.updated.state == State::Failed
+            && self.updated.manual_resolution.is_none()
+            && self.updated.last_reason.as_ref().is_some_and(is_token_rejection)
             && !self
-                .next
+                .updated
                 .timeline
-                .entries_for_send(self.next.send)
+                .entries_for_send(self.updated.send)
                 .iter()
                 .any(|entry| is_automatic_redrive(&entry.event))
     }
 
     fn send_again(&mut self, actor: String, after_send: u32) -> Result<(), StepError> {
-        if self.next.send != after_send {
-            return Err(StepError::OutdatedSend { current_send: self.next.send });
+        if self.updated.send != after_send {
+            return Err(StepError::OutdatedSend { current_send: self.updated.send });
         }
         // The current send is still in progress; a new one would race it.
-        if self.next.state.is_waiting() || matches!(self.next.state, State::Sending { .. }) {
+        if self.updated.state.is_waiting() || matches!(self.updated.state, State::Sending { .. }) {
             return Err(self.invalid_state());
         }
-        self.next.send += 1;
-        self.next.possibly_reached |= self.next.maybe_sent;
-        self.next.maybe_sent = false;
-        self.next.possibly_duplicated = false;
-        self.next.first_unknown_at = None;
-        self.next.provider_ref = None;
-        self.next.timeline.push(self.context.now, TimelineEvent::SentAgain { actor, send: self.next.send });
+        self.updated.send += 1;
+        self.updated.possibly_reached |= self.updated.maybe_sent;
+        self.updated.maybe_sent = false;
+        self.updated.possibly_duplicated = false;
+        self.updated.first_unknown_at = None;
+        self.updated.provider_ref = None;
+        self.updated.timeline.push(self.context.now, TimelineEvent::SentAgain { actor, send: self.updated.send });
         self.reopen();
         Ok(())
     }
 
     fn resolve(&mut self, actor: String, resolution: Resolution, reason: String) -> Result<(), StepError> {
-        if !matches!(self.next.state, State::Unknown | State::Parked { .. }) {
+        if !matches!(self.updated.state, State::Unknown | State::Parked { .. }) {
             return Err(self.invalid_state());
         }
-        self.next.possibly_reached |= resolution == Resolution::Delivered;
+        self.updated.possibly_reached |= resolution == Resolution::Delivered;
         let manual_resolution = ManualResolution { resolved_by: actor.clone(), reason: reason.clone() };
-        self.next.timeline.push(self.context.now, TimelineEvent::Resolved { actor, to: resolution, reason });
-        self.next.ended_at = None;
+        self.updated.timeline.push(self.context.now, TimelineEvent::Resolved { actor, to: resolution, reason });
+        self.updated.ended_at = None;
         self.end(match resolution {
             Resolution::Delivered => State::Delivered,
             Resolution::Failed => State::Failed,
         });
-        self.next.manual_resolution = Some(manual_resolution);
+        self.updated.manual_resolution = Some(manual_resolution);
         Ok(())
     }
 }

@@ -95,8 +95,8 @@ impl Suppression {
     }
 }
 
-/// Returns the highest-ranking entry that blocks the message, regardless of the entries' order, or `None` if it may be
-/// sent.
+/// Returns the entry that blocks the message, or `None` if it may be sent. Of several, the first by
+/// [`SuppressionKind`] order is chosen, then the oldest.
 #[must_use]
 pub fn find_blocking<'a>(entries: &'a [Suppression], subject: &CallSubject, now: UnixMs) -> Option<&'a Suppression> {
     entries.iter().filter(|entry| entry.blocks(subject, now)).min_by_key(|entry| (entry.kind, entry.since))

@@ -235,17 +235,18 @@ impl TimelineEvent {
 
 impl Timeline {
     pub const MAX_ENTRIES: usize = 64;
+    /// Number of oldest entries that are dropped last.
     const HEAD_LEN: usize = 16;
 
     /// Appends an entry. When full, drops the oldest middle entry that is not evidence; evidence of a possible arrival
     /// is dropped only if nothing else is left.
     pub fn push(&mut self, at: UnixMs, event: TimelineEvent) {
         if self.entries.len() >= Self::MAX_ENTRIES {
-            let first_droppable =
+            let first_droppable_from =
                 |from: usize| self.entries[from..].iter().position(|entry| !entry.event.is_evidence());
-            let drop_index = first_droppable(Self::HEAD_LEN)
+            let drop_index = first_droppable_from(Self::HEAD_LEN)
                 .map(|position| Self::HEAD_LEN + position)
-                .or_else(|| first_droppable(1).map(|position| 1 + position));
+                .or_else(|| first_droppable_from(1).map(|position| 1 + position));
             self.entries.remove(drop_index.unwrap_or(Self::HEAD_LEN));
             self.dropped_count += 1;
         }

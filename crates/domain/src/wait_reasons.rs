@@ -50,7 +50,7 @@ impl Delivery {
         )
     }
 
-    /// Whether a matching pause would be what delays the delivery at `now`: it is due, or was deferred by a pause.
+    /// Whether a pause could be delaying the delivery at `now`: the delivery is due, or was deferred by a pause.
     #[must_use]
     pub fn waits_for_pause(&self, now: UnixMs) -> bool {
         let is_paused = matches!(self.state, State::Deferred { reason: DeferReason::Paused, .. });
@@ -73,7 +73,7 @@ impl Delivery {
     /// waits for something else.
     #[must_use]
     pub fn explain_circuit_open(&self, reason: CircuitOpenReason, since: &str, now: UnixMs) -> Option<String> {
-        let is_waiting = match self.state {
+        let waits_for_circuit = match self.state {
             // These circuits block only some deliveries, and each blocked delivery records its own reason.
             _ if matches!(reason, CircuitOpenReason::SenderRefused | CircuitOpenReason::RepeatedRefusals) => false,
             State::Queued | State::Deferred { reason: DeferReason::Breaker, .. } => true,
@@ -82,7 +82,7 @@ impl Delivery {
         };
         let duplicate_warning =
             self.duplicate_warning().map(|duplicate_warning| format!(" {duplicate_warning}")).unwrap_or_default();
-        is_waiting.then(|| {
+        waits_for_circuit.then(|| {
             format!(
                 "Waiting: the provider's circuit has been open since {since}: {}.{duplicate_warning}",
                 reason.hint()
@@ -99,10 +99,10 @@ impl Delivery {
         warm_up_day: Option<WarmUpDay>,
         now: UnixMs,
     ) -> Option<String> {
-        let is_waiting = self.state.is_waiting() && self.due_at <= now;
+        let is_due = self.state.is_waiting() && self.due_at <= now;
         let day =
             warm_up_day.map(|WarmUpDay { day, total_days }| format!(", on day {day} of {total_days} of its warm-up"));
         let day = day.unwrap_or_default();
-        is_waiting.then(|| format!("{} Its provider is limited to {rate_limit}{day}.", self.explain_state()))
+        is_due.then(|| format!("{} Its provider is limited to {rate_limit}{day}.", self.explain_state()))
     }
 }

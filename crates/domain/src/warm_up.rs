@@ -85,7 +85,7 @@ impl PacePlan {
     }
 
     /// Returns the limit in effect at `now`. A day's calls are spread over the day, with bursts of at most an hour's
-    /// worth, and never exceed the full limit. A clock that runs ahead selects a later day too early.
+    /// worth, and never exceed the full limit. A fast clock moves to the next day's limit early.
     #[must_use]
     pub fn pace_at(&self, now: UnixMs) -> EffectivePace {
         let day = self.warm_up.as_ref().and_then(|warm_up| warm_up.day_at(now));

@@ -81,8 +81,8 @@ impl Zone {
             // Applying the offset from after the gap gives an instant just before the clocks jump, so the next
             // transition is that jump.
             AmbiguousOffset::Gap { after, .. } => {
-                let before = after.to_timestamp(local).ok()?;
-                self.0.following(before).next()?.timestamp()
+                let before_jump = after.to_timestamp(local).ok()?;
+                self.0.following(before_jump).next()?.timestamp()
             }
         };
         Some(UnixMs(at.as_millisecond()))

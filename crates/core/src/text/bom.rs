@@ -47,9 +47,9 @@ fn decode_utf8(bytes: &[u8]) -> Result<&str, DecodeError> {
     })
 }
 
-fn decode_utf16(bytes: &[u8], to_unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
+fn decode_utf16(bytes: &[u8], to_code_unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
     let (pairs, []) = bytes.as_chunks::<2>() else { return Err(DecodeError::InvalidUtf16) };
-    char::decode_utf16(pairs.iter().copied().map(to_unit))
+    char::decode_utf16(pairs.iter().copied().map(to_code_unit))
         .collect::<Result<_, _>>()
         .map_err(|_| DecodeError::InvalidUtf16)
 }
@@ -78,10 +78,10 @@ mod tests {
     proptest! {
         #[test]
         fn text_is_the_same_in_every_supported_encoding(text in "\\PC*") {
-            let marked = format!("\u{feff}{text}");
-            let little_endian: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big_endian: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            for bytes in [text.as_bytes(), marked.as_bytes(), &little_endian, &big_endian] {
+            let text_with_bom = format!("\u{feff}{text}");
+            let little_endian: Vec<u8> = text_with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big_endian: Vec<u8> = text_with_bom.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for bytes in [text.as_bytes(), text_with_bom.as_bytes(), &little_endian, &big_endian] {
                 prop_assert_eq!(decode(bytes), Ok(Cow::Borrowed(text.as_str())));
             }
         }

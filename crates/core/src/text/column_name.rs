@@ -13,7 +13,8 @@ pub fn comparison_key(name: &str) -> String {
     name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-/// Returns the key of the canonical name for a data column with this key: `firstname` for `givenname`.
+/// Maps a synonym's comparison key to the canonical one, and returns other keys unchanged:
+/// `firstname` for `givenname`.
 #[must_use]
 pub fn canonical_key(key: &str) -> &str {
     DATA_SYNONYMS.iter().find(|(_, synonyms)| synonyms.contains(&key)).map_or(key, |(canonical, _)| *canonical)

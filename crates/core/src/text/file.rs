@@ -43,7 +43,7 @@ pub fn is_binary(error: &io::Error) -> bool {
 }
 
 /// Removes the white space around a token, key or certificate and around each of its lines. Also removes the byte order
-/// marks that are left inside a file that was joined from several.
+/// marks left inside a file that was concatenated from several files.
 #[must_use]
 pub fn trim_lines(text: &str) -> String {
     let is_padding = |character: char| character.is_whitespace() || character == '\u{feff}';
@@ -64,7 +64,7 @@ pub fn read_bytes(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     read_limited(file, max_bytes)
 }
 
-/// Enforces the limit while reading: a file may grow, and files in `/proc` report a size of zero.
+/// Reads up to `max_bytes`, checked while reading: a file may grow, and files in `/proc` report a size of zero.
 fn read_limited(file: File, max_bytes: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     file.take(max_bytes + 1).read_to_end(&mut bytes)?;

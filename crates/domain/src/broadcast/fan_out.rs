@@ -42,19 +42,20 @@ impl Broadcast {
     /// Returns how many more rows may be fanned out before the canary pause; `None` means no limit.
     #[must_use]
     pub fn rows_until_canary(&self) -> Option<u64> {
-        let canary = self.plan.canary_rows.filter(|_| !self.canary_passed)?;
+        let canary_rows = self.plan.canary_rows.filter(|_| !self.canary_passed)?;
         // Duplicate rows count towards the canary. Otherwise every crash or retried upload would send another full set
         // of canary rows.
-        Some(canary.saturating_sub(self.counts.processed - self.counts.suppressed))
+        Some(canary_rows.saturating_sub(self.counts.processed - self.counts.suppressed))
     }
 
     /// Applies a fan-out step, which may finish the broadcast or pause it at the end of its canary.
     #[must_use]
-    pub fn apply_step(&self, step: FanOutProgress, now: UnixMs) -> Self {
-        let mut updated = Self { cursor: step.next_cursor, counts: self.counts.plus(&step.counts), ..self.clone() };
-        updated.refused_rows.extend(step.refused_rows);
+    pub fn apply_step(&self, progress: FanOutProgress, now: UnixMs) -> Self {
+        let mut updated =
+            Self { cursor: progress.next_cursor, counts: self.counts.plus(&progress.counts), ..self.clone() };
+        updated.refused_rows.extend(progress.refused_rows);
         updated.refused_rows.truncate(MAX_REPORTED_ROWS);
-        if updated.audience.is_none_or(|audience| step.next_cursor.chunk >= audience.chunk_count) {
+        if updated.audience.is_none_or(|audience| progress.next_cursor.chunk >= audience.chunk_count) {
             return updated.to_finished(BroadcastState::Done, now);
         }
         match updated.rows_until_canary() {

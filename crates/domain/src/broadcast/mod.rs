@@ -307,8 +307,8 @@ impl Broadcast {
         }
     }
 
-    /// Whether a fan-out worker must track the broadcast: it has rows that are being sent, are waiting, or await
-    /// deletion.
+    /// Whether a fan-out worker must track the broadcast: it has an audience, an upload in progress, or chunks
+    /// that await deletion.
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.audience.is_some() || self.upload.is_some() || !self.obsolete_chunks.is_empty()
@@ -352,10 +352,10 @@ impl Broadcast {
     }
 
     fn to_finished(&self, state: BroadcastState, now: UnixMs) -> Self {
-        let mut next =
+        let mut finished =
             Self { state, fan_out_owner: None, run_start: None, ended_at: Some(now), ..self.next_revision() };
-        next.discard_audience();
-        next.discard_upload();
-        next
+        finished.discard_audience();
+        finished.discard_upload();
+        finished
     }
 }

@@ -51,7 +51,7 @@ impl Rate {
 }
 
 /// Maximum idle time that builds up capacity. This limits the burst of rows after a node has stalled.
-const MAX_CATCH_UP: Duration = Duration::from_secs(1);
+const MAX_ACCRUED_IDLE_TIME: Duration = Duration::from_secs(1);
 
 /// Limits how many rows a fan-out worker may send, using the worker's monotonic clock. A new limiter initially allows
 /// one row.
@@ -77,14 +77,14 @@ impl RowRateLimiter {
     #[must_use]
     pub fn available_rows(&self, now: Duration) -> u64 {
         let Some(idle) = now.checked_sub(self.next_at) else { return 0 };
-        let idle = idle.min(MAX_CATCH_UP).as_nanos();
+        let idle = idle.min(MAX_ACCRUED_IDLE_TIME).as_nanos();
         let accrued_rows = idle * u128::from(self.rate.rows) / self.rate.per.as_nanos();
         u64::try_from(accrued_rows).unwrap_or(u64::MAX).saturating_add(1)
     }
 
     /// Records that `row_count` rows were sent at `now`.
     pub fn consume(&mut self, row_count: u64, now: Duration) {
-        let start = self.next_at.max(now.saturating_sub(MAX_CATCH_UP));
+        let start = self.next_at.max(now.saturating_sub(MAX_ACCRUED_IDLE_TIME));
         let cost_nanos = u128::from(row_count) * self.rate.per.as_nanos() / u128::from(self.rate.rows);
         self.next_at = start + Duration::from_nanos(u64::try_from(cost_nanos).unwrap_or(u64::MAX));
     }

@@ -50,10 +50,10 @@ impl Broadcast {
             return Err(BroadcastError::CleanupPending);
         }
         let upload_number = self.upload_count + 1;
-        let mut next = Self { touched_at: now, upload_count: upload_number, ..self.next_revision() };
-        next.discard_upload();
-        next.upload = Some(Upload { number: upload_number, reserved_chunks: CHUNKS_PER_RESERVATION });
-        Ok(next)
+        let mut updated = Self { touched_at: now, upload_count: upload_number, ..self.next_revision() };
+        updated.discard_upload();
+        updated.upload = Some(Upload { number: upload_number, reserved_chunks: CHUNKS_PER_RESERVATION });
+        Ok(updated)
     }
 
     /// Reserves more chunks for the upload.
@@ -85,7 +85,7 @@ impl Broadcast {
         }
         let upload = self.current_upload(audience.upload_number)?;
         unreadable_rows.truncate(MAX_REPORTED_ROWS);
-        let mut next = Self {
+        let mut updated = Self {
             state: BroadcastState::Ready,
             touched_at: now,
             ended_at: None,
@@ -97,16 +97,16 @@ impl Broadcast {
             refused_rows: Vec::new(),
             ..self.next_revision()
         };
-        next.discard_audience();
+        updated.discard_audience();
         let reserved_chunks = ObsoleteChunks { upload_number: upload.number, chunk_count: upload.reserved_chunks };
         if audience.row_count == 0 {
-            next.mark_obsolete(reserved_chunks);
-            next.state = BroadcastState::Draft;
-            next.audience = None;
+            updated.mark_obsolete(reserved_chunks);
+            updated.state = BroadcastState::Draft;
+            updated.audience = None;
         } else {
-            next.audience = Some(audience);
+            updated.audience = Some(audience);
         }
-        Ok(next)
+        Ok(updated)
     }
 
     /// Abandons an interrupted upload.
@@ -115,21 +115,21 @@ impl Broadcast {
     /// [`BroadcastError::UploadSuperseded`] if a newer upload has started.
     pub fn abort_upload(&self, upload_number: u32) -> Result<Self, BroadcastError> {
         self.current_upload(upload_number)?;
-        let mut next = self.next_revision();
-        next.discard_upload();
-        Ok(next)
+        let mut updated = self.next_revision();
+        updated.discard_upload();
+        Ok(updated)
     }
 
     /// Records cleanup progress: only `remaining_chunks` chunks of the oldest obsolete upload remain.
     #[must_use]
     pub fn record_cleanup(&self, remaining_chunks: u32) -> Self {
-        let mut next = self.next_revision();
-        match next.obsolete_chunks.first_mut() {
+        let mut updated = self.next_revision();
+        match updated.obsolete_chunks.first_mut() {
             Some(oldest_upload) if remaining_chunks > 0 => oldest_upload.chunk_count = remaining_chunks,
-            Some(_) => drop(next.obsolete_chunks.remove(0)),
+            Some(_) => drop(updated.obsolete_chunks.remove(0)),
             None => {}
         }
-        next
+        updated
     }
 
     fn current_upload(&self, upload_number: u32) -> Result<Upload, BroadcastError> {

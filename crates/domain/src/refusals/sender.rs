@@ -11,7 +11,7 @@ const MAX_TRIAL_INTERVAL: Duration = Duration::from_secs(60);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum trial interval when refusals arrive in later reports. It is long because each refused trial of this kind
 /// fails its message.
-const MAX_REPORTED_TRIAL_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const MAX_TRIAL_INTERVAL_AFTER_REPORT: Duration = Duration::from_secs(15 * 60);
 const MAX_BLOCKED_TENANTS: usize = 256;
 
 /// An open circuit for one sender. A sender that is not refused has none.
@@ -56,7 +56,7 @@ impl SenderCircuit {
     /// Opens a circuit because the provider accepted a message and later reported that it refuses the sender.
     #[must_use]
     pub fn after_report(now: Duration) -> Self {
-        let trial_schedule = TrialSchedule::new(now, REPORT_TIMEOUT, MAX_REPORTED_TRIAL_INTERVAL);
+        let trial_schedule = TrialSchedule::new(now, REPORT_TIMEOUT, MAX_TRIAL_INTERVAL_AFTER_REPORT);
         Self {
             phase: SenderPhase::ReportsRefusals,
             trial_schedule,
@@ -133,7 +133,7 @@ impl SenderCircuit {
         self.last_used_at
     }
 
-    /// Whether no delivery waits for this sender any more.
+    /// Whether the circuit has been unused for so long that no delivery is assumed to wait for it.
     #[must_use]
     pub fn is_idle(&self, now: Duration) -> bool {
         now.saturating_sub(self.last_used_at) >= IDLE_TIMEOUT
@@ -144,70 +144,70 @@ impl SenderCircuit {
 mod tests {
     use super::*;
 
-    const fn at(seconds: u64) -> Duration {
+    const fn secs(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
     #[test]
     fn trials_become_rarer_and_an_accepted_one_proves_recovery() {
-        let mut circuit = SenderCircuit::after_response(at(0));
+        let mut circuit = SenderCircuit::after_response(secs(0));
         let trial_seconds: Vec<u64> =
-            (0..200).filter(|second| circuit.admit(at(*second)) == SenderAdmission::Trial).collect();
+            (0..200).filter(|elapsed_secs| circuit.admit(secs(*elapsed_secs)) == SenderAdmission::Trial).collect();
         assert_eq!(trial_seconds, [1, 3, 7, 15, 31, 63, 123, 183]);
-        circuit.allow_trial_now(at(200));
-        assert_eq!([(); 2].map(|()| circuit.admit(at(200))), [SenderAdmission::Trial, SenderAdmission::Wait]);
-        assert!(circuit.record_acceptance(at(200)));
+        circuit.allow_trial_now(secs(200));
+        assert_eq!([(); 2].map(|()| circuit.admit(secs(200))), [SenderAdmission::Trial, SenderAdmission::Wait]);
+        assert!(circuit.record_acceptance(secs(200)));
     }
 
     #[test]
     fn after_a_reported_refusal_only_a_trial_without_a_report_proves_recovery() {
-        let mut circuit = SenderCircuit::after_report(at(0));
-        assert!(!circuit.record_acceptance(at(1)), "a call that was in flight");
-        assert_eq!(circuit.admit(at(60)), SenderAdmission::Trial);
-        assert!(!circuit.record_acceptance(at(61)));
-        circuit.record_report(at(65));
-        assert_eq!(circuit.admit(at(184)), SenderAdmission::Wait);
-        assert_eq!(circuit.admit(at(185)), SenderAdmission::Trial);
-        assert!(!circuit.record_acceptance(at(186)));
-        assert_eq!(circuit.admit(at(245)), SenderAdmission::Wait);
-        assert_eq!(circuit.admit(at(246)), SenderAdmission::Recovered);
+        let mut circuit = SenderCircuit::after_report(secs(0));
+        assert!(!circuit.record_acceptance(secs(1)), "a call that was in flight");
+        assert_eq!(circuit.admit(secs(60)), SenderAdmission::Trial);
+        assert!(!circuit.record_acceptance(secs(61)));
+        circuit.record_report(secs(65));
+        assert_eq!(circuit.admit(secs(184)), SenderAdmission::Wait);
+        assert_eq!(circuit.admit(secs(185)), SenderAdmission::Trial);
+        assert!(!circuit.record_acceptance(secs(186)));
+        assert_eq!(circuit.admit(secs(245)), SenderAdmission::Wait);
+        assert_eq!(circuit.admit(secs(246)), SenderAdmission::Recovered);
     }
 
     #[test]
     fn the_first_call_of_a_high_priority_message_is_a_trial() {
-        let mut circuit = SenderCircuit::after_response(at(0));
-        let admissions = [true, false].map(|is_first_call| circuit.admit_high_priority("shop", is_first_call, at(0)));
+        let mut circuit = SenderCircuit::after_response(secs(0));
+        let admissions = [true, false].map(|is_first_call| circuit.admit_high_priority("shop", is_first_call, secs(0)));
         assert_eq!(admissions, [SenderAdmission::Trial, SenderAdmission::Wait]);
     }
 
     #[test]
     fn a_reported_refusal_blocks_high_priority_messages_only_for_the_refused_tenant() {
-        let mut circuit = SenderCircuit::after_report(at(0));
-        assert_eq!(circuit.admit_high_priority("shop", true, at(1)), SenderAdmission::Trial);
+        let mut circuit = SenderCircuit::after_report(secs(0));
+        assert_eq!(circuit.admit_high_priority("shop", true, secs(1)), SenderAdmission::Trial);
         circuit.block_high_priority("shop");
-        assert_eq!(circuit.admit_high_priority("shop", true, at(2)), SenderAdmission::Wait);
-        assert_eq!(circuit.admit_high_priority("bank", false, at(2)), SenderAdmission::Trial);
+        assert_eq!(circuit.admit_high_priority("shop", true, secs(2)), SenderAdmission::Wait);
+        assert_eq!(circuit.admit_high_priority("bank", false, secs(2)), SenderAdmission::Trial);
     }
 
     #[test]
     fn a_high_priority_trial_can_close_a_circuit_opened_by_a_report() {
-        let mut circuit = SenderCircuit::after_report(at(0));
-        assert_eq!(circuit.admit_high_priority("shop", true, at(60)), SenderAdmission::Trial);
-        assert!(!circuit.record_acceptance(at(60)));
-        assert_eq!(circuit.admit_high_priority("shop", true, at(120)), SenderAdmission::Recovered);
+        let mut circuit = SenderCircuit::after_report(secs(0));
+        assert_eq!(circuit.admit_high_priority("shop", true, secs(60)), SenderAdmission::Trial);
+        assert!(!circuit.record_acceptance(secs(60)));
+        assert_eq!(circuit.admit_high_priority("shop", true, secs(120)), SenderAdmission::Recovered);
     }
 
     #[test]
     fn a_report_stops_an_acceptance_from_closing_the_circuit() {
-        let mut circuit = SenderCircuit::after_response(at(0));
-        circuit.record_report(at(1));
-        assert!(!circuit.record_acceptance(at(2)));
+        let mut circuit = SenderCircuit::after_response(secs(0));
+        circuit.record_report(secs(1));
+        assert!(!circuit.record_acceptance(secs(2)));
     }
 
     #[test]
     fn a_circuit_is_idle_once_nothing_checks_it() {
-        let mut circuit = SenderCircuit::after_response(at(0));
-        circuit.admit(at(500));
-        assert_eq!([1099, 1100].map(|second| circuit.is_idle(at(second))), [false, true]);
+        let mut circuit = SenderCircuit::after_response(secs(0));
+        circuit.admit(secs(500));
+        assert_eq!([1099, 1100].map(|elapsed_secs| circuit.is_idle(secs(elapsed_secs))), [false, true]);
     }
 }

@@ -21,7 +21,7 @@ const FIRST_TRIAL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_TRIAL_INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum number of recipients, and of groups, that are remembered.
 const MAX_TRACKED: usize = 256;
-/// Number of leading words of a response in which a number is a status or error code.
+/// A number among this many leading words of a response is taken to be a status or error code.
 const CODE_WORD_COUNT: usize = 3;
 /// Number of words of a response that identify the refusal.
 const SIGNATURE_WORD_COUNT: usize = 10;
@@ -61,6 +61,7 @@ pub enum StreakVerdict {
 /// The unrecognised refusals since a provider last accepted a message. An acceptance ends the streak.
 #[derive(Clone, Debug, Default)]
 pub struct RefusalStreak {
+    /// The [`refusal_signature`] that the streak's refusals share.
     signature: u64,
     recipients: RecentHashes,
     /// The `group_hash` and trial schedule of each refused group, oldest first.
@@ -126,7 +127,7 @@ impl RefusalStreak {
         self.last_used_at
     }
 
-    /// Whether no delivery waits behind the circuit any more.
+    /// Whether the circuit has been unused for so long that no delivery is assumed to wait for it.
     #[must_use]
     pub fn is_idle(&self, now: Duration) -> bool {
         now.saturating_sub(self.last_used_at) >= IDLE_TIMEOUT
@@ -182,7 +183,7 @@ mod tests {
     const NEWSLETTER: u64 = 1;
     const RECEIPTS: u64 = 2;
 
-    const fn at(seconds: u64) -> Duration {
+    const fn secs(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
@@ -198,7 +199,7 @@ mod tests {
     fn open_streak() -> RefusalStreak {
         let mut streak = RefusalStreak::default();
         let verdicts: Vec<_> = (0..10)
-            .map(|recipient| streak.record_refusal(call(recipient, NEWSLETTER), &refusal("554 no"), at(0)))
+            .map(|recipient| streak.record_refusal(call(recipient, NEWSLETTER), &refusal("554 no"), secs(0)))
             .collect();
         assert_eq!(verdicts[..9], [StreakVerdict::MessageError; 9]);
         assert_eq!(verdicts[9], StreakVerdict::Opened);
@@ -210,11 +211,11 @@ mod tests {
         let (mut same_recipient_streak, mut varied_refusal_streak) =
             (RefusalStreak::default(), RefusalStreak::default());
         for recipient in 0..50 {
-            same_recipient_streak.record_refusal(call(7, NEWSLETTER), &refusal("554 no"), at(0));
+            same_recipient_streak.record_refusal(call(7, NEWSLETTER), &refusal("554 no"), secs(0));
             varied_refusal_streak.record_refusal(
                 call(recipient, NEWSLETTER),
                 &refusal(&format!("400, error {}", 20_000 + recipient)),
-                at(0),
+                secs(0),
             );
         }
         assert!(!same_recipient_streak.is_open() && !varied_refusal_streak.is_open());
@@ -235,7 +236,7 @@ mod tests {
     fn no_refusal_fails_a_message_while_the_circuit_is_open() {
         let mut streak = open_streak();
         for response in ["554 no", "550 other wording"] {
-            let verdict = streak.record_refusal(call(20, NEWSLETTER), &refusal(response), at(1));
+            let verdict = streak.record_refusal(call(20, NEWSLETTER), &refusal(response), secs(1));
             assert_eq!(verdict, StreakVerdict::AccountError);
         }
     }
@@ -243,45 +244,45 @@ mod tests {
     #[test]
     fn an_open_circuit_blocks_only_groups_that_were_refused() {
         let mut streak = open_streak();
-        assert!(!streak.admit(call(20, NEWSLETTER), at(0)));
-        assert!(streak.admit(call(21, RECEIPTS), at(0)));
-        streak.record_refusal(call(21, RECEIPTS), &refusal("554 no"), at(0));
-        assert!(!streak.admit(call(22, RECEIPTS), at(0)));
+        assert!(!streak.admit(call(20, NEWSLETTER), secs(0)));
+        assert!(streak.admit(call(21, RECEIPTS), secs(0)));
+        streak.record_refusal(call(21, RECEIPTS), &refusal("554 no"), secs(0));
+        assert!(!streak.admit(call(22, RECEIPTS), secs(0)));
     }
 
     #[test]
     fn an_urgent_message_gets_its_first_call_at_once() {
         let (mut streak, urgent_call) = (open_streak(), StreakCall { is_urgent: true, ..call(20, NEWSLETTER) });
-        assert!(streak.admit(urgent_call, at(0)));
-        streak.record_refusal(urgent_call, &refusal("554 no"), at(0));
-        assert!(!streak.admit(StreakCall { is_urgent: false, ..urgent_call }, at(0)));
+        assert!(streak.admit(urgent_call, secs(0)));
+        streak.record_refusal(urgent_call, &refusal("554 no"), secs(0));
+        assert!(!streak.admit(StreakCall { is_urgent: false, ..urgent_call }, secs(0)));
     }
 
     #[test]
     fn a_streak_is_idle_ten_minutes_after_it_last_blocked_a_call() {
         let mut streak = open_streak();
-        streak.admit(call(20, NEWSLETTER), at(500));
-        streak.admit(call(21, RECEIPTS), at(900));
-        assert_eq!([1099, 1100].map(|second| streak.is_idle(at(second))), [false, true]);
+        streak.admit(call(20, NEWSLETTER), secs(500));
+        streak.admit(call(21, RECEIPTS), secs(900));
+        assert_eq!([1099, 1100].map(|elapsed_secs| streak.is_idle(secs(elapsed_secs))), [false, true]);
     }
 
     #[test]
     fn trials_are_spaced_and_prefer_untried_recipients() {
         let mut streak = open_streak();
-        assert!(!streak.admit(call(9, NEWSLETTER), at(1)));
+        assert!(!streak.admit(call(9, NEWSLETTER), secs(1)));
         let trial_seconds: Vec<u64> =
-            (1..50).filter(|second| streak.admit(call(20, NEWSLETTER), at(*second))).collect();
+            (1..50).filter(|elapsed_secs| streak.admit(call(20, NEWSLETTER), secs(*elapsed_secs))).collect();
         assert_eq!(trial_seconds, [1, 3, 7, 15, 30, 45]);
-        assert_eq!([74, 75].map(|second| streak.admit(call(9, NEWSLETTER), at(second))), [false, true]);
+        assert_eq!([74, 75].map(|elapsed_secs| streak.admit(call(9, NEWSLETTER), secs(elapsed_secs))), [false, true]);
     }
 
     #[test]
     fn one_groups_backlog_does_not_take_the_trials_of_another() {
         let (mut streak, receipt_call) = (open_streak(), call(500, RECEIPTS));
-        streak.record_refusal(receipt_call, &refusal("451 try again"), at(100));
-        let first_trial_second = (100..200).find(|second| {
-            streak.admit(call(*second, NEWSLETTER), at(*second));
-            streak.admit(receipt_call, at(*second))
+        streak.record_refusal(receipt_call, &refusal("451 try again"), secs(100));
+        let first_trial_second = (100..200).find(|elapsed_secs| {
+            streak.admit(call(*elapsed_secs, NEWSLETTER), secs(*elapsed_secs));
+            streak.admit(receipt_call, secs(*elapsed_secs))
         });
         assert_eq!(first_trial_second, Some(102));
     }
@@ -289,15 +290,15 @@ mod tests {
     #[test]
     fn a_refusal_after_close_reopens_the_circuit_without_failing_its_message() {
         let mut streak = open_streak();
-        assert!(streak.close() && streak.admit(call(20, NEWSLETTER), at(0)));
-        assert_eq!(streak.record_refusal(call(20, NEWSLETTER), &refusal("554 no"), at(0)), StreakVerdict::Opened);
+        assert!(streak.close() && streak.admit(call(20, NEWSLETTER), secs(0)));
+        assert_eq!(streak.record_refusal(call(20, NEWSLETTER), &refusal("554 no"), secs(0)), StreakVerdict::Opened);
     }
 
     #[test]
     fn memory_is_bounded() {
         let mut streak = open_streak();
         for index in 0..1_000 {
-            streak.record_refusal(call(index, index), &refusal("554 no"), at(0));
+            streak.record_refusal(call(index, index), &refusal("554 no"), secs(0));
         }
         assert_eq!((streak.recipients.0.len(), streak.groups.len()), (MAX_TRACKED, MAX_TRACKED));
     }

@@ -279,14 +279,15 @@ impl Cron {
         Some((to_i8(next_set_bit(self.hours, hour)?)?, to_i8(next_set_bit(self.minutes, 0)?)?))
     }
 
+    /// Whether any date can match, unlike 31 February.
     fn has_possible_day(&self) -> bool {
-        let days_in = |month: u32| match month {
+        let max_days_in_month = |month: u32| match month {
             2 => 29,
             4 | 6 | 9 | 11 => 30,
             _ => 31,
         };
         let is_possible_in = |month: u32| {
-            has_bit(self.months, month) && next_set_bit(self.days, 1).is_some_and(|day| day <= days_in(month))
+            has_bit(self.months, month) && next_set_bit(self.days, 1).is_some_and(|day| day <= max_days_in_month(month))
         };
         self.day_or_weekday || (1..=12).any(is_possible_in)
     }

@@ -75,9 +75,9 @@ impl Recurrence {
     /// Returns the first slot after `at`, or `None` if there are no more.
     #[must_use]
     pub fn next_after(&self, at: UnixMs) -> Option<UnixMs> {
-        let next =
+        let next_slot =
             if self.cron.matches_every_hour() { self.next_by_wall_clock(at) } else { self.next_by_local_time(at) };
-        next.filter(|next| self.until.is_none_or(|until| *next <= until))
+        next_slot.filter(|next_slot| self.until.is_none_or(|until| *next_slot <= until))
     }
 
     /// Returns the next `count` slots after `at`.
@@ -127,7 +127,7 @@ impl Recurrence {
     fn next_by_wall_clock(&self, at: UnixMs) -> Option<UnixMs> {
         let mut search_from = at;
         loop {
-            let (offset, transition) = self.zone.offset_and_next_transition(search_from)?;
+            let (offset_ms, transition) = self.zone.offset_and_next_transition(search_from)?;
             let wall_clock = self.zone.to_datetime(search_from)?;
             // A minute that starts exactly at the transition belongs to the new offset.
             let wall_clock = if search_from > at {
@@ -137,7 +137,7 @@ impl Recurrence {
             };
             let instant = self.cron.next_after(wall_clock).and_then(|local| {
                 let local = Offset::UTC.to_timestamp(local).ok()?.as_millisecond();
-                let instant = Timestamp::from_millisecond(local.checked_sub(offset)?).ok()?;
+                let instant = Timestamp::from_millisecond(local.checked_sub(offset_ms)?).ok()?;
                 Some(UnixMs(instant.as_millisecond()))
             });
             match (instant, transition) {

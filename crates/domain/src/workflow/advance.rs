@@ -159,19 +159,21 @@ fn start_step<'w>(
         }
     }
     run.status = RunStatus::Decided;
-    let index = run.next_step();
+    let step_index = run.next_step();
     let outcome = match &step.kind {
         StepKind::Send(send) => {
             let id = facts.run_id.notification_id(&step.name);
-            return Ok(Some(NextAction::Send(SendNotification { step: index, id, send })));
+            return Ok(Some(NextAction::Send(SendNotification { step: step_index, id, send })));
         }
         StepKind::Throttle(throttle) => {
-            return Ok(Some(NextAction::Throttle(reserve_throttle(workflow, step, throttle, index, facts)?)));
+            return Ok(Some(NextAction::Throttle(plan_throttle_reservation(
+                workflow, step, throttle, step_index, facts,
+            )?)));
         }
-        // A run that continues a batch is not batched again.
+        // A run that was started by a closed batch is not batched again.
         StepKind::Batch(_) if run.first_step > 0 => StepOutcome::Passed,
         StepKind::Batch(batch) => {
-            return Ok(Some(NextAction::JoinBatch(join_batch(workflow, step, batch, run, facts, now)?)));
+            return Ok(Some(NextAction::JoinBatch(plan_batch_join(workflow, step, batch, run, facts, now)?)));
         }
         StepKind::Delay(delay) => {
             StepOutcome::Delayed { until: delay.ends_at(&workflow.zone_for(facts.zone), facts.evaluator, now)? }
@@ -187,24 +189,24 @@ fn start_step<'w>(
 
 /// Builds the reservation for a `throttle` step. The ledger's key omits the workflow's version, so that editing a
 /// workflow does not reset its throttles.
-fn reserve_throttle(
+fn plan_throttle_reservation(
     workflow: &Workflow,
     step: &Step,
     throttle: &ThrottleStep,
-    index: u8,
+    step_index: u8,
     facts: &RunFacts<'_>,
 ) -> Result<ReserveThrottle, EvaluationError> {
     let key = render_key(throttle.key.as_deref(), facts.evaluator)?;
     Ok(ReserveThrottle {
-        step: index,
-        ledger_key: group_key(workflow, step, facts, &[&key]),
+        step: step_index,
+        ledger_key: run_group_key(workflow, step, facts, &[&key]),
         reservation_key: facts.run_id.step_key(&step.name),
         limit: throttle.limit,
         window: throttle.window,
     })
 }
 
-fn join_batch(
+fn plan_batch_join(
     workflow: &Workflow,
     step: &Step,
     batch: &BatchStep,
@@ -213,7 +215,7 @@ fn join_batch(
     now: UnixMs,
 ) -> Result<JoinBatch, EvaluationError> {
     let key = render_key(batch.key.as_deref(), facts.evaluator)?;
-    let group = group_key(workflow, step, facts, &[&key, &workflow.version.to_string(), facts.brand.unwrap_or("")]);
+    let group = run_group_key(workflow, step, facts, &[&key, &workflow.version.to_string(), facts.brand.unwrap_or("")]);
     Ok(JoinBatch {
         step: run.next_step(),
         group,
@@ -223,7 +225,7 @@ fn join_batch(
     })
 }
 
-fn group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, extra_parts: &[&str]) -> Key {
+fn run_group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, extra_parts: &[&str]) -> Key {
     let common_parts = [facts.tenant, facts.environment, workflow.name.as_str(), step.name.as_str(), facts.recipient];
     let parts: Vec<&[u8]> = common_parts.iter().chain(extra_parts).map(|part| part.as_bytes()).collect();
     derive_key(KeyKind::RunGroup, &parts)

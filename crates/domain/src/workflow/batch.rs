@@ -1,7 +1,8 @@
 //! What happens to a batch's items when it closes.
 //!
-//! The caller makes a decision for each item, stores the decisions, and only then starts the run that continues the
-//! batch. After a crash it uses the stored decisions, because `drop_if` may have a different result by then.
+//! The caller makes a decision for each item, stores the decisions, and only then starts the run that executes the
+//! steps after the batch step. After a crash the caller uses the stored decisions, because `drop_if` may have a
+//! different result by then.
 
 use super::evaluator::{Evaluator, evaluate};
 use super::run::{Cause, RunEnd, RunError, RunState, RunStatus};

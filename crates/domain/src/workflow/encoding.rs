@@ -11,13 +11,13 @@ impl RunState {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer { bytes: vec![FORMAT_VERSION, self.first_step], origin: UnixMs(0) };
-        writer.time(self.started_at);
+        writer.write_time(self.started_at);
         writer.origin = self.started_at;
-        writer.number(u64::from(self.redrives));
-        writer.status(self.status);
+        writer.write_varint(u64::from(self.redrives));
+        writer.write_status(self.status);
         for record in &self.records {
-            writer.time(record.at);
-            writer.outcome(record.outcome);
+            writer.write_time(record.at);
+            writer.write_outcome(record.outcome);
         }
         writer.bytes
     }
@@ -26,14 +26,14 @@ impl RunState {
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader { bytes: bytes.strip_prefix(&[FORMAT_VERSION])?, origin: UnixMs(0) };
-        let first_step = reader.byte()?;
-        let started_at = reader.time()?;
+        let first_step = reader.read_byte()?;
+        let started_at = reader.read_time()?;
         reader.origin = started_at;
-        let redrives = u16::try_from(reader.number()?).ok()?;
-        let status = reader.status()?;
+        let redrives = u16::try_from(reader.read_varint()?).ok()?;
+        let status = reader.read_status()?;
         let mut records = Vec::new();
         while !reader.bytes.is_empty() {
-            records.push(StepRecord { at: reader.time()?, outcome: reader.outcome()? });
+            records.push(StepRecord { at: reader.read_time()?, outcome: reader.read_outcome()? });
         }
         Some(Self { started_at, first_step, records, status, redrives })
     }
@@ -46,12 +46,12 @@ struct Writer {
 }
 
 impl Writer {
-    fn tag(&mut self, tag: u8) -> &mut Self {
+    fn write_tag(&mut self, tag: u8) -> &mut Self {
         self.bytes.push(tag);
         self
     }
 
-    fn number(&mut self, mut number: u64) {
+    fn write_varint(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.bytes.push(number.to_le_bytes()[0] | 0x80);
             number >>= 7;
@@ -61,64 +61,64 @@ impl Writer {
 
     /// Writes a time as an offset from `origin`. The offset is zigzag-encoded because it can be negative: clocks
     /// differ, and a time from the trigger's data may be in the past.
-    fn time(&mut self, time: UnixMs) {
+    fn write_time(&mut self, time: UnixMs) {
         let offset = time.0.wrapping_sub(self.origin.0);
-        self.number(((offset << 1) ^ (offset >> 63)) as u64);
+        self.write_varint(((offset << 1) ^ (offset >> 63)) as u64);
     }
 
-    fn batch(&mut self, batch: BatchId) {
+    fn write_batch_id(&mut self, batch: BatchId) {
         self.bytes.extend_from_slice(batch.0.as_bytes());
     }
 
-    fn cause(&mut self, cause: Option<Cause>) {
-        self.number(cause.map_or(0, |Cause { step, fact }| 1 + u64::from(step) * 4 + fact as u64));
+    fn write_cause(&mut self, cause: Option<Cause>) {
+        self.write_varint(cause.map_or(0, |Cause { step, fact }| 1 + u64::from(step) * 4 + fact as u64));
     }
 
-    fn status(&mut self, status: RunStatus) {
+    fn write_status(&mut self, status: RunStatus) {
         match status {
             RunStatus::Ready => self.bytes.push(0),
             RunStatus::Decided => self.bytes.push(1),
-            RunStatus::Sleeping { until } => self.tag(2).time(until),
-            RunStatus::Batched { batch } => self.tag(3).batch(batch),
+            RunStatus::Sleeping { until } => self.write_tag(2).write_time(until),
+            RunStatus::Batched { batch } => self.write_tag(3).write_batch_id(batch),
             RunStatus::Ended { at, end } => {
-                self.tag(4).time(at);
-                self.end(end);
+                self.write_tag(4).write_time(at);
+                self.write_end(end);
             }
         }
     }
 
-    fn end(&mut self, end: RunEnd) {
+    fn write_end(&mut self, end: RunEnd) {
         match end {
             RunEnd::Completed => self.bytes.push(0),
             RunEnd::Stopped => self.bytes.push(1),
             RunEnd::Throttled => self.bytes.push(2),
             RunEnd::Cancelled => self.bytes.push(3),
             RunEnd::Merged => self.bytes.push(4),
-            RunEnd::Dropped(cause) => self.tag(5).cause(cause),
+            RunEnd::Dropped(cause) => self.write_tag(5).write_cause(cause),
             RunEnd::Failed(error) => self.bytes.extend([6, error as u8]),
         }
     }
 
-    fn outcome(&mut self, outcome: StepOutcome) {
+    fn write_outcome(&mut self, outcome: StepOutcome) {
         match outcome {
-            StepOutcome::Skipped(cause) => self.tag(0).cause(cause),
+            StepOutcome::Skipped(cause) => self.write_tag(0).write_cause(cause),
             StepOutcome::Accepted(progress) => {
                 let times = SendFact::ALL.map(|fact| progress.time_of(fact));
                 let presence_bits = times.iter().rev().fold(0_u8, |bits, time| (bits << 1) | u8::from(time.is_some()));
                 self.bytes.extend([1, presence_bits]);
                 for time in times.into_iter().flatten() {
-                    self.time(time);
+                    self.write_time(time);
                 }
             }
             StepOutcome::NoAddress => self.bytes.push(2),
-            StepOutcome::Delayed { until } => self.tag(3).time(until),
+            StepOutcome::Delayed { until } => self.write_tag(3).write_time(until),
             StepOutcome::Joined { batch, closes_at } => {
-                self.tag(4).batch(batch);
-                self.time(closes_at);
+                self.write_tag(4).write_batch_id(batch);
+                self.write_time(closes_at);
             }
             StepOutcome::Passed => self.bytes.push(5),
             StepOutcome::Throttled => self.bytes.push(6),
-            StepOutcome::Stopped(cause) => self.tag(7).cause(cause),
+            StepOutcome::Stopped(cause) => self.write_tag(7).write_cause(cause),
         }
     }
 }
@@ -130,16 +130,16 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn byte(&mut self) -> Option<u8> {
+    fn read_byte(&mut self) -> Option<u8> {
         let (byte, rest) = self.bytes.split_first()?;
         self.bytes = rest;
         Some(*byte)
     }
 
-    fn number(&mut self) -> Option<u64> {
+    fn read_varint(&mut self) -> Option<u64> {
         let mut number = 0_u64;
         for shift in (0..64_u32).step_by(7) {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             number |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 return Some(number);
@@ -148,68 +148,68 @@ impl Reader<'_> {
         None
     }
 
-    fn time(&mut self) -> Option<UnixMs> {
-        let number = self.number()?;
+    fn read_time(&mut self) -> Option<UnixMs> {
+        let number = self.read_varint()?;
         let offset = ((number >> 1) as i64) ^ -((number & 1) as i64);
         Some(UnixMs(self.origin.0.wrapping_add(offset)))
     }
 
-    fn batch(&mut self) -> Option<BatchId> {
+    fn read_batch_id(&mut self) -> Option<BatchId> {
         let (key, rest) = self.bytes.split_first_chunk::<12>()?;
         self.bytes = rest;
         Some(BatchId(Key::from_bytes(*key)))
     }
 
     /// Reads an optional cause. The outer `None` means that the bytes are damaged.
-    fn cause(&mut self) -> Option<Option<Cause>> {
-        let Some(number) = self.number()?.checked_sub(1) else { return Some(None) };
+    fn read_cause(&mut self) -> Option<Option<Cause>> {
+        let Some(number) = self.read_varint()?.checked_sub(1) else { return Some(None) };
         Some(Some(Cause { step: u8::try_from(number / 4).ok()?, fact: SendFact::ALL[(number % 4) as usize] }))
     }
 
-    fn status(&mut self) -> Option<RunStatus> {
-        Some(match self.byte()? {
+    fn read_status(&mut self) -> Option<RunStatus> {
+        Some(match self.read_byte()? {
             0 => RunStatus::Ready,
             1 => RunStatus::Decided,
-            2 => RunStatus::Sleeping { until: self.time()? },
-            3 => RunStatus::Batched { batch: self.batch()? },
-            4 => RunStatus::Ended { at: self.time()?, end: self.end()? },
+            2 => RunStatus::Sleeping { until: self.read_time()? },
+            3 => RunStatus::Batched { batch: self.read_batch_id()? },
+            4 => RunStatus::Ended { at: self.read_time()?, end: self.read_end()? },
             _ => return None,
         })
     }
 
-    fn end(&mut self) -> Option<RunEnd> {
-        Some(match self.byte()? {
+    fn read_end(&mut self) -> Option<RunEnd> {
+        Some(match self.read_byte()? {
             0 => RunEnd::Completed,
             1 => RunEnd::Stopped,
             2 => RunEnd::Throttled,
             3 => RunEnd::Cancelled,
             4 => RunEnd::Merged,
-            5 => RunEnd::Dropped(self.cause()?),
-            6 => RunEnd::Failed(*RunError::ALL.get(usize::from(self.byte()?))?),
+            5 => RunEnd::Dropped(self.read_cause()?),
+            6 => RunEnd::Failed(*RunError::ALL.get(usize::from(self.read_byte()?))?),
             _ => return None,
         })
     }
 
-    fn outcome(&mut self) -> Option<StepOutcome> {
-        Some(match self.byte()? {
-            0 => StepOutcome::Skipped(self.cause()?),
-            1 => StepOutcome::Accepted(self.progress()?),
+    fn read_outcome(&mut self) -> Option<StepOutcome> {
+        Some(match self.read_byte()? {
+            0 => StepOutcome::Skipped(self.read_cause()?),
+            1 => StepOutcome::Accepted(self.read_progress()?),
             2 => StepOutcome::NoAddress,
-            3 => StepOutcome::Delayed { until: self.time()? },
-            4 => StepOutcome::Joined { batch: self.batch()?, closes_at: self.time()? },
+            3 => StepOutcome::Delayed { until: self.read_time()? },
+            4 => StepOutcome::Joined { batch: self.read_batch_id()?, closes_at: self.read_time()? },
             5 => StepOutcome::Passed,
             6 => StepOutcome::Throttled,
-            7 => StepOutcome::Stopped(self.cause()?),
+            7 => StepOutcome::Stopped(self.read_cause()?),
             _ => return None,
         })
     }
 
-    fn progress(&mut self) -> Option<SendProgress> {
-        let presence_bits = self.byte()?;
+    fn read_progress(&mut self) -> Option<SendProgress> {
+        let presence_bits = self.read_byte()?;
         let mut times = [None; 4];
         for (bit, time) in times.iter_mut().enumerate() {
             if presence_bits & (1 << bit) != 0 {
-                *time = Some(self.time()?);
+                *time = Some(self.read_time()?);
             }
         }
         let [sent_at, delivered_at, seen_at, failed_at] = times;

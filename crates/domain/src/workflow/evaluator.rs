@@ -4,7 +4,8 @@ use super::run::{Cause, RunError, RunState, SendFact};
 use super::steps::{Workflow, mentions};
 use super::validation::MAX_KEY_LENGTH;
 
-/// What a condition sees as `steps.<name>`. All facts are false for a step that was skipped or not reached.
+/// What a condition sees as `steps.<name>`: whether that step's notification was sent, delivered, seen or failed.
+/// All of these facts are false for a step that was skipped or not reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepFacts<'a> {
     pub name: &'a str,
@@ -53,14 +54,14 @@ pub(super) fn evaluate(
         })
         .unzip();
     let result = evaluator.condition(condition, &facts)?;
-    let candidates: Vec<(usize, SendFact)> = (0..facts.len())
+    let true_facts: Vec<(usize, SendFact)> = (0..facts.len())
         .flat_map(|position| SendFact::ALL.map(|fact| (position, fact)))
         .filter(|(position, fact)| facts[*position].values[*fact as usize] && mentions(condition, fact.name()))
         .collect();
-    // First try removing each fact alone. If that never changes the result, remove the facts cumulatively and report
-    // the one that changes it.
+    // First set each fact to false on its own. If that never changes the result, set them to false cumulatively and
+    // report the fact at which the result changes.
     for should_restore_fact in [true, false] {
-        for &(position, fact) in &candidates {
+        for &(position, fact) in &true_facts {
             facts[position].values[fact as usize] = false;
             if evaluator.condition(condition, &facts) == Ok(!result) {
                 return Ok((result, Some(Cause { step: step_indexes[position], fact })));

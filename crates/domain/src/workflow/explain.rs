@@ -23,7 +23,7 @@ pub struct StepExplanation {
 }
 
 /// Explains each step from the run's first to the workflow's last. For an item of a batch, the steps after the batch
-/// are left out once it has merged: they belong to the run that continues the batch.
+/// are left out once it has merged: they belong to the run that the closed batch starts.
 #[must_use]
 pub fn explain_run(
     workflow: &Workflow,
@@ -31,8 +31,8 @@ pub fn explain_run(
     format_time: &dyn Fn(UnixMs) -> String,
 ) -> Vec<StepExplanation> {
     let explainer = Explainer { workflow, run, format_time };
-    let end = if run.end() == Some(RunEnd::Merged) { run.next_step() } else { u8::MAX };
-    (run.first_step..end)
+    let end_index = if run.end() == Some(RunEnd::Merged) { run.next_step() } else { u8::MAX };
+    (run.first_step..end_index)
         .map_while(|index| {
             let step = workflow.step(index)?;
             let record = run.records.get(usize::from(index - run.first_step));
@@ -109,9 +109,11 @@ impl Explainer<'_> {
     }
 
     fn explain_unrecorded_step(&self, index: u8, step: &Step) -> Explanation {
-        let is_next = index == self.run.next_step() && self.run.batch().is_none();
+        let is_next_step = index == self.run.next_step() && self.run.batch().is_none();
         match self.run.status {
-            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next => self.explain_failure(step, error, at),
+            RunStatus::Ended { end: RunEnd::Failed(error), at } if is_next_step => {
+                self.explain_failure(step, error, at)
+            }
             RunStatus::Ended { end: RunEnd::Cancelled, at } => {
                 ("not_reached", format!("not reached: the run was cancelled at {}", self.time(at)))
             }
@@ -148,10 +150,10 @@ impl Explainer<'_> {
     }
 
     fn explain_delay(&self, index: u8, at: UnixMs, until: UnixMs) -> Explanation {
-        let is_last = index.saturating_add(1) == self.run.next_step();
+        let is_latest_step = index.saturating_add(1) == self.run.next_step();
         match self.run.status {
-            RunStatus::Sleeping { .. } if is_last => ("waiting", format!("waits until {}", self.time(until))),
-            RunStatus::Ended { end: RunEnd::Cancelled, at } if is_last && at < until => {
+            RunStatus::Sleeping { .. } if is_latest_step => ("waiting", format!("waits until {}", self.time(until))),
+            RunStatus::Ended { end: RunEnd::Cancelled, at } if is_latest_step && at < until => {
                 ("cancelled", format!("cancelled at {} while waiting until {}", self.time(at), self.time(until)))
             }
             _ if until <= at => ("delayed", format!("did not wait: its time, {}, had come", self.time(until))),

@@ -10,7 +10,7 @@ use crate::timeline::{ReceiptKind, TimelineEvent};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunState {
     pub started_at: UnixMs,
-    /// The index of the first step: 0, or the step after the batch that this run continues.
+    /// The index of the first step: 0, or, for a run started by a closed batch, the step after the batch step.
     pub first_step: u8,
     /// One record for each step that was reached, from `first_step` on.
     pub records: Vec<StepRecord>,
@@ -98,8 +98,8 @@ pub enum StepOutcome {
         batch: BatchId,
         closes_at: UnixMs,
     },
-    /// A throttle was under its limit, a `stop_if` condition was false, or a run that continues a batch reached another
-    /// batch step.
+    /// A throttle was under its limit, a `stop_if` condition was false, or a run started by a closed batch reached
+    /// another batch step.
     Passed,
     Throttled,
     Stopped(Option<Cause>),
@@ -186,13 +186,14 @@ impl SendProgress {
             let entries = recipient_deliveries().flat_map(|delivery| &delivery.timeline.entries);
             entries.filter(|entry| entry.event == TimelineEvent::Receipt { kind }).map(|entry| entry.at).min()
         };
-        let sent =
+        let sent_deliveries =
             recipient_deliveries().filter(|delivery| matches!(delivery.state, State::Accepted | State::Delivered));
-        let delivered = recipient_deliveries().filter(|delivery| delivery.state == State::Delivered);
+        let delivered_deliveries = recipient_deliveries().filter(|delivery| delivery.state == State::Delivered);
         let has_failed = recipient_deliveries().all(Delivery::definitely_failed);
         Self::default().merged_with(Self {
-            sent_at: sent.filter_map(|delivery| last_call_at(delivery).or(last_event_at(delivery))).min(),
-            delivered_at: receipt_at(ReceiptKind::Delivered).or_else(|| delivered.filter_map(last_event_at).min()),
+            sent_at: sent_deliveries.filter_map(|delivery| last_call_at(delivery).or(last_event_at(delivery))).min(),
+            delivered_at: receipt_at(ReceiptKind::Delivered)
+                .or_else(|| delivered_deliveries.filter_map(last_event_at).min()),
             seen_at: receipt_at(ReceiptKind::Seen),
             failed_at: recipient_deliveries().filter_map(last_event_at).max().filter(|_| has_failed),
         })
@@ -223,8 +224,9 @@ impl SendProgress {
         let seen_at = earliest(&[self.seen_at, other.seen_at]);
         let delivered_at = earliest(&[self.delivered_at, other.delivered_at, seen_at]);
         let sent_at = earliest(&[self.sent_at, other.sent_at, delivered_at]);
-        let last_success = [self.sent_at, other.sent_at, delivered_at].into_iter().flatten().max();
-        let failed_at = self.failed_at.max(other.failed_at).filter(|at| seen_at.is_none() && last_success <= Some(*at));
+        let last_success_at = [self.sent_at, other.sent_at, delivered_at].into_iter().flatten().max();
+        let failed_at =
+            self.failed_at.max(other.failed_at).filter(|at| seen_at.is_none() && last_success_at <= Some(*at));
         Self { sent_at, delivered_at, seen_at, failed_at }
     }
 }
@@ -353,6 +355,7 @@ impl RunState {
         true
     }
 
+    /// Appends a step's outcome and sets the status that follows from it.
     pub(super) fn record(&mut self, outcome: StepOutcome, now: UnixMs) {
         self.records.push(StepRecord { at: now, outcome });
         self.status = match outcome {

@@ -51,18 +51,20 @@ impl Delay {
         match self {
             Self::For(duration) => Ok(now.plus(*duration)),
             // Search from 1 ms earlier, so that a cron match exactly at the end of the duration counts.
-            Self::LocalTime { after, cron } => next_match(cron, zone, now.plus(*after).minus(Duration::from_millis(1))),
+            Self::LocalTime { after, cron } => {
+                next_cron_match(cron, zone, now.plus(*after).minus(Duration::from_millis(1)))
+            }
             Self::Until { time, before, after } => {
                 let Some(time) = parse_time(evaluator.text(time)?.trim(), zone) else {
                     return Err(invalid_time(
                         "expected a time such as 2026-12-24T09:00:00Z, with or without a UTC offset",
                     ));
                 };
-                let end = time.minus(*before).plus(*after);
-                if end.since(now) > MAX_WAIT {
+                let delay_end = time.minus(*before).plus(*after);
+                if delay_end.since(now) > MAX_WAIT {
                     return Err(invalid_time(&format!("the time is more than {} ahead", ConfigDuration(MAX_WAIT))));
                 }
-                Ok(end)
+                Ok(delay_end)
             }
         }
     }
@@ -73,12 +75,12 @@ impl Window {
     pub(super) fn closes_at(&self, zone: &Zone, now: UnixMs) -> Result<UnixMs, EvaluationError> {
         match self {
             Self::Fixed(duration) => Ok(now.plus(*duration)),
-            Self::LocalTime(cron) => next_match(cron, zone, now),
+            Self::LocalTime(cron) => next_cron_match(cron, zone, now),
         }
     }
 }
 
-fn next_match(cron: &Cron, zone: &Zone, after: UnixMs) -> Result<UnixMs, EvaluationError> {
+fn next_cron_match(cron: &Cron, zone: &Zone, after: UnixMs) -> Result<UnixMs, EvaluationError> {
     let recurrence = Recurrence { cron: cron.clone(), zone: zone.clone(), until: None };
     recurrence.next_after(after).ok_or_else(|| invalid_time("the local time does not occur again"))
 }
@@ -99,9 +101,9 @@ pub(super) fn parse_local_time(text: &str) -> Result<Cron, String> {
     let Some((hour, minute)) = text.trim().split_once(':') else {
         return text.parse::<Cron>().map_err(|error| format!("invalid cron expression: {error}"));
     };
-    let has_digits = (1..=2).contains(&hour.len())
+    let is_well_formed = (1..=2).contains(&hour.len())
         && minute.len() == 2
         && hour.bytes().chain(minute.bytes()).all(|byte| byte.is_ascii_digit());
-    let cron = format!("{minute} {hour} * * *").parse::<Cron>().ok().filter(|_| has_digits);
+    let cron = format!("{minute} {hour} * * *").parse::<Cron>().ok().filter(|_| is_well_formed);
     cron.ok_or_else(|| "expected a time of day from \"00:00\" to \"23:59\"".to_owned())
 }

@@ -45,13 +45,13 @@ pub fn check_trigger<'w>(
     now: UnixMs,
 ) -> Result<Vec<PossibleSend<'w>>, DataError> {
     let mut check = TriggerCheck { workflow, evaluator, run: RunState::new(now), follows_batch: false };
-    let mut sends = Vec::new();
+    let mut possible_sends = Vec::new();
     for (index, step) in (0_u8..).zip(&workflow.steps) {
-        let applies = match &step.condition {
+        let step_runs = match &step.condition {
             Some(condition) => check.result_if_known(condition).map_err(to_data_error(step, "if"))?,
             None => Some(true),
         };
-        if applies == Some(false) {
+        if step_runs == Some(false) {
             continue;
         }
         if let Some((field, template)) = step.text_template().filter(|(_, template)| !check.uses_batch_items(template))
@@ -63,10 +63,10 @@ pub fn check_trigger<'w>(
             result.map_err(to_data_error(step, field))?;
         }
         match &step.kind {
-            StepKind::Send(send) => sends.push(PossibleSend { step: index, name: &step.name, send }),
+            StepKind::Send(send) => possible_sends.push(PossibleSend { step: index, name: &step.name, send }),
             StepKind::StopIf(condition) => {
-                let stops = check.result_if_known(condition).map_err(to_data_error(step, "stop_if"))?;
-                if applies == Some(true) && stops == Some(true) {
+                let stops_run = check.result_if_known(condition).map_err(to_data_error(step, "stop_if"))?;
+                if step_runs == Some(true) && stops_run == Some(true) {
                     break;
                 }
             }
@@ -79,7 +79,7 @@ pub fn check_trigger<'w>(
             StepKind::Delay(_) | StepKind::Throttle(_) => {}
         }
     }
-    Ok(sends)
+    Ok(possible_sends)
 }
 
 struct TriggerCheck<'a> {

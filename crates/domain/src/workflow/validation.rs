@@ -1,5 +1,5 @@
-//! Turns a definition into a workflow, or reports its errors. Expressions, classes and templates are checked by the
-//! crates that know them.
+//! Turns a definition into a workflow, or reports its errors. Expressions, classes and templates are validated by
+//! other crates.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub const MAX_EXPRESSION_LENGTH: usize = 1_000;
 /// Maximum length of a rendered key, in characters.
 pub const MAX_KEY_LENGTH: usize = 255;
 const DEFAULT_BATCH_ITEMS: u16 = 100;
-const MIN_WAIT: Duration = Duration::from_secs(1);
+const MIN_STEP_DURATION: Duration = Duration::from_secs(1);
 const MAX_NAME_LENGTH: usize = 64;
 const MAX_TEMPLATE_NAME_LENGTH: usize = 128;
 const MAX_DESCRIPTION_LENGTH: usize = 500;
@@ -74,7 +74,7 @@ impl std::error::Error for DefinitionError {}
 /// Checks a workflow's name, which is also a file name and a part of URLs.
 ///
 /// # Errors
-/// What a name must look like.
+/// A message that describes a valid name.
 pub fn check_workflow_name(name: &str) -> Result<(), String> {
     let is_valid = name.len() <= MAX_NAME_LENGTH
         && name.starts_with(|c: char| c.is_ascii_lowercase() || c.is_ascii_digit())
@@ -146,7 +146,7 @@ impl Workflow {
     }
 }
 
-fn read_step(step: &StepDefinition, earlier: &[StepDefinition], class: &str) -> Result<Step, FieldError> {
+fn read_step(step: &StepDefinition, earlier_steps: &[StepDefinition], default_class: &str) -> Result<Step, FieldError> {
     let is_identifier = step.name.len() <= MAX_NAME_LENGTH
         && step.name.starts_with(|c: char| c.is_ascii_lowercase())
         && step.name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
@@ -155,13 +155,13 @@ fn read_step(step: &StepDefinition, earlier: &[StepDefinition], class: &str) -> 
             format!("must be 1 to {MAX_NAME_LENGTH} lowercase letters, digits or `_`, and start with a letter");
         return Err(("name", problem));
     }
-    if earlier.iter().any(|other| other.name == step.name) {
+    if earlier_steps.iter().any(|other| other.name == step.name) {
         return Err(("name", "an earlier step has the same name".to_owned()));
     }
     let kind = match (&step.send, &step.delay, &step.batch, &step.throttle, &step.stop_if) {
-        (Some(send), None, None, None, None) => StepKind::Send(read_send(send, earlier, class)?),
+        (Some(send), None, None, None, None) => StepKind::Send(read_send(send, earlier_steps, default_class)?),
         (None, Some(delay), None, None, None) => StepKind::Delay(read_delay(delay)?),
-        (None, None, Some(batch), None, None) => StepKind::Batch(read_batch(batch, earlier)?),
+        (None, None, Some(batch), None, None) => StepKind::Batch(read_batch(batch, earlier_steps)?),
         (None, None, None, Some(throttle), None) => StepKind::Throttle(read_throttle(throttle)?),
         (None, None, None, None, Some(condition)) => {
             check_length("stop_if", condition, MAX_EXPRESSION_LENGTH)?;
@@ -174,7 +174,7 @@ fn read_step(step: &StepDefinition, earlier: &[StepDefinition], class: &str) -> 
     Ok(Step { name: step.name.clone(), condition: read_expression("if", step.condition.as_deref())?, kind })
 }
 
-fn read_send(send: &SendDefinition, earlier: &[StepDefinition], class: &str) -> Result<SendStep, FieldError> {
+fn read_send(send: &SendDefinition, earlier_steps: &[StepDefinition], class: &str) -> Result<SendStep, FieldError> {
     check_length("send/template", &send.template, MAX_TEMPLATE_NAME_LENGTH)?;
     if let Some(class) = &send.class {
         check_length("send/class", class, MAX_NAME_LENGTH)?;
@@ -185,8 +185,11 @@ fn read_send(send: &SendDefinition, earlier: &[StepDefinition], class: &str) -> 
     let channels = send.channels.clone().unwrap_or_default();
     for (index, channel) in channels.iter().enumerate() {
         if channel != "push" && channel.parse::<ChannelKind>().is_err() {
-            let names: Vec<&str> = ChannelKind::ALL.iter().map(|kind| kind.name()).collect();
-            return Err(("send/channels", format!("unknown channel; expected one of push, {}", names.join(", "))));
+            let channel_names: Vec<&str> = ChannelKind::ALL.iter().map(|kind| kind.name()).collect();
+            return Err((
+                "send/channels",
+                format!("unknown channel; expected one of push, {}", channel_names.join(", ")),
+            ));
         }
         if channels[..index].contains(channel) {
             return Err(("send/channels", format!("names `{channel}` twice")));
@@ -196,13 +199,13 @@ fn read_send(send: &SendDefinition, earlier: &[StepDefinition], class: &str) -> 
         class: send.class.as_deref().unwrap_or(class).to_owned(),
         template: send.template.clone(),
         channels,
-        follows_batch: earlier.iter().any(|step| step.batch.is_some()),
+        follows_batch: earlier_steps.iter().any(|step| step.batch.is_some()),
     })
 }
 
 fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
     let duration_field = if matches!(delay, DelayDefinition::Duration(_)) { "delay" } else { "delay/duration" };
-    let read_or_zero =
+    let duration_or_zero =
         |field, text: Option<String>| text.map_or(Ok(Duration::ZERO), |text| read_duration(field, &text, MAX_WAIT));
     match delay.to_fields() {
         DelayFields { duration: Some(duration), local_time: None, until: None, before: None, after: None } => {
@@ -210,14 +213,14 @@ fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
         }
         DelayFields { duration, local_time: Some(local_time), until: None, before: None, after: None } => {
             let cron = parse_local_time(&local_time).map_err(|problem| ("delay/local_time", problem))?;
-            Ok(Delay::LocalTime { after: read_or_zero(duration_field, duration)?, cron })
+            Ok(Delay::LocalTime { after: duration_or_zero(duration_field, duration)?, cron })
         }
         DelayFields { before: Some(_), after: Some(_), .. } => {
             Err(("delay", "cannot have both `before` and `after`".to_owned()))
         }
         DelayFields { duration: None, local_time: None, until: Some(time), before, after } => {
             read_template("delay/until", Some(&time))?;
-            let (before, after) = (read_or_zero("delay/before", before)?, read_or_zero("delay/after", after)?);
+            let (before, after) = (duration_or_zero("delay/before", before)?, duration_or_zero("delay/after", after)?);
             Ok(Delay::Until { time, before, after })
         }
         _ => Err((
@@ -228,9 +231,11 @@ fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
     }
 }
 
-fn read_batch(batch: &BatchDefinition, earlier: &[StepDefinition]) -> Result<BatchStep, FieldError> {
-    if let Some(first) = earlier.iter().find(|step| step.batch.is_some() && step.condition.is_none()) {
-        let name = first.name.escape_debug();
+fn read_batch(batch: &BatchDefinition, earlier_steps: &[StepDefinition]) -> Result<BatchStep, FieldError> {
+    if let Some(unconditional_batch) =
+        earlier_steps.iter().find(|step| step.batch.is_some() && step.condition.is_none())
+    {
+        let name = unconditional_batch.name.escape_debug();
         return Err(("batch", format!("a run is batched at most once, and step `{name}` batches every run")));
     }
     let text = batch.window.trim();
@@ -259,8 +264,8 @@ fn read_throttle(throttle: &ThrottleDefinition) -> Result<ThrottleStep, FieldErr
 
 fn read_duration(field: &'static str, text: &str, max: Duration) -> Result<Duration, FieldError> {
     let ConfigDuration(duration) = text.parse::<ConfigDuration>().map_err(|error| (field, error.to_string()))?;
-    if !(MIN_WAIT..=max).contains(&duration) {
-        return Err((field, format!("must be from {} to {}", ConfigDuration(MIN_WAIT), ConfigDuration(max))));
+    if !(MIN_STEP_DURATION..=max).contains(&duration) {
+        return Err((field, format!("must be from {} to {}", ConfigDuration(MIN_STEP_DURATION), ConfigDuration(max))));
     }
     Ok(duration)
 }

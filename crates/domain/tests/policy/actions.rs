@@ -113,17 +113,17 @@ fn only_the_latest_eight_actions_are_stored() {
 }
 
 #[test]
-fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
+fn reverting_a_token_rejection_requeues_only_token_failures_and_keeps_the_expiry() {
     let class = &class(SendOrder::SendThenRecord);
     let context = step_context(false);
-    let failed_with = |code| {
+    let delivery_failed_with = |code| {
         let sending = Delivery { state: State::Sending { fence: FENCE }, ..new_delivery(class) };
         let outcome = Outcome::Refused { reason: Reason::new(code) };
         let event = DeliveryEvent::Called { claim: claim_ref(FENCE), outcome, duration: std::time::Duration::ZERO };
         step(&sending, class, event, context).unwrap().next
     };
     for code in [ReasonCode::BadToken, ReasonCode::WrongApp] {
-        let failed_delivery = failed_with(code);
+        let failed_delivery = delivery_failed_with(code);
         assert_eq!(failed_delivery.state, State::Failed);
         let requeued_delivery =
             step(&failed_delivery, class, DeliveryEvent::TokenRejectionReverted, context).unwrap().next;
@@ -159,6 +159,9 @@ fn token_quarantine_requeues_only_token_failures_and_keeps_the_expiry() {
         assert!(step(&stopped_delivery, class, DeliveryEvent::TokenRejectionReverted, context).is_err());
     }
     for code in [ReasonCode::TokenMalformed, ReasonCode::TooLarge] {
-        assert!(step(&failed_with(code), class, DeliveryEvent::TokenRejectionReverted, context).is_err(), "{code}");
+        assert!(
+            step(&delivery_failed_with(code), class, DeliveryEvent::TokenRejectionReverted, context).is_err(),
+            "{code}"
+        );
     }
 }

@@ -184,8 +184,9 @@ fn suppression_kinds_block_the_expected_classes() {
         );
     }
     // The higher-ranking suppression kind is reported, whatever the order of the entries.
-    let pair = [suppression(SuppressionKind::Complaint), suppression(SuppressionKind::Manual)];
-    for entries in [[pair[0].clone(), pair[1].clone()], [pair[1].clone(), pair[0].clone()]] {
+    let two_entries = [suppression(SuppressionKind::Complaint), suppression(SuppressionKind::Manual)];
+    for entries in [[two_entries[0].clone(), two_entries[1].clone()], [two_entries[1].clone(), two_entries[0].clone()]]
+    {
         assert_eq!(
             find_blocking(&entries, &optional_subject, NOW).map(|entry| entry.kind),
             Some(SuppressionKind::Manual)
@@ -197,17 +198,17 @@ fn suppression_kinds_block_the_expected_classes() {
 fn a_suppression_applies_only_to_its_scope_and_until_it_expires() {
     let case = AdmissionCase::all_blocking();
     let subject = CallSubject::from_delivery(&case.delivery, &case.notification, &case.class);
-    let blocks_after = |change: &dyn Fn(&mut Suppression)| {
+    let blocks_after_change = |change: &dyn Fn(&mut Suppression)| {
         let mut entry = suppression(SuppressionKind::Unsubscribe);
         change(&mut entry);
         entry.blocks(&subject, NOW)
     };
-    assert!(blocks_after(&|entry| entry.category = Some("marketing".into())));
-    assert!(!blocks_after(&|entry| entry.category = Some("digest".into())));
-    assert!(blocks_after(&|entry| entry.channel = Some(ChannelKind::Email)));
-    assert!(!blocks_after(&|entry| entry.channel = Some(ChannelKind::Sms)));
-    assert!(blocks_after(&|entry| entry.until = Some(UnixMs(NOW.0 + 1))));
-    assert!(!blocks_after(&|entry| entry.until = Some(NOW)));
+    assert!(blocks_after_change(&|entry| entry.category = Some("marketing".into())));
+    assert!(!blocks_after_change(&|entry| entry.category = Some("digest".into())));
+    assert!(blocks_after_change(&|entry| entry.channel = Some(ChannelKind::Email)));
+    assert!(!blocks_after_change(&|entry| entry.channel = Some(ChannelKind::Sms)));
+    assert!(blocks_after_change(&|entry| entry.until = Some(UnixMs(NOW.0 + 1))));
+    assert!(!blocks_after_change(&|entry| entry.until = Some(NOW)));
 }
 
 #[test]
@@ -267,7 +268,7 @@ fn the_most_specific_preference_wins() {
 }
 
 #[test]
-fn turning_off_a_required_class_is_reported_as_refused() {
+fn preferences_that_disable_required_classes_are_detected() {
     let required_class = |name: &str| Class { name: name.into(), required: true, ..class(SendOrder::SendThenRecord) };
     let classes = [
         required_class("code"),
@@ -326,24 +327,25 @@ fn a_paused_delivery_is_rechecked_when_the_pause_ends_or_doubles_in_age() {
     let subject = CallSubject::from_delivery(&case.delivery, &case.notification, &case.class);
     let recheck_delay =
         |pauses: &[Pause]| belfry_domain::pause::paused_until(pauses, &subject, false, NOW).map(|at| at.since(NOW));
-    let paused_ago = |age_secs| Pause { since: NOW.minus(seconds(age_secs)), ..pause(PauseTarget::All) };
+    let pause_with_age = |age_secs| Pause { since: NOW.minus(seconds(age_secs)), ..pause(PauseTarget::All) };
     let table = [(0, 5), (4, 5), (60, 60), (299, 299), (86_400, 300)];
     for (age_secs, expected_secs) in table {
-        assert_eq!(recheck_delay(&[paused_ago(age_secs)]), Some(seconds(expected_secs)));
+        assert_eq!(recheck_delay(&[pause_with_age(age_secs)]), Some(seconds(expected_secs)));
     }
     let timed_pause =
-        |age_secs, remaining_secs| Pause { until: Some(NOW.plus(seconds(remaining_secs))), ..paused_ago(age_secs) };
+        |age_secs, remaining_secs| Pause { until: Some(NOW.plus(seconds(remaining_secs))), ..pause_with_age(age_secs) };
     assert_eq!(recheck_delay(&[timed_pause(60, 59)]), Some(seconds(59)));
     assert_eq!(recheck_delay(&[timed_pause(0, 1)]), Some(seconds(1)));
     // The pause may be lifted long before its scheduled end.
     assert_eq!(recheck_delay(&[timed_pause(60, 3_600)]), Some(seconds(60)));
-    assert_eq!(recheck_delay(&[paused_ago(10), timed_pause(60, 3_600), paused_ago(20)]), Some(seconds(60)));
+    assert_eq!(recheck_delay(&[pause_with_age(10), timed_pause(60, 3_600), pause_with_age(20)]), Some(seconds(60)));
     assert_eq!(recheck_delay(&[]), None);
 }
 
 #[test]
-fn a_full_cap_suppresses_only_when_filled_by_finished_calls_and_never_a_possibly_sent_delivery() {
-    let (until, soon, late) = (NOW.plus(seconds(900)), NOW.plus(seconds(4)), NOW.plus(seconds(60)));
+fn a_full_cap_defers_instead_of_suppressing_if_calls_are_in_flight_or_the_delivery_may_be_sent() {
+    let (until, early_call_deadline, late_call_deadline) =
+        (NOW.plus(seconds(900)), NOW.plus(seconds(4)), NOW.plus(seconds(60)));
     let cap = |when_full| Cap {
         name: "receipts_per_order".into(),
         dimension: CapDimension::Scope,
@@ -355,19 +357,26 @@ fn a_full_cap_suppresses_only_when_filled_by_finished_calls_and_never_a_possibly
         templates: vec![],
     };
     let defer_until = |until| AdmissionVerdict::DeferForCap { until, cap: "receipts_per_order".into() };
-    let over_cap = |available_at| AdmissionVerdict::SuppressForCap { cap: "receipts_per_order".into(), available_at };
+    let suppress_for_cap =
+        |available_at| AdmissionVerdict::SuppressForCap { cap: "receipts_per_order".into(), available_at };
     // One window after the latest possible end of an in-flight call.
     let after_in_flight_window = NOW.plus(seconds(3_604));
     let table = [
         (OverCapAction::Defer, until, None, false, defer_until(until)),
-        (OverCapAction::Defer, until, Some(soon), false, defer_until(soon)),
-        (OverCapAction::Defer, until, Some(late), false, defer_until(NOW.plus(seconds(30)))),
+        (OverCapAction::Defer, until, Some(early_call_deadline), false, defer_until(early_call_deadline)),
+        (OverCapAction::Defer, until, Some(late_call_deadline), false, defer_until(NOW.plus(seconds(30)))),
         (OverCapAction::Defer, until, None, true, defer_until(until)),
-        (OverCapAction::Defer, after_in_flight_window, Some(late), false, defer_until(NOW.plus(seconds(30)))),
-        (OverCapAction::Suppress, until, None, false, over_cap(until)),
-        (OverCapAction::Suppress, until, Some(soon), false, defer_until(soon)),
-        (OverCapAction::Suppress, until, Some(late), false, defer_until(NOW.plus(seconds(30)))),
-        (OverCapAction::Suppress, until, Some(soon), true, defer_until(soon)),
+        (
+            OverCapAction::Defer,
+            after_in_flight_window,
+            Some(late_call_deadline),
+            false,
+            defer_until(NOW.plus(seconds(30))),
+        ),
+        (OverCapAction::Suppress, until, None, false, suppress_for_cap(until)),
+        (OverCapAction::Suppress, until, Some(early_call_deadline), false, defer_until(early_call_deadline)),
+        (OverCapAction::Suppress, until, Some(late_call_deadline), false, defer_until(NOW.plus(seconds(30)))),
+        (OverCapAction::Suppress, until, Some(early_call_deadline), true, defer_until(early_call_deadline)),
         (OverCapAction::Suppress, until, None, true, defer_until(until)),
     ];
     for (when_full, until, in_flight_until, maybe_sent, expected) in table {

@@ -80,16 +80,16 @@ fn a_cap_counts_matching_deliveries_per_its_dimension() {
         cap("hourly", CapDimension::Scope, 9, Duration::from_secs(60)).ledger_key(&email),
         ledger_key(CapDimension::Scope, &email)
     );
-    let applies_after = |change: &dyn Fn(&mut Cap)| {
+    let applies_after_change = |change: &dyn Fn(&mut Cap)| {
         let mut cap = hourly_cap(CapDimension::Recipient);
         change(&mut cap);
         cap.ledger_key(&email).is_some()
     };
-    assert!(applies_after(&|cap| cap.classes = vec!["digest".into(), class.name.clone()]));
-    assert!(!applies_after(&|cap| cap.classes = vec!["digest".into()]));
-    assert!(applies_after(&|cap| cap.channels = vec![ChannelKind::Email]));
-    assert!(!applies_after(&|cap| cap.channels = vec![ChannelKind::Sms]));
-    assert!(!applies_after(&|cap| cap.templates = vec!["welcome".into()]));
+    assert!(applies_after_change(&|cap| cap.classes = vec!["digest".into(), class.name.clone()]));
+    assert!(!applies_after_change(&|cap| cap.classes = vec!["digest".into()]));
+    assert!(applies_after_change(&|cap| cap.channels = vec![ChannelKind::Email]));
+    assert!(!applies_after_change(&|cap| cap.channels = vec![ChannelKind::Sms]));
+    assert!(!applies_after_change(&|cap| cap.templates = vec!["welcome".into()]));
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn outcomes_that_may_have_arrived_count_towards_caps() {
 
 #[test]
 fn the_next_claim_finds_the_reservation_of_a_worker_that_died_before_the_call() {
-    for (order, marked_attempted, is_found) in [
+    for (order, marked_attempted, is_orphaned) in [
         (SendOrder::RecordThenSend, false, true),
         (SendOrder::RecordThenSend, true, false),
         (SendOrder::SendThenRecord, false, false),
@@ -149,7 +149,7 @@ fn the_next_claim_finds_the_reservation_of_a_worker_that_died_before_the_call() 
         )
         .unwrap()
         .next;
-        let expected = is_found.then(|| reservation_key(&delivery, 7));
+        let expected = is_orphaned.then(|| reservation_key(&delivery, 7));
         assert_eq!(
             orphaned_reservations(&after_lease_expiry).collect::<Vec<_>>(),
             expected.into_iter().collect::<Vec<_>>(),
@@ -177,31 +177,32 @@ fn invalid_cap_settings_are_reported_by_key() {
 /// A cap of three per hour; times are in minutes.
 #[test]
 fn the_limit_holds_in_any_sliding_hour() {
-    let (hourly, mut ledger, no_duration) = (hourly_cap(CapDimension::Scope), CapLedger::default(), Duration::ZERO);
-    let at = |minute: i64| UnixMs(minute * 60_000);
+    let (cap_of_three, mut ledger, no_duration) =
+        (hourly_cap(CapDimension::Scope), CapLedger::default(), Duration::ZERO);
+    let at_minute = |minute: i64| UnixMs(minute * 60_000);
     for (call_index, minute) in [(1, 0), (2, 50), (3, 55)] {
-        assert_eq!(ledger.reserve(at(minute), &hourly, test_key(call_index), no_duration), Ok(()));
+        assert_eq!(ledger.reserve(at_minute(minute), &cap_of_three, test_key(call_index), no_duration), Ok(()));
     }
     // The window slides rather than resetting on the hour: the calls at :50 and :55 still count.
-    let cap_full = CapFull { available_at: at(60), in_flight_until: None };
-    assert_eq!(ledger.reserve(at(59), &hourly, test_key(4), no_duration), Err(cap_full));
-    assert_eq!(ledger.reserve(UnixMs(at(60).0 - 1), &hourly, test_key(4), no_duration), Err(cap_full));
-    assert_eq!(ledger.reserve(at(60), &hourly, test_key(4), no_duration), Ok(()));
+    let cap_full = CapFull { available_at: at_minute(60), in_flight_until: None };
+    assert_eq!(ledger.reserve(at_minute(59), &cap_of_three, test_key(4), no_duration), Err(cap_full));
+    assert_eq!(ledger.reserve(UnixMs(at_minute(60).0 - 1), &cap_of_three, test_key(4), no_duration), Err(cap_full));
+    assert_eq!(ledger.reserve(at_minute(60), &cap_of_three, test_key(4), no_duration), Ok(()));
     assert_eq!(
-        ledger.reserve(at(61), &hourly, test_key(5), no_duration),
-        Err(CapFull { available_at: at(110), in_flight_until: None })
+        ledger.reserve(at_minute(61), &cap_of_three, test_key(5), no_duration),
+        Err(CapFull { available_at: at_minute(110), in_flight_until: None })
     );
     // Retrying a reservation whose response was lost does not count twice. A released reservation frees capacity
     // immediately.
-    assert_eq!(ledger.reserve(at(61), &hourly, test_key(4), no_duration), Ok(()));
+    assert_eq!(ledger.reserve(at_minute(61), &cap_of_three, test_key(4), no_duration), Ok(()));
     ledger.release(test_key(3));
     ledger.release(test_key(3));
-    assert_eq!(ledger.reserve(at(61), &hourly, test_key(5), no_duration), Ok(()));
+    assert_eq!(ledger.reserve(at_minute(61), &cap_of_three, test_key(5), no_duration), Ok(()));
     // After the limit is lowered, capacity returns when the last of the excess calls leaves the window.
-    let lowered_cap = Cap { limit: 1, ..hourly };
+    let lowered_cap = Cap { limit: 1, ..cap_of_three };
     assert_eq!(
-        ledger.reserve(at(62), &lowered_cap, test_key(6), no_duration),
-        Err(CapFull { available_at: at(121), in_flight_until: None })
+        ledger.reserve(at_minute(62), &lowered_cap, test_key(6), no_duration),
+        Err(CapFull { available_at: at_minute(121), in_flight_until: None })
     );
 }
 
@@ -209,22 +210,25 @@ fn the_limit_holds_in_any_sliding_hour() {
 fn an_in_flight_call_keeps_its_reservation_and_is_reported() {
     let (single_call_cap, mut ledger) =
         (cap("x", CapDimension::Scope, 1, Duration::from_secs(60)), CapLedger::default());
-    let (at, max_duration) = (|second: i64| UnixMs(second * 1_000), Duration::from_secs(10));
-    assert_eq!(ledger.reserve(at(0), &single_call_cap, test_key(1), max_duration), Ok(()));
-    let full_with_call_in_flight = CapFull { available_at: at(70), in_flight_until: Some(at(10)) };
-    assert_eq!(ledger.reserve(at(5), &single_call_cap, test_key(2), max_duration), Err(full_with_call_in_flight));
-    // If the end of a call is reported more than once, the first time counts.
-    ledger.commit(at(6), test_key(1));
-    ledger.commit(at(8), test_key(1));
+    let (at_second, max_duration) = (|second: i64| UnixMs(second * 1_000), Duration::from_secs(10));
+    assert_eq!(ledger.reserve(at_second(0), &single_call_cap, test_key(1), max_duration), Ok(()));
+    let full_with_call_in_flight = CapFull { available_at: at_second(70), in_flight_until: Some(at_second(10)) };
     assert_eq!(
-        ledger.reserve(at(8), &single_call_cap, test_key(2), max_duration),
-        Err(CapFull { available_at: at(66), in_flight_until: None })
+        ledger.reserve(at_second(5), &single_call_cap, test_key(2), max_duration),
+        Err(full_with_call_in_flight)
+    );
+    // If the end of a call is reported more than once, the first time counts.
+    ledger.commit(at_second(6), test_key(1));
+    ledger.commit(at_second(8), test_key(1));
+    assert_eq!(
+        ledger.reserve(at_second(8), &single_call_cap, test_key(2), max_duration),
+        Err(CapFull { available_at: at_second(66), in_flight_until: None })
     );
     // If the end of a call is never reported, it counts as ended after its maximum duration.
-    assert_eq!(ledger.reserve(at(66), &single_call_cap, test_key(2), max_duration), Ok(()));
+    assert_eq!(ledger.reserve(at_second(66), &single_call_cap, test_key(2), max_duration), Ok(()));
     assert_eq!(
-        ledger.reserve(at(76), &single_call_cap, test_key(3), max_duration),
-        Err(CapFull { available_at: at(136), in_flight_until: None })
+        ledger.reserve(at_second(76), &single_call_cap, test_key(3), max_duration),
+        Err(CapFull { available_at: at_second(136), in_flight_until: None })
     );
 }
 
@@ -393,7 +397,7 @@ impl CapModel {
         self.ledgers = ledgers;
     }
 
-    /// Also applies to calls that have already ended, and to calls that were presumed lost.
+    /// Reports the end of a call, even one that has already ended or has passed its deadline.
     fn end_call(&mut self, index: usize, may_have_arrived: bool) {
         let now = self.now;
         let Some(call) = self.calls.get_mut(index) else { return };
@@ -440,7 +444,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 600, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_window_exceeds_its_limit_and_nothing_that_fits_is_refused(
+    fn reservations_succeed_exactly_when_there_is_capacity_and_no_window_exceeds_its_limit(
         cap_operations in operations(), limits in prop::array::uniform3(1u32..4), windows in prop::array::uniform3(1u64..30), seed: u64,
     ) {
         let mut model = CapModel::new(limits, windows);

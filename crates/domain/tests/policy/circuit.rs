@@ -45,15 +45,15 @@ fn a_due_delivery_reports_its_providers_rate_limit() {
     let class = class(SendOrder::SendThenRecord);
     let mut delivery = new_delivery(&class);
     delivery.state = State::Queued;
-    let reason = |delivery: &belfry_domain::Delivery, warm_up_day| {
+    let explain = |delivery: &belfry_domain::Delivery, warm_up_day| {
         delivery.explain_rate_limited("50 calls per 1d", warm_up_day, NOW)
     };
     assert_eq!(
-        reason(&delivery, None).as_deref(),
+        explain(&delivery, None).as_deref(),
         Some("Waiting for a worker. Its provider is limited to 50 calls per 1d.")
     );
     assert_eq!(
-        reason(&delivery, Some(WarmUpDay { day: 3, total_days: 14 })).as_deref(),
+        explain(&delivery, Some(WarmUpDay { day: 3, total_days: 14 })).as_deref(),
         Some(
             "Waiting for a worker. Its provider is limited to 50 calls per 1d, on day 3 of 14 of its \
              warm-up."
@@ -65,7 +65,7 @@ fn a_due_delivery_reports_its_providers_rate_limit() {
         (State::Accepted, ACCEPTED_AT),
     ] {
         (delivery.state, delivery.due_at) = (state, due_at);
-        assert_eq!(reason(&delivery, None), None, "{state:?}");
+        assert_eq!(explain(&delivery, None), None, "{state:?}");
     }
 }
 

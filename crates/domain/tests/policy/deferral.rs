@@ -41,7 +41,7 @@ fn defer_for_quiet_hours(wait: Duration) -> AdmissionVerdict {
 #[test]
 fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
     let class = class(SendOrder::SendThenRecord);
-    let deferred = |reason| {
+    let delivery_deferred_for = |reason| {
         let until = NOW.plus(Duration::from_secs(30));
         apply_verdict(&new_delivery(&class), &class, AdmissionVerdict::Defer { until, reason })
     };
@@ -49,27 +49,30 @@ fn resuming_brings_forward_only_a_delivery_that_a_pause_deferred() {
         let transition = step(delivery, &class, DeliveryEvent::Resumed, step_context(false)).ok()?;
         Some((transition.next.state, transition.next.due_at))
     };
-    assert_eq!(resume(&deferred(DeferReason::Paused)), Some((State::Queued, NOW)));
+    assert_eq!(resume(&delivery_deferred_for(DeferReason::Paused)), Some((State::Queued, NOW)));
     // An earlier due time is kept, because a hold after a restore depends on it.
     let due_at = NOW.minus(Duration::from_secs(1));
-    assert_eq!(resume(&Delivery { due_at, ..deferred(DeferReason::Paused) }), Some((State::Queued, due_at)));
+    assert_eq!(
+        resume(&Delivery { due_at, ..delivery_deferred_for(DeferReason::Paused) }),
+        Some((State::Queued, due_at))
+    );
     for reason in [DeferReason::QuietHours, DeferReason::Retry, DeferReason::Breaker] {
-        assert_eq!(resume(&deferred(reason)), None);
+        assert_eq!(resume(&delivery_deferred_for(reason)), None);
     }
 }
 
 /// The early recheck notices a configuration reload that raised the cap's limit or removed the quiet hours.
 #[test]
-fn a_wait_that_a_reload_could_shorten_is_rechecked_early_but_shows_its_full_length() {
+fn cap_and_quiet_hours_deferrals_are_rechecked_early_but_report_their_full_length() {
     let class = Class { expiry: Duration::from_secs(7_200), ..class(SendOrder::SendThenRecord) };
     let delivery = Delivery { expires_at: NOW.plus(class.expiry), ..new_delivery(&class) };
     let hour = Duration::from_secs(3_600);
     for (verdict, reason) in
         [(defer_for_cap("hourly", hour), DeferReason::Cap), (defer_for_quiet_hours(hour), DeferReason::QuietHours)]
     {
-        let next = apply_verdict(&delivery, &class, verdict);
+        let deferred_delivery = apply_verdict(&delivery, &class, verdict);
         assert_eq!(
-            (next.state, next.due_at),
+            (deferred_delivery.state, deferred_delivery.due_at),
             (State::Deferred { until: NOW.plus(hour), reason }, NOW.plus(MAX_RECHECK_INTERVAL))
         );
     }
@@ -82,12 +85,12 @@ fn a_wait_that_a_reload_could_shorten_is_rechecked_early_but_shows_its_full_leng
 fn the_timeline_shows_the_end_of_quiet_hours_even_if_it_is_after_the_expiry() {
     let class = class(SendOrder::SendThenRecord);
     let delivery = Delivery { expires_at: NOW.plus(IN_FLIGHT_RECHECK_DELAY), ..new_delivery(&class) };
-    let next = apply_verdict(&delivery, &class, defer_for_quiet_hours(IN_FLIGHT_RECHECK_DELAY * 9));
+    let deferred_delivery = apply_verdict(&delivery, &class, defer_for_quiet_hours(IN_FLIGHT_RECHECK_DELAY * 9));
     assert_eq!(
-        next.state,
+        deferred_delivery.state,
         State::Deferred { until: NOW.plus(IN_FLIGHT_RECHECK_DELAY), reason: DeferReason::QuietHours }
     );
-    let last_event = &next.timeline.entries.last().unwrap().event;
+    let last_event = &deferred_delivery.timeline.entries.last().unwrap().event;
     assert!(
         matches!(last_event, TimelineEvent::Deferred { until, .. } if *until == NOW.plus(IN_FLIGHT_RECHECK_DELAY * 9)),
         "{last_event:?}"
@@ -190,10 +193,10 @@ proptest! {
     #[test]
     fn a_delivery_is_rechecked_soon_if_an_in_flight_call_may_release_capacity(
         calls in prop::collection::vec((0u64..4_000, any::<bool>(), 1u64..1_200), 1..8),
-        limit in 1u32..5, window in 1u64..4_000, suppress: bool, maybe_sent: bool,
+        limit in 1u32..5, window in 1u64..4_000, suppresses_when_full: bool, maybe_sent: bool,
     ) {
         let now = UnixMs(10_000_000);
-        let when_full = if suppress { OverCapAction::Suppress } else { OverCapAction::Defer };
+        let when_full = if suppresses_when_full { OverCapAction::Suppress } else { OverCapAction::Defer };
         let cap = cap(limit, Duration::from_secs(window), when_full);
         let mut ledger = CapLedger::default();
         let mut calls = calls;
@@ -217,7 +220,7 @@ proptest! {
         match verdict {
             AdmissionVerdict::DeferForCap { until, .. } if has_capacity => prop_assert!(until <= now.plus(IN_FLIGHT_RECHECK_DELAY), "{until:?} {cap_full:?}"),
             AdmissionVerdict::DeferForCap { until, .. } => prop_assert_eq!(until, cap_full.available_at),
-            other => prop_assert!(suppress && !maybe_sent && !has_capacity, "{:?}", other),
+            other => prop_assert!(suppresses_when_full && !maybe_sent && !has_capacity, "{:?}", other),
         }
     }
 }

@@ -9,13 +9,14 @@ fn test_key(seed: i64) -> Key {
     derive_key(KeyKind::Http, &[&seed.to_be_bytes()])
 }
 
+/// Requests a code and returns its digits. Requests with the same `request_index` are retries.
 fn request_code_for(
     state: &mut LoginCodeState,
     address: &str,
     request_index: i64,
     at_secs: i64,
 ) -> Result<i64, CodeRequestError> {
-    let candidate = LoginCode {
+    let new_code = LoginCode {
         digits: at_secs.to_string(),
         mac: test_key(at_secs),
         expires_at: UnixMs((at_secs + 600) * 1000),
@@ -25,7 +26,7 @@ fn request_code_for(
     let code = state.issue(
         NotificationId(test_key(request_index)),
         &addresses,
-        &candidate,
+        &new_code,
         &CodeRules::default(),
         UnixMs(at_secs * 1000),
     )?;
@@ -36,7 +37,8 @@ fn request_code(state: &mut LoginCodeState, at_secs: i64) -> Result<i64, CodeReq
     request_code_for(state, "ann", at_secs, at_secs)
 }
 
-fn check(state: &mut LoginCodeState, guess: i64, at_secs: i64) -> (CodeVerdict, u8) {
+/// Submits a guess and returns the verdict and the number of tries left.
+fn check_guess(state: &mut LoginCodeState, guess: i64, at_secs: i64) -> (CodeVerdict, u8) {
     match state.check(test_key(at_secs), test_key(guess), &CodeRules::default(), UnixMs(at_secs * 1000)) {
         CodeCheckResponse::First(result) => (result.verdict, result.tries_left),
         other => panic!("{other:?}"),
@@ -47,29 +49,29 @@ fn check(state: &mut LoginCodeState, guess: i64, at_secs: i64) -> (CodeVerdict, 
 fn a_new_code_is_issued_below_a_third_of_the_lifetime_and_the_old_one_stays_valid() {
     let mut state = LoginCodeState::default();
     assert_eq!([0, 400, 401, 402].map(|at| request_code(&mut state, at)), [0, 0, 401, 401].map(Ok));
-    assert_eq!(check(&mut state.clone(), 0, 600), (CodeVerdict::Expired, 4));
-    assert_eq!(check(&mut state, 0, 599), (CodeVerdict::Ok, 5));
-    assert_eq!(check(&mut state, 401, 601), (CodeVerdict::Used, 5));
+    assert_eq!(check_guess(&mut state.clone(), 0, 600), (CodeVerdict::Expired, 4));
+    assert_eq!(check_guess(&mut state, 0, 599), (CodeVerdict::Ok, 5));
+    assert_eq!(check_guess(&mut state, 401, 601), (CodeVerdict::Used, 5));
     assert_eq!(request_code(&mut state, 602), Ok(602));
 }
 
 #[test]
 fn a_new_code_does_not_reset_attempts_and_a_lockout_invalidates_sent_codes() {
     let mut state = LoginCodeState::default();
-    assert_eq!((check(&mut state, 9, 0), state.retain_until()), ((CodeVerdict::NoCode, 5), None));
+    assert_eq!((check_guess(&mut state, 9, 0), state.retain_until()), ((CodeVerdict::NoCode, 5), None));
     request_code(&mut state, 0).unwrap();
     assert_eq!(
-        [1, 2, 3, 4].map(|at| check(&mut state, 9, at)),
+        [1, 2, 3, 4].map(|at| check_guess(&mut state, 9, at)),
         [4, 3, 2, 1].map(|tries_left| (CodeVerdict::Wrong, tries_left))
     );
     assert_eq!(request_code(&mut state, 700), Ok(700));
-    assert_eq!([check(&mut state, 9, 701), check(&mut state, 700, 702)], [(CodeVerdict::Locked, 0); 2]);
+    assert_eq!([check_guess(&mut state, 9, 701), check_guess(&mut state, 700, 702)], [(CodeVerdict::Locked, 0); 2]);
     assert_eq!(
         (request_code(&mut state, 1_600), state.retain_until()),
         (Err(CodeRequestError::Locked(UnixMs(1_601_000))), Some(UnixMs(88_001_000)))
     );
     assert_eq!(request_code(&mut state, 1_601), Ok(1_601));
-    assert_eq!([1_602, 1_603, 1_604, 1_605, 1_700].map(|at| check(&mut state, 9, at).1), [4, 3, 2, 1, 0]);
+    assert_eq!([1_602, 1_603, 1_604, 1_605, 1_700].map(|at| check_guess(&mut state, 9, at).1), [4, 3, 2, 1, 0]);
     assert_eq!(
         request_code(&mut state, 1_701),
         Err(CodeRequestError::Locked(UnixMs(3_500_000))),
@@ -93,7 +95,7 @@ fn requests_are_limited_to_five_per_five_minutes_not_counting_retries() {
 fn a_code_sent_to_one_address_does_not_verify_another() {
     let mut state = LoginCodeState::default();
     assert_eq!([request_code_for(&mut state, "eve", 0, 0), request_code(&mut state, 1)], [Ok(0), Ok(1)]);
-    assert_eq!(check(&mut state, 0, 2), (CodeVerdict::Wrong, 4));
+    assert_eq!(check_guess(&mut state, 0, 2), (CodeVerdict::Wrong, 4));
 }
 
 #[test]

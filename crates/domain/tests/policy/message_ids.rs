@@ -50,7 +50,7 @@ fn version_1_is_omitted_from_json() {
 }
 
 #[test]
-fn another_send_content_or_installation_gets_another_key() {
+fn the_message_key_differs_by_send_content_and_installation() {
     let notification = v2_notification(ACCEPTED_AT, DAY_MS);
     assert_ne!(notification.message_key(1), notification.message_key(2));
     // The fingerprint depends on the content and on the installation's secret.
@@ -59,11 +59,11 @@ fn another_send_content_or_installation_gets_another_key() {
 }
 
 #[test]
-fn a_retry_of_a_lost_accept_gets_the_same_key_within_the_period() {
-    let period_start = ACCEPTED_AT / DAY_MS * DAY_MS;
+fn a_retry_of_a_lost_request_gets_the_same_message_key_within_a_time_bucket() {
+    let bucket_start = ACCEPTED_AT / DAY_MS * DAY_MS;
     let key_at = |at| v2_notification(at, DAY_MS).message_key(1);
-    assert_eq!(key_at(period_start), key_at(period_start + DAY_MS - 1));
-    assert_ne!(key_at(period_start), key_at(period_start - 1));
+    assert_eq!(key_at(bucket_start), key_at(bucket_start + DAY_MS - 1));
+    assert_ne!(key_at(bucket_start), key_at(bucket_start - 1));
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_retry_keeps_the_key_of_a_login_code_only_if_it_sends_the_same_code() {
 
 proptest! {
     #[test]
-    fn a_key_reused_after_its_window_gets_another_key(
+    fn an_idempotency_key_reused_after_its_window_gets_a_new_message_key(
         at in 0..2 * ACCEPTED_AT,
         window_ms in 1..400 * DAY_MS,
         delay_ms in prop_oneof![Just(0), 0..DAY_MS],

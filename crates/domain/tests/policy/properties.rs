@@ -18,6 +18,7 @@ use super::fixtures::{ACCEPTED_AT, action, claim_ref, class, new_delivery, outco
 #[derive(Clone, Debug)]
 enum DeliveryOperation {
     Claim,
+    /// Calls the provider and gets the outcome at this index of `outcomes()`.
     Call(usize),
     LookUp(u8),
     Defer,
@@ -26,12 +27,14 @@ enum DeliveryOperation {
     FailBuild,
     ExpireLease,
     StaleReport(usize),
+    /// `true` cancels the delivery, and `false` supersedes it.
     Stop(bool),
     Receipt(usize),
-    CloseWindow,
+    CloseReceiptWindow,
     Poll(usize),
     Redrive,
     SendAgain,
+    /// `true` resolves the delivery as delivered, and `false` as failed.
     Resolve(bool),
     Wait(u32),
 }
@@ -49,7 +52,7 @@ fn operations() -> impl Strategy<Value = Vec<DeliveryOperation>> {
         2 => (0..outcomes().len()).prop_map(DeliveryOperation::StaleReport),
         1 => any::<bool>().prop_map(DeliveryOperation::Stop),
         2 => (0..ReceiptKind::ALL.len()).prop_map(DeliveryOperation::Receipt),
-        1 => Just(DeliveryOperation::CloseWindow),
+        1 => Just(DeliveryOperation::CloseReceiptWindow),
         2 => (0..poll_events().len()).prop_map(DeliveryOperation::Poll),
         1 => Just(DeliveryOperation::Redrive),
         1 => Just(DeliveryOperation::SendAgain),
@@ -141,7 +144,7 @@ impl DeliveryModel {
                 StopRequest::Supersede { by_version: 2 }
             })),
             DeliveryOperation::Receipt(index) => self.step(DeliveryEvent::Receipt(ReceiptKind::ALL[*index])),
-            DeliveryOperation::CloseWindow => self.step(DeliveryEvent::ReceiptWindowClosed),
+            DeliveryOperation::CloseReceiptWindow => self.step(DeliveryEvent::ReceiptWindowClosed),
             DeliveryOperation::Poll(index) => self.step(poll_events()[*index].1.clone()),
             DeliveryOperation::Redrive | DeliveryOperation::SendAgain | DeliveryOperation::Resolve(_) => {
                 self.apply_operator_action(operation)
@@ -266,10 +269,11 @@ impl DeliveryModel {
         let current = &self.delivery;
         let request =
             if let DeliveryEvent::OperatorAction { action, .. } = event { Some(&action.request) } else { None };
-        let by_operator = matches!(request, Some(ActionRequest::Redrive { .. } | ActionRequest::SendAgain { .. }));
+        let is_operator_requeue =
+            matches!(request, Some(ActionRequest::Redrive { .. } | ActionRequest::SendAgain { .. }));
         assert_eq!(current.send, before.send + u32::from(matches!(request, Some(ActionRequest::SendAgain { .. }))));
         if current.state.is_waiting() && before.has_ended() {
-            assert!(by_operator, "only an operator may requeue an ended delivery: {event:?}");
+            assert!(is_operator_requeue, "only an operator may requeue an ended delivery: {event:?}");
         }
         if matches!(event, DeliveryEvent::ReceiptPolled { .. }) {
             assert_eq!((before.state, current.state), (State::Accepted, State::Accepted));
@@ -282,7 +286,7 @@ impl DeliveryModel {
         }
         if self.class.is_at_most_once() && before.may_have_arrived() && before.state.name() == StateName::Unknown {
             assert!(
-                by_operator || !current.state.is_waiting(),
+                is_operator_requeue || !current.state.is_waiting(),
                 "an at-most-once delivery with an unknown outcome must not be resent automatically"
             );
         }
@@ -381,7 +385,7 @@ proptest! {
             model.claim();
             model.call(outcomes().remove(outcome_index).1);
             model.now = model.now.max(model.delivery.receipt_until.unwrap_or(model.now));
-            model.apply(&DeliveryOperation::CloseWindow);
+            model.apply(&DeliveryOperation::CloseReceiptWindow);
         }
         prop_assert!(model.delivery.has_ended(), "still {:?}", model.delivery.state);
     }

@@ -282,13 +282,13 @@ impl QuietHoursCase {
 /// Generates cases whose time is either within two days of one of the zone's transitions, or arbitrary.
 fn cases() -> impl Strategy<Value = QuietHoursCase> {
     let minutes = (0u32..1440, 1u32..1440).prop_map(|(from, length)| (from, (from + length) % 1440));
-    let transition_offset = (0usize..16, any::<bool>(), -2_880i64..2_880);
-    (0..ZONES.len(), minutes, 978_307_200i64..2_145_916_800, transition_offset).prop_map(
-        |(zone, (from, to), unix_seconds, transition_offset)| {
+    let transition_choice = (0usize..16, any::<bool>(), -2_880i64..2_880);
+    (0..ZONES.len(), minutes, 978_307_200i64..2_145_916_800, transition_choice).prop_map(
+        |(zone, (from, to), unix_seconds, transition_choice)| {
             let zone_name = ZONES[zone];
             let zone = TimeZoneDatabase::bundled().get(zone_name).unwrap();
             let start = Timestamp::from_second(unix_seconds - unix_seconds % 60).unwrap();
-            let (transition_index, is_near_transition, minutes) = transition_offset;
+            let (transition_index, is_near_transition, minutes) = transition_choice;
             let transition = is_near_transition.then(|| zone.following(start).nth(transition_index)).flatten();
             let now = transition.map_or(start, |transition| transition.timestamp() + minutes.minutes());
             let format_minutes = |minutes: u32| format!("{:02}:{:02}", minutes / 60, minutes % 60);

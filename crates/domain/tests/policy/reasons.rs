@@ -176,8 +176,10 @@ fn reachable_deliveries(order: SendOrder, expects_receipts: bool, provider: &str
 }
 
 fn all_reachable_deliveries(provider: &str) -> Vec<Delivery> {
-    let variants = SendOrder::ALL.iter().flat_map(|order| [(*order, false), (*order, true)]);
-    variants.flat_map(|(order, expects_receipts)| reachable_deliveries(order, expects_receipts, provider)).collect()
+    let configurations = SendOrder::ALL.iter().flat_map(|order| [(*order, false), (*order, true)]);
+    configurations
+        .flat_map(|(order, expects_receipts)| reachable_deliveries(order, expects_receipts, provider))
+        .collect()
 }
 
 #[test]
@@ -206,10 +208,10 @@ fn assert_reason_matches_arrival(delivery: &Delivery) {
     if mentions_arrival {
         assert!(delivery.may_have_arrived(), "{:?}: {reason}", delivery.state);
     }
-    let is_implied = matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced)
+    let is_arrival_implied = matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced)
         || delivery.manual_resolution.is_some()
         || delivery.marked_attempted;
-    if delivery.may_have_arrived() && !is_implied {
+    if delivery.may_have_arrived() && !is_arrival_implied {
         assert!(mentions_arrival, "{:?}: {reason}", delivery.state);
     }
 }

@@ -54,9 +54,9 @@ fn all_receipt_orders_reach_the_same_state_and_never_move_backwards() {
         DeliveryEvent::Receipt(ReceiptKind::Delivered),
         DeliveryEvent::Receipt(ReceiptKind::Seen),
     ];
-    let mut order_count = 0;
+    let mut permutation_count = 0;
     permute(&mut [0, 1, 2, 3, 4], 0, &mut |order| {
-        order_count += 1;
+        permutation_count += 1;
         let mut delivery = new_delivery(&class(SendOrder::SendThenRecord));
         delivery.state = State::Sending { fence: FENCE };
         let mut early_receipts = Vec::new();
@@ -67,7 +67,7 @@ fn all_receipt_orders_reach_the_same_state_and_never_move_backwards() {
         assert_eq!(delivery.state, State::Bounced, "{order:?}");
         assert!(delivery.has_ended());
     });
-    assert_eq!(order_count, 120);
+    assert_eq!(permutation_count, 120);
 }
 
 fn permute(order: &mut [usize; 5], start_index: usize, visit: &mut impl FnMut(&[usize; 5])) {

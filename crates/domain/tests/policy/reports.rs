@@ -165,7 +165,7 @@ fn a_report_for_an_earlier_send_is_rejected() {
 }
 
 #[test]
-fn only_two_empty_lookups_a_minute_apart_mean_absent_and_a_report_in_between_counts() {
+fn a_message_is_absent_after_two_unlisted_lookups_unless_a_report_arrives_between_them() {
     for (intervening_report, expected_state) in
         [(None, StateName::Sending), (Some(report_event("a", ReportStatus::Accepted)), StateName::Accepted)]
     {
@@ -210,13 +210,13 @@ fn a_stale_acceptance_does_not_override_an_undelivered_report() {
 
 #[test]
 fn a_reported_sender_error_fails_the_delivery_without_a_resend() {
-    let refusal = || report_with_code("a", ReportStatus::Undelivered, ReasonCode::SenderRefused);
+    let sender_refusal_report = || report_with_code("a", ReportStatus::Undelivered, ReasonCode::SenderRefused);
     for order in [SendOrder::SendThenRecord, SendOrder::RecordThenSend] {
         for [first_event, second_event] in [
-            [accepted_call("a"), refusal()],
-            [refusal(), accepted_call("a")],
-            [unknown_call(), refusal()],
-            [refusal(), unknown_call()],
+            [accepted_call("a"), sender_refusal_report()],
+            [sender_refusal_report(), accepted_call("a")],
+            [unknown_call(), sender_refusal_report()],
+            [sender_refusal_report(), unknown_call()],
         ] {
             let mut scenario = DeliveryScenario::claimed(order);
             scenario.apply(first_event).unwrap();
@@ -263,16 +263,16 @@ fn a_poll_result_applies_only_to_the_polled_message() {
     scenario.apply(DeliveryEvent::Called { claim: claim_ref(FENCE), outcome, duration: CALL_DURATION }).unwrap();
     assert_eq!(scenario.delivery.last_call_at(), NOW.minus(CALL_DURATION));
 
-    let polled = |id: &str, result| DeliveryEvent::ReceiptPolled { provider_ref: id.into(), result };
+    let poll_event = |id: &str, result| DeliveryEvent::ReceiptPolled { provider_ref: id.into(), result };
     let (next_poll_at, passed_on) = (NOW.plus(CALL_DURATION), PollResult::PassedOn(Reason::new(ReasonCode::Ok)));
-    assert!(scenario.apply(polled("t0", passed_on.clone())).is_err());
-    scenario.apply(polled("t1", PollResult::NotReady { next_poll_at })).unwrap();
+    assert!(scenario.apply(poll_event("t0", passed_on.clone())).is_err());
+    scenario.apply(poll_event("t1", PollResult::NotReady { next_poll_at })).unwrap();
     assert_eq!((scenario.delivery.receipt_until, scenario.delivery.has_ended()), (Some(next_poll_at), false));
 
-    assert_eq!(scenario.apply(polled("t1", passed_on.clone())), Ok(StateName::Accepted));
+    assert_eq!(scenario.apply(poll_event("t1", passed_on.clone())), Ok(StateName::Accepted));
     assert!(scenario.delivery.has_ended());
     // A second node's poll changes nothing.
-    assert!(scenario.apply(polled("t1", passed_on)).is_err());
-    assert!(scenario.apply(polled("t1", PollResult::NotReady { next_poll_at })).is_err());
+    assert!(scenario.apply(poll_event("t1", passed_on)).is_err());
+    assert!(scenario.apply(poll_event("t1", PollResult::NotReady { next_poll_at })).is_err());
     assert_eq!(scenario.delivery.reports().count(), 1);
 }

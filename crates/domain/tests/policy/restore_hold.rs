@@ -40,16 +40,16 @@ fn a_claim_without_a_call_keeps_the_due_time_and_a_redrive_resets_it() {
         delivery.due_at = ACCEPTED_AT;
         delivery.state = State::Sending { fence: 1 };
         for event in [DeliveryEvent::Released, DeliveryEvent::LeaseExpired { claim: claim_ref(1), was_alone: false }] {
-            let next = step(&delivery, &class, event, step_context(false)).unwrap().next;
-            assert_eq!((next.state, next.due_at), (State::Queued, ACCEPTED_AT));
-            assert!(next.is_on_hold(Some(NOW)));
+            let requeued = step(&delivery, &class, event, step_context(false)).unwrap().next;
+            assert_eq!((requeued.state, requeued.due_at), (State::Queued, ACCEPTED_AT));
+            assert!(requeued.is_on_hold(Some(NOW)));
         }
         delivery.state = State::Failed;
         delivery.ended_at = Some(ACCEPTED_AT);
         let request = ActionRequest::Redrive { after_send: delivery.send };
         let event = DeliveryEvent::OperatorAction { actor: "key_1".into(), action: action(1, request) };
-        let next = step(&delivery, &class, event, step_context(false)).unwrap().next;
-        assert_eq!((next.state, next.due_at), (State::Queued, NOW));
-        assert!(!next.is_on_hold(Some(UnixMs(NOW.0 - Duration::from_secs(1).as_millis() as i64))));
+        let requeued = step(&delivery, &class, event, step_context(false)).unwrap().next;
+        assert_eq!((requeued.state, requeued.due_at), (State::Queued, NOW));
+        assert!(!requeued.is_on_hold(Some(UnixMs(NOW.0 - Duration::from_secs(1).as_millis() as i64))));
     }
 }

@@ -43,7 +43,7 @@ fn a_broadcast_goes_from_draft_to_done() {
 #[test]
 fn every_change_increments_the_revision_and_a_no_op_does_not() {
     let broadcast = running(BroadcastPlan::default(), 2);
-    for (before, next) in [
+    for (before, updated) in [
         (&broadcast, broadcast.take_over("node-2")),
         (&broadcast, broadcast.renew_ownership()),
         (&broadcast, broadcast.apply_step(progress(1, 0, 1), NOW)),
@@ -53,7 +53,7 @@ fn every_change_increments_the_revision_and_a_no_op_does_not() {
         (&broadcast, broadcast.pause(NOW).unwrap()),
         (&broadcast, broadcast.abort(HaltReason::Asked, NOW).unwrap()),
     ] {
-        assert_eq!(next.rev, before.rev + 1, "{next:?}");
+        assert_eq!(updated.rev, before.rev + 1, "{updated:?}");
     }
     assert_eq!(broadcast.start(UnixMs(1)).unwrap(), broadcast);
     let paused = broadcast.pause(NOW).unwrap();
@@ -73,7 +73,8 @@ fn invalid_transitions_are_rejected_with_a_reason() {
     let paused = running.pause(NOW).unwrap();
     let finished = running.apply_step(progress(20, 2, 0), NOW);
     let aborted = paused.abort(HaltReason::Asked, NOW).unwrap();
-    let rejections = |broadcast: &Broadcast| {
+    // The errors of start, pause, abort and upload, in that order.
+    let command_errors = |broadcast: &Broadcast| {
         let error_of = |result: Result<Broadcast, BroadcastError>| result.err();
         [
             error_of(broadcast.start(NOW)),
@@ -82,14 +83,20 @@ fn invalid_transitions_are_rejected_with_a_reason() {
             error_of(broadcast.begin_upload(NOW)),
         ]
     };
-    assert_eq!(rejections(&draft), [Some(BroadcastError::NoAudience), Some(BroadcastError::NotRunning), None, None]);
-    assert_eq!(rejections(&uploading), [Some(BroadcastError::Uploading), Some(BroadcastError::NotRunning), None, None]);
-    assert_eq!(rejections(&ready), [None, Some(BroadcastError::NotRunning), None, None]);
-    assert_eq!(rejections(&running), [None, None, None, Some(BroadcastError::Running)]);
-    assert_eq!(rejections(&paused), [None, None, None, None]);
-    assert_eq!(rejections(&finished), [None, Some(BroadcastError::Finished), Some(BroadcastError::Finished), None]);
     assert_eq!(
-        rejections(&aborted),
+        command_errors(&draft),
+        [Some(BroadcastError::NoAudience), Some(BroadcastError::NotRunning), None, None]
+    );
+    assert_eq!(
+        command_errors(&uploading),
+        [Some(BroadcastError::Uploading), Some(BroadcastError::NotRunning), None, None]
+    );
+    assert_eq!(command_errors(&ready), [None, Some(BroadcastError::NotRunning), None, None]);
+    assert_eq!(command_errors(&running), [None, None, None, Some(BroadcastError::Running)]);
+    assert_eq!(command_errors(&paused), [None, None, None, None]);
+    assert_eq!(command_errors(&finished), [None, Some(BroadcastError::Finished), Some(BroadcastError::Finished), None]);
+    assert_eq!(
+        command_errors(&aborted),
         [Some(BroadcastError::Finished), Some(BroadcastError::Finished), None, Some(BroadcastError::Finished)]
     );
 }
@@ -179,8 +186,8 @@ fn an_upload_without_rows_leaves_the_broadcast_without_an_audience() {
 #[test]
 fn upload_size_and_obsolete_uploads_are_bounded() {
     let mut broadcast = draft(BroadcastPlan::default());
-    while let Ok(next) = broadcast.begin_upload(NOW) {
-        broadcast = next;
+    while let Ok(updated) = broadcast.begin_upload(NOW) {
+        broadcast = updated;
     }
     assert_eq!(broadcast.begin_upload(NOW), Err(BroadcastError::CleanupPending));
     let with_audience = Broadcast { audience: Some(audience(99, 1)), ..broadcast.clone() };
@@ -197,8 +204,8 @@ fn upload_size_and_obsolete_uploads_are_bounded() {
     assert_eq!(partly_cleared.record_cleanup(0).obsolete_chunks, obsolete_before[1..]);
     assert!(partly_cleared.record_cleanup(0).begin_upload(NOW).is_ok());
     let mut broadcast = draft(BroadcastPlan::default()).begin_upload(NOW).unwrap();
-    while let Ok(next) = broadcast.reserve_chunks(1) {
-        broadcast = next;
+    while let Ok(updated) = broadcast.reserve_chunks(1) {
+        broadcast = updated;
     }
     assert_eq!(broadcast.reserve_chunks(1), Err(BroadcastError::TooLarge));
     assert!(broadcast.upload.unwrap().reserved_chunks >= MAX_CHUNKS);
@@ -210,29 +217,29 @@ fn a_takeover_raises_the_fence_and_reported_refusals_are_bounded() {
     let taken_over = broadcast.take_over("node-2");
     assert_eq!((broadcast.fence, taken_over.fence), (1, 2));
     assert!(taken_over.is_owned_by("node-2") && !taken_over.is_owned_by("node-1"));
-    let mut refusing_step = progress(1, 0, 1);
-    refusing_step.refused_rows = row_problems(1);
-    let mut next = broadcast;
+    let mut step_with_refused_row = progress(1, 0, 1);
+    step_with_refused_row.refused_rows = row_problems(1);
+    let mut updated = broadcast;
     for _ in 0..50 {
-        next = next.apply_step(refusing_step.clone(), NOW);
+        updated = updated.apply_step(step_with_refused_row.clone(), NOW);
     }
-    assert_eq!((next.refused_rows.len(), next.counts.processed), (MAX_REPORTED_ROWS, 50));
+    assert_eq!((updated.refused_rows.len(), updated.counts.processed), (MAX_REPORTED_ROWS, 50));
 }
 
 #[test]
 fn an_untouched_broadcast_is_eventually_aborted() {
-    let later = |delay: Duration| NOW.plus(delay);
-    let just_under = ABANDON_TIMEOUT.checked_sub(Duration::from_millis(1)).unwrap();
+    let after_delay = |delay: Duration| NOW.plus(delay);
+    let just_under_timeout = ABANDON_TIMEOUT.checked_sub(Duration::from_millis(1)).unwrap();
     let ready = ready(BroadcastPlan::default(), 2);
-    assert!(!ready.is_abandoned(later(just_under)));
-    assert!(ready.is_abandoned(later(ABANDON_TIMEOUT)));
+    assert!(!ready.is_abandoned(after_delay(just_under_timeout)));
+    assert!(ready.is_abandoned(after_delay(ABANDON_TIMEOUT)));
     assert!(
-        !running(BroadcastPlan::default(), 2).is_abandoned(later(ABANDON_TIMEOUT)),
+        !running(BroadcastPlan::default(), 2).is_abandoned(after_delay(ABANDON_TIMEOUT)),
         "a running broadcast is never abandoned"
     );
-    let aborted = ready.abort(HaltReason::LeftAlone, later(ABANDON_TIMEOUT)).unwrap();
+    let aborted = ready.abort(HaltReason::LeftAlone, after_delay(ABANDON_TIMEOUT)).unwrap();
     assert_eq!((aborted.state, aborted.audience), (BroadcastState::Aborted(HaltReason::LeftAlone), None));
-    assert!(!aborted.is_abandoned(later(2 * ABANDON_TIMEOUT)));
+    assert!(!aborted.is_abandoned(after_delay(2 * ABANDON_TIMEOUT)));
 }
 
 #[test]
@@ -250,10 +257,10 @@ fn the_end_is_estimated_from_the_rate_since_the_last_resume() {
 
 #[test]
 fn a_broadcast_is_not_due_before_its_start_time() {
-    let later = UnixMs(NOW.0 + 1_000);
-    let broadcast = running(BroadcastPlan { starts_at: Some(later), ..BroadcastPlan::default() }, 2);
-    assert!(!broadcast.is_due(NOW) && broadcast.is_due(later));
-    assert_eq!(broadcast.run_start.map(|run_start| run_start.started_at), Some(later));
+    let start_time = UnixMs(NOW.0 + 1_000);
+    let broadcast = running(BroadcastPlan { starts_at: Some(start_time), ..BroadcastPlan::default() }, 2);
+    assert!(!broadcast.is_due(NOW) && broadcast.is_due(start_time));
+    assert_eq!(broadcast.run_start.map(|run_start| run_start.started_at), Some(start_time));
 }
 
 #[test]

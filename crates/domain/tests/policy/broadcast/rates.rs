@@ -42,18 +42,18 @@ fn rows_are_spread_evenly_and_idle_time_adds_only_a_small_burst() {
 }
 
 proptest! {
-    /// However it is polled, no interval has more rows than the rate allows, plus one second's burst and one row.
+    /// Under any polling pattern, no interval has more rows than the rate allows, plus one second's burst and one row.
     #[test]
     fn the_limiter_never_exceeds_the_rate(
         rows in 1..5_000_u32,
         period_ms in 1_000..100_000_u64,
-        waits in prop::collection::vec(0..3_000_u64, 1..200),
+        waits_ms in prop::collection::vec(0..3_000_u64, 1..200),
     ) {
         let rate = Rate::new(rows, ms(period_ms)).unwrap();
         let mut limiter = RowRateLimiter::new(rate, ms(0));
         let (mut now, mut batches) = (0, Vec::new());
-        for wait in waits {
-            now += wait;
+        for wait_ms in waits_ms {
+            now += wait_ms;
             let row_count = limiter.available_rows(ms(now));
             if row_count > 0 {
                 limiter.consume(row_count, ms(now));
