@@ -43,7 +43,8 @@ impl TriggerTarget<'_> {
 pub struct DerivedTrigger<'a> {
     pub id: TriggerId,
     pub target: TriggerTarget<'a>,
-    /// JSON text, or the reason why it could not be built. A duplicate is recognized in both cases.
+    /// JSON text, or the reason why it could not be built. A duplicate is recognized even if the body could not be
+    /// built.
     pub body: Result<&'a str, &'a FieldProblem>,
     /// The JSON text that is fingerprinted to recognise a duplicate.
     pub fingerprint_json: &'a str,
@@ -56,6 +57,7 @@ pub struct DerivedTrigger<'a> {
     pub dry_run: bool,
 }
 
+/// The outcome of submitting a [`DerivedTrigger`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DerivedOutcome {
     Created {
@@ -77,7 +79,7 @@ pub struct RunEventBatch {
     pub lag: u64,
 }
 
-/// Every method is safe to retry after a [`StoreError`].
+/// The workflow operations that this crate calls. Every method is safe to retry after a [`StoreError`].
 #[async_trait]
 pub trait Workflows: Send + Sync + 'static {
     /// Accepts a trigger, which is durable on return.

@@ -1,4 +1,4 @@
-//! Helpers that build intents and delivery state changes for the contract tests.
+//! Helpers that build intents (new notifications) and delivery state changes for the contract tests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub fn notification_id(key: &str) -> NotificationId {
     NotificationId::from_idempotency_key("acme", "live", "keys", key)
 }
 
+/// The owner that tests use by default: the live environment of the tenant `acme`.
 pub fn acme() -> Owner {
     Owner { tenant: "acme".into(), environment: "live".into() }
 }
@@ -156,10 +157,10 @@ pub fn with_template(mut intent: NewNotification, version: &str) -> NewNotificat
 
 /// Returns `delivery` at its next revision, in the given state.
 pub fn next_revision(delivery: &Delivery, state: State) -> Delivery {
-    let mut next = delivery.clone();
-    next.state = state;
-    next.rev += 1;
-    next
+    let mut updated = delivery.clone();
+    updated.state = state;
+    updated.rev += 1;
+    updated
 }
 
 /// Returns the next revision of `delivery`, ended now in the given state.
@@ -178,7 +179,7 @@ pub fn claim_request(nonce: u64, limit: u16) -> ClaimRequest {
     ClaimRequest { worker: "w1".into(), nonce, lanes: vec![(main_lane(), limit)], claim_alone: false }
 }
 
-/// Offers to claim every delivery of `batch`.
+/// Builds an offer to claim every delivery of `batch` as it is accepted.
 pub fn offer_all(nonce: u64, batch: &[NewNotification]) -> ClaimOffer {
     let positions = batch.iter().enumerate().flat_map(|(notification_index, intent)| {
         (0..intent.deliveries.len()).map(move |delivery_index| (notification_index, delivery_index))
@@ -200,7 +201,7 @@ impl Harness {
     }
 
     pub async fn accept_batch(&self, batch: Vec<NewNotification>) -> Vec<AcceptResult> {
-        let notifications: Vec<_> = batch.iter().map(|new| new.notification.clone()).collect();
+        let notifications: Vec<_> = batch.iter().map(|intent| intent.notification.clone()).collect();
         let results = self.records().accept(batch).await.unwrap();
         for (notification, result) in notifications.iter().zip(&results) {
             if matches!(result, AcceptResult::Created) {
@@ -217,6 +218,7 @@ impl Harness {
         results
     }
 
+    /// Accepts an intent and asserts that it is new.
     pub async fn create(&self, intent: NewNotification) {
         assert!(matches!(self.accept(intent).await, AcceptResult::Created));
     }
@@ -240,13 +242,13 @@ impl Harness {
         claims.remove(0)
     }
 
-    pub async fn settle(&self, claim: &Claim, next: &Delivery) -> WriteResult {
-        single_result(self.settle_batch(vec![SettleRequest::new(next.clone(), claim.token)]).await)
+    pub async fn settle(&self, claim: &Claim, updated: &Delivery) -> WriteResult {
+        single_result(self.settle_batch(vec![SettleRequest::new(updated.clone(), claim.token)]).await)
     }
 
     /// Settles a claim without then moving the record to the history store.
-    pub async fn settle_in_place(&self, claim: &Claim, next: &Delivery) -> WriteResult {
-        single_result(self.records().settle(vec![SettleRequest::new(next.clone(), claim.token)]).await.unwrap())
+    pub async fn settle_in_place(&self, claim: &Claim, updated: &Delivery) -> WriteResult {
+        single_result(self.records().settle(vec![SettleRequest::new(updated.clone(), claim.token)]).await.unwrap())
     }
 
     pub async fn mark_attempted(&self, claim: &Claim, rev: u64) -> WriteResult {
@@ -258,8 +260,8 @@ impl Harness {
         )
     }
 
-    pub async fn apply(&self, next: &Delivery) -> WriteResult {
-        let result = single_result(self.records().apply(vec![next.clone()]).await.unwrap());
+    pub async fn apply(&self, updated: &Delivery) -> WriteResult {
+        let result = single_result(self.records().apply(vec![updated.clone()]).await.unwrap());
         self.move_finished().await;
         result
     }
@@ -270,6 +272,7 @@ impl Harness {
         result
     }
 
+    /// Renews a claim's lease. Returns whether the claim is still held.
     pub async fn renew(&self, claim: &Claim) -> bool {
         let results = self.records().renew(vec![(claim.delivery.id, claim.token)]).await.unwrap();
         assert_eq!(results.iter().map(|renewal| renewal.id).collect::<Vec<_>>(), [claim.delivery.id]);
@@ -289,9 +292,9 @@ impl Harness {
     /// Claims the only due delivery and ends it in the given state.
     pub async fn claim_and_finish(&self, nonce: u64, state: State) -> Delivery {
         let claim = self.claim_one(nonce).await;
-        let next = ended(self, &claim.delivery, state);
-        assert_eq!(self.settle(&claim, &next).await, WriteResult::Done);
-        next
+        let ended_delivery = ended(self, &claim.delivery, state);
+        assert_eq!(self.settle(&claim, &ended_delivery).await, WriteResult::Done);
+        ended_delivery
     }
 }
 

@@ -218,16 +218,16 @@ impl Harness {
 }
 
 fn redis_topic_recipients(connection: &mut redis::Connection, prefix: &str) -> BTreeSet<String> {
-    let mut keys = |kinds: &str| -> Vec<Vec<u8>> {
+    let mut keys_of_kinds = |kinds: &str| -> Vec<Vec<u8>> {
         redis::cmd("KEYS").arg(format!("{prefix}:{{*}}:tp:{kinds}*")).query(connection).unwrap()
     };
-    let (recipient_keys, subscriber_keys) = (keys("[rm]"), keys("s"));
+    let (recipient_keys, subscriber_keys) = (keys_of_kinds("[rm]"), keys_of_kinds("s"));
     // A recipient's Redis keys end with a one-letter kind, the owner's 16-byte digest and the recipient id.
-    let id_of = |key: Vec<u8>| {
+    let recipient_id_from_key = |key: Vec<u8>| {
         let kind_offset = key.windows(5).position(|window| window == b"}:tp:").unwrap() + 5;
         String::from_utf8(key[kind_offset + 17..].to_vec()).unwrap()
     };
-    let mut recipients: BTreeSet<String> = recipient_keys.into_iter().map(id_of).collect();
+    let mut recipients: BTreeSet<String> = recipient_keys.into_iter().map(recipient_id_from_key).collect();
     for key in subscriber_keys {
         recipients.extend(redis::cmd("ZRANGE").arg(key).arg(0).arg(-1).query::<Vec<String>>(connection).unwrap());
     }
@@ -292,12 +292,12 @@ fn in_redis_with_client(client: RedisClient, shard_count: u16, url: Option<&str>
     static NEXT_PREFIX: AtomicU32 = AtomicU32::new(0);
     let clock = ManualClock::new();
     let prefix = format!("t{}", NEXT_PREFIX.fetch_add(1, Ordering::SeqCst));
-    let names = KeyNames::new(prefix.clone(), shard_count);
+    let key_names = KeyNames::new(prefix.clone(), shard_count);
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     Harness {
         store: RedisStore::new(
             client,
-            names,
+            key_names,
             clocks,
             Arc::new(NoopHealthListener),
             belfry_test_support::redis::unique_instance_id(),

@@ -15,8 +15,8 @@ pub const MOVE_LEASE_MS: i64 = 10_000;
 /// How long after its creation a moved record expires. Longer than its deduplication window.
 pub const MOVED_LIFETIME_MS: i64 = 2 * DEDUP_WINDOW_MS;
 
-pub fn tombstone_of(whole: &WholeRecord) -> MovedTombstone {
-    let (position, record) = (whole.position, whole.record.clone());
+pub fn tombstone_of(whole_record: &WholeRecord) -> MovedTombstone {
+    let (position, record) = (whole_record.position, whole_record.record.clone());
     let expires_at = UnixMs(record.notification.created_at.0 + MOVED_LIFETIME_MS);
     HistoryRow { position, revision: revision_of(&record), record, expires_at }.moved_tombstone()
 }

@@ -1,4 +1,4 @@
-//! A harness with a history store, in which every record moves as soon as it is finished.
+//! A harness with a history store, to which every record moves as soon as it is finished.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -78,7 +78,7 @@ impl Harness {
         clock: &Arc<ManualClock>,
     ) -> Self {
         let mut harness = Self::with_store(live.clone(), clock);
-        let parts = harness.combine(live, history, RECORD_RETENTION, Archive::Off);
+        let parts = harness.build_history_parts(live, history, RECORD_RETENTION, Archive::Off);
         harness.backend = BackendAccess::WithHistory(Box::new(parts));
         harness
     }
@@ -87,15 +87,16 @@ impl Harness {
     /// of each purge call.
     #[must_use]
     pub fn with_retention(mut self, retention: Duration, archive: Archive) -> Self {
-        if let Some(old) = self.history_parts() {
-            let mut parts = self.combine(old.live.clone(), old.history.clone(), retention, archive);
-            parts.notifications = Mutex::new(old.notifications.lock().unwrap().clone());
+        if let Some(old_parts) = self.history_parts() {
+            let mut parts =
+                self.build_history_parts(old_parts.live.clone(), old_parts.history.clone(), retention, archive);
+            parts.notifications = Mutex::new(old_parts.notifications.lock().unwrap().clone());
             self.backend = BackendAccess::WithHistory(Box::new(parts));
         }
         self
     }
 
-    fn combine(
+    fn build_history_parts(
         &self,
         live: Arc<dyn LiveStore>,
         history: Arc<dyn HistoryStore>,
@@ -168,10 +169,11 @@ impl Harness {
         self.move_finished().await;
     }
 
+    /// Tracks a new notification, so that `purge_all` can count what a purge removes.
     pub(crate) fn note_created(&self, notification: &Notification) {
         if let Some(parts) = self.history_parts() {
-            let created = (Owner::from_notification(notification), RetentionStage::Content);
-            parts.notifications.lock().unwrap().insert(notification.id, created);
+            let owner_and_stage = (Owner::from_notification(notification), RetentionStage::Content);
+            parts.notifications.lock().unwrap().insert(notification.id, owner_and_stage);
         }
     }
 
@@ -183,13 +185,15 @@ impl Harness {
         parts.combined.expire_once().await.unwrap();
         let mut counts = PurgeCounts::default();
         let notifications = parts.notifications.lock().unwrap().clone();
-        for (id, (owner, before)) in notifications {
-            let after = self.retention_stage_of(&owner, id).await;
-            assert!(before <= after, "{id} has come back");
-            counts.contents += u32::from(before == RetentionStage::Content && after > RetentionStage::Content);
-            counts.records += u32::from(before <= RetentionStage::Record && after > RetentionStage::Record);
-            counts.tombstones += u32::from(before == RetentionStage::Tombstone && after == RetentionStage::Nothing);
-            parts.notifications.lock().unwrap().insert(id, (owner, after));
+        for (id, (owner, stage_before)) in notifications {
+            let stage_after = self.retention_stage_of(&owner, id).await;
+            assert!(stage_before <= stage_after, "{id} has come back");
+            counts.contents +=
+                u32::from(stage_before == RetentionStage::Content && stage_after > RetentionStage::Content);
+            counts.records += u32::from(stage_before <= RetentionStage::Record && stage_after > RetentionStage::Record);
+            counts.tombstones +=
+                u32::from(stage_before == RetentionStage::Tombstone && stage_after == RetentionStage::Nothing);
+            parts.notifications.lock().unwrap().insert(id, (owner, stage_after));
         }
         counts
     }

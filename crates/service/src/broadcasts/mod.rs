@@ -45,7 +45,7 @@ pub struct BroadcastService {
     rows: RowService,
     pub(super) store: Arc<dyn BroadcastStore>,
     pub(super) caps: Arc<dyn CapStore>,
-    /// Limits the uploaded workbooks that are in memory.
+    /// Limits how many uploaded workbooks (spreadsheet files) are in memory at once.
     workbook_slots: Arc<Semaphore>,
 }
 
@@ -106,13 +106,18 @@ impl BroadcastService {
     pub fn parse_request(
         &self,
         (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
-        key: &str,
+        idempotency_key: &str,
         node: &Node<'_>,
     ) -> Result<(Broadcast, String), Vec<FieldProblem>> {
         let now = self.now();
         let request = request::parse_create_request(&self.intake, (caller, brands, templates), node, now)?;
         let new_broadcast = NewBroadcast {
-            id: BroadcastId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, key),
+            id: BroadcastId::from_idempotency_key(
+                &caller.tenant,
+                &caller.environment,
+                &caller.namespace,
+                idempotency_key,
+            ),
             tenant: caller.tenant.clone(),
             environment: caller.environment.clone(),
             name: request.name,
@@ -127,14 +132,18 @@ impl BroadcastService {
     ///
     /// # Errors
     /// [`StoreError`]; this and every other method here is safe to retry.
-    pub async fn create(&self, new_broadcast: Broadcast, content: &str) -> Result<CreateBroadcastOutcome, StoreError> {
+    pub async fn create(
+        &self,
+        new_broadcast: Broadcast,
+        request_json: &str,
+    ) -> Result<CreateBroadcastOutcome, StoreError> {
         for _ in 0..MAX_CAS_ATTEMPTS {
-            match self.store.create_broadcast(&new_broadcast, content).await? {
+            match self.store.create_broadcast(&new_broadcast, request_json).await? {
                 CreateBroadcastResult::Created => {
                     self.emit_state_event(&new_broadcast);
                     return Ok(CreateBroadcastOutcome::New(Box::new(new_broadcast)));
                 }
-                CreateBroadcastResult::Exists(existing, existing_content) if existing_content == content => {
+                CreateBroadcastResult::Exists(existing, existing_json) if existing_json == request_json => {
                     return Ok(CreateBroadcastOutcome::Replayed(existing));
                 }
                 CreateBroadcastResult::Exists(existing, _) => return Ok(CreateBroadcastOutcome::Mismatch(existing.id)),
@@ -165,11 +174,11 @@ impl BroadcastService {
         &self,
         caller: &Caller,
         key: &str,
-        content: &str,
+        request_json: &str,
     ) -> Result<Option<Broadcast>, StoreError> {
         let id = BroadcastId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, key);
         let owner = caller.owner();
-        if self.store.get_broadcast_content(&owner, id).await?.as_deref() != Some(content) {
+        if self.store.get_broadcast_content(&owner, id).await?.as_deref() != Some(request_json) {
             return Ok(None);
         }
         self.intake.deps.deliveries.wait_until_durable().await?;
@@ -211,17 +220,17 @@ impl BroadcastService {
     ) -> Result<Option<Result<(Broadcast, bool), BroadcastError>>, StoreError> {
         for _ in 0..MAX_CAS_ATTEMPTS {
             let Some(current) = self.store.get_broadcast(owner, id).await? else { return Ok(None) };
-            let transition = match transition(&current, self.now()) {
-                Ok(transition) => transition,
+            let updated = match transition(&current, self.now()) {
+                Ok(updated) => updated,
                 Err(refusal) => return Ok(Some(Err(refusal))),
             };
-            if transition == current {
+            if updated == current {
                 // The state that was read may not be on disk yet; never report what a crash could still undo.
                 self.intake.deps.deliveries.wait_until_durable().await?;
                 return Ok(Some(Ok((current, false))));
             }
-            if self.store.write_broadcast(&transition).await? {
-                return Ok(Some(Ok((transition, true))));
+            if self.store.write_broadcast(&updated).await? {
+                return Ok(Some(Ok((updated, true))));
             }
         }
         Err(StoreError::Unavailable("too many concurrent updates to this broadcast".into()))

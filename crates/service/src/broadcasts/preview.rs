@@ -49,7 +49,7 @@ pub struct BroadcastPreview {
 }
 
 impl BroadcastService {
-    /// Previews rows starting at the given chunk. Refused if the broadcast has no audience.
+    /// Previews rows starting at the given chunk. The inner result is an error if the broadcast has no audience.
     pub async fn preview(
         &self,
         broadcast: &Broadcast,
@@ -84,7 +84,8 @@ impl BroadcastService {
         Ok(Ok(preview))
     }
 
-    /// Plans the first rows and returns those that can be sent, each with its line number. Nothing is accepted.
+    /// Builds notifications from the first rows and returns the valid ones, each with its line number. Nothing is
+    /// accepted.
     pub async fn plan_first_rows(
         &self,
         broadcast: &Broadcast,
@@ -107,13 +108,14 @@ impl BroadcastService {
             .collect()))
     }
 
+    /// Adds the predicted outcome of each row to the counts in `preview`.
     async fn preview_rows(
         &self,
         prepared_rows: Vec<PreparedRow>,
         seen_ids: &mut BTreeSet<NotificationId>,
         preview: &mut BroadcastPreview,
     ) -> Result<(), StoreError> {
-        let (mut timings, mut batch) = (Vec::new(), Vec::new());
+        let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
         for PreparedRow { line, zone, send_at, id, candidate } in prepared_rows {
             preview.row_count += 1;
             if !seen_ids.insert(id) {
@@ -122,7 +124,7 @@ impl BroadcastService {
             }
             match candidate.into_planned() {
                 Ok(new_notification) => {
-                    timings.push((zone, send_at));
+                    zones_and_send_times.push((zone, send_at));
                     batch.push(new_notification);
                 }
                 Err(refusal) => {
@@ -141,7 +143,7 @@ impl BroadcastService {
             }
         }
         let already_accepted = self.find_already_accepted(&batch).await?;
-        // Discard the telemetry, since nothing really happened.
+        // Discard the returned telemetry events, since this is only a preview.
         drop(self.intake.apply_suppressions(&mut batch).await);
         let is_capped = check_caps_full(
             &(self.intake.deps.policy)(),
@@ -150,7 +152,9 @@ impl BroadcastService {
         )
         .await?;
         let policy = (self.intake.deps.policy)();
-        for (new_notification, ((zone, send_at), is_capped)) in batch.iter().zip(timings.into_iter().zip(is_capped)) {
+        for (new_notification, ((zone, send_at), is_capped)) in
+            batch.iter().zip(zones_and_send_times.into_iter().zip(is_capped))
+        {
             if already_accepted.contains(&new_notification.notification.id) {
                 preview.duplicate_count += 1;
             } else if new_notification.deliveries.iter().all(|delivery| delivery.state == State::Suppressed) {

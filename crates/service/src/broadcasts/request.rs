@@ -1,5 +1,5 @@
-//! Parses a request to create a broadcast: its notification, validated as far as it is the same for all rows, and its
-//! sending plan.
+//! Parses a request to create a broadcast: its sending plan and its notification. Only the parts of the notification
+//! that all rows share are validated here.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use crate::request::json::{Node, parse};
 pub const CREATE_REQUEST_MEMBERS: &[&str] = &["name", NOTIFICATION_MEMBER, "canary", "rate", "starts_at", "local_time"];
 /// Maximum length of a broadcast's name, in characters.
 pub const MAX_BROADCAST_NAME_CHARS: usize = 255;
-/// Maximum number of rows in a canary.
+/// Maximum number of rows in a canary, the trial batch that is sent before the rest of the audience.
 const MAX_CANARY_ROWS: i64 = 1_000_000;
 /// A placeholder recipient with an address of every kind, used for validation before any row exists.
 const PLACEHOLDER_RECIPIENT: &str = r#"{"email":"anybody@example.com","phone":"+46701234567","webhook":"https://example.com/","chat":"anybody","devices":[{"kind":"apns","token":"00112233445566778899aabbccddeeff"},{"kind":"fcm","token":"anybody"},{"kind":"web_push","token":"anybody"},{"kind":"expo","token":"anybody"}]}"#;
@@ -158,7 +158,7 @@ fn parse_local_time(object: &ObjectReader<'_, '_>, now: UnixMs, problems: &mut P
         problems.add("/local_time/zone", "must be an IANA time zone such as Europe/Stockholm");
     }
     let local_time = LocalSendTime { local_time: at, fallback_zone: zone };
-    // The same local time is at most about a day later in any other time zone.
+    // Leave a two-day margin, since the same local time can be about a day later in another time zone.
     if is_valid_time
         && is_valid_zone
         && local_time

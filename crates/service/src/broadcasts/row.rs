@@ -11,12 +11,12 @@ use crate::accept::brands::find_brand_id;
 use crate::request::instant::rfc3339;
 use crate::request::json::{Node, Value, parse};
 
-/// A parsed row that is valid as far as can be checked without the broadcast's content.
+/// A parsed row that has passed the checks that do not depend on the broadcast's content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AudienceRow {
     /// Line number in the uploaded file.
     pub line: u64,
-    /// The row's own id.
+    /// Identifies the row within its broadcast.
     pub id: String,
     /// The recipient, as a JSON object.
     pub to: String,
@@ -45,7 +45,7 @@ impl AudienceRow {
             .then(|| Self { to: format!("{{{}}}", exact_members.join(",")), ..self.clone() })
     }
 
-    /// Returns the names in the row's template data.
+    /// Returns the variable names in the row's template data.
     pub(super) fn data_names(&self) -> Vec<String> {
         let data = parse(self.template_data.as_bytes());
         data.map(|data| data.source().members().map(|(name, _)| name.into_owned()).collect()).unwrap_or_default()
@@ -95,7 +95,7 @@ pub(super) const NOTIFICATION_MEMBER: &str = "notification";
 pub(super) const PER_ROW_MEMBERS: &[&str] = &["to", "unique", "send_at", "intent_at"];
 
 impl BroadcastContent {
-    /// Parses the stored create request. `default_group` is the default for notifications that specify none.
+    /// Parses the stored create request. `default_group` is used if the notification has no `group`.
     ///
     /// # Errors
     /// [`StoreError::Corrupt`].
@@ -141,7 +141,7 @@ impl BroadcastContent {
         self.uses_template
     }
 
-    /// Returns the names in the data that all rows share.
+    /// Returns the variable names in the template data that all rows share.
     pub(super) fn shared_names(&self) -> impl Iterator<Item = &str> {
         self.shared_data.iter().map(|(name, _)| name.as_str())
     }
@@ -151,7 +151,8 @@ impl BroadcastContent {
     pub fn build_request(&self, row: &AudienceRow, send_at: Option<UnixMs>) -> String {
         let mut request_json = format!("{{{},\"to\":{}", self.common_members, row.to);
         if !self.has_reference {
-            // Addresses are only shown masked, so the reference links a list of recipients back to the file.
+            // Use the row id as the reference. Addresses are shown masked, so this is how a listed recipient is traced
+            // back to the uploaded file.
             write!(request_json, ",\"reference\":\"{}\"", JsonEscaped(&row.id)).unwrap_or_default();
         }
         if self.uses_template {

@@ -81,7 +81,8 @@ impl RowService {
         broadcast: &Broadcast,
         rows: &[AudienceRow],
     ) -> Result<StoredRecipients, StoreError> {
-        let recipient_ids: BTreeSet<String> = rows.iter().filter_map(|row| read_to_member(row, "recipient")).collect();
+        let recipient_ids: BTreeSet<String> =
+            rows.iter().filter_map(|row| read_recipient_field(row, "recipient")).collect();
         if recipient_ids.is_empty() {
             Ok(StoredRecipients::default())
         } else {
@@ -89,7 +90,7 @@ impl RowService {
         }
     }
 
-    /// Loads the broadcast's brand as it is now.
+    /// Loads the current version of the broadcast's brand.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -101,7 +102,7 @@ impl RowService {
         self.intake.load_brands(&broadcast_caller(broadcast), content.brand.iter().cloned().collect()).await
     }
 
-    /// Loads the broadcast's template as it is now, if the tenant has published one.
+    /// Loads the current version of the broadcast's template, if the tenant has published one.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -186,13 +187,13 @@ impl RowService {
         context: RequestContext<'_>,
     ) -> PreparedRow {
         let id = NotificationId::from_broadcast_row(&broadcast.tenant, &broadcast.environment, broadcast.id, &row.id);
-        let resolve_time = |row: &AudienceRow| {
+        let resolve_send_time_and_zone = |row: &AudienceRow| {
             let stored_zone =
-                || context.recipients.recipient_time_zone(&read_to_member(row, "recipient")?).map(str::to_owned);
-            let zone = read_to_member(row, "time_zone").or_else(stored_zone);
+                || context.recipients.recipient_time_zone(&read_recipient_field(row, "recipient")?).map(str::to_owned);
+            let zone = read_recipient_field(row, "time_zone").or_else(stored_zone);
             (broadcast.plan.local_send_time.as_ref().and_then(|local| local.resolve(zone.as_deref())), zone)
         };
-        let (send_at, zone) = resolve_time(row);
+        let (send_at, zone) = resolve_send_time_and_zone(row);
         let arrival = Arrival { key: row.id.clone(), via: EntryPoint::Broadcast, traceparent: None };
         let request = content.build_request(row, send_at);
         // Each part was valid JSON, but the assembled request may exceed the nesting limit. It then becomes `null`,
@@ -202,10 +203,10 @@ impl RowService {
         // If this is not the first upload, an earlier release without column synonyms may have accepted the same row.
         let legacy_request =
             layout.filter(|_| broadcast.upload_count > 1).and_then(|layout| row.without_synonyms(layout));
-        let legacy_request = legacy_request.map(|row| content.build_request(&row, resolve_time(&row).0));
+        let legacy_request = legacy_request.map(|row| content.build_request(&row, resolve_send_time_and_zone(&row).0));
         let legacy_request = legacy_request.as_ref().and_then(|request| parse(request.as_bytes()).ok());
-        let formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
-        let cells = formats.map(|formats| interpret_cells(row, formats, content));
+        let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
+        let cells = cell_formats.map(|cell_formats| interpret_cells(row, cell_formats, content));
         let candidate =
             self.intake.prepare_row(id, context, &arrival, (&node, legacy_request.as_ref()), cells.as_ref());
         PreparedRow { line: row.line, zone, send_at, id, candidate }
@@ -213,7 +214,7 @@ impl RowService {
 }
 
 /// Returns a string member of the row's `to` object.
-fn read_to_member(row: &AudienceRow, name: &str) -> Option<String> {
+fn read_recipient_field(row: &AudienceRow, name: &str) -> Option<String> {
     // Most rows have neither a recipient nor a time zone, so avoid parsing them.
     if !row.to.contains(name) {
         return None;

@@ -73,20 +73,20 @@ fn recipient_row(line: u64, recipient_id: String) -> AudienceRow {
     AudienceRow { line, id: recipient_id, to, template_data: "{}".into() }
 }
 
-/// Copies the subscribers who have not muted the topic.
+/// Adds a row to `upload` for each subscriber who has not muted the topic, then completes the upload.
 async fn copy_subscriber_pages(
     topics: &dyn TopicStore,
     owner: &Owner,
     topic: &str,
     upload: &mut AudienceUpload<'_>,
 ) -> Result<UploadSummary, UploadError> {
-    let (mut cursor, mut line) = (None, 0);
+    let (mut cursor, mut row_number) = (None, 0);
     loop {
         let page = topics.list_subscribers(owner, topic, cursor.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
         for subscriber in page.items {
             if !subscriber.is_muted {
-                line += 1;
-                upload.add_row(&recipient_row(line, subscriber.recipient)).await?;
+                row_number += 1;
+                upload.add_row(&recipient_row(row_number, subscriber.recipient)).await?;
             }
         }
         cursor = page.next_cursor;
@@ -94,7 +94,7 @@ async fn copy_subscriber_pages(
             break;
         }
     }
-    if line == 0 {
+    if row_number == 0 {
         let detail = "has no subscribers, or all of them have muted it";
         return Err(UploadError::File(vec![FieldProblem::new("/recipients/topic", detail)]));
     }
@@ -128,19 +128,20 @@ impl BroadcastService {
         }
     }
 
+    /// Adds a row to `upload` for each stored recipient that matches `filter`, then completes the upload.
     async fn copy_recipient_pages(
         &self,
         owner: &Owner,
         filter: &RecipientFilter,
         upload: &mut AudienceUpload<'_>,
     ) -> Result<UploadSummary, UploadError> {
-        let (mut cursor, mut line) = (None, 0);
+        let (mut cursor, mut row_number) = (None, 0);
         loop {
             let page =
                 self.intake.deps.recipients.list_recipients(owner, cursor.as_deref(), MAX_RECIPIENT_PAGE_SIZE).await?;
             for (recipient_id, _) in page.recipients.into_iter().filter(|(_, profile)| filter.matches(profile)) {
-                line += 1;
-                upload.add_row(&recipient_row(line, recipient_id)).await?;
+                row_number += 1;
+                upload.add_row(&recipient_row(row_number, recipient_id)).await?;
             }
             cursor = page.next_cursor;
             if cursor.is_none() {

@@ -1,5 +1,5 @@
-//! The rows that started broadcasts have yet to process. They are not deliveries yet, but pauses will apply to them
-//! too.
+//! The rows that started broadcasts have yet to process. They are not deliveries yet, but a pause will also apply to
+//! them once they are.
 
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
@@ -78,14 +78,16 @@ impl BroadcastService {
         let content = self.store.get_broadcast_content(&broadcast_owner(&broadcast), broadcast.id).await?;
         let content = content.unwrap_or_default();
         let request = parse(content.as_bytes()).ok();
-        let member = |name| request.as_ref()?.member(NOTIFICATION_MEMBER)?.member(name);
-        let channels = match member("channels").map(|node| &node.value) {
+        let notification_member = |name| request.as_ref()?.member(NOTIFICATION_MEMBER)?.member(name);
+        let channels = match notification_member("channels").map(|node| &node.value) {
             Some(Value::List(names)) => names.iter().filter_map(|name| name.text()?.parse().ok()).collect(),
             _ => Vec::new(),
         };
         Ok(UnfinishedBroadcast {
-            template: member("template").and_then(Node::text).map(str::to_owned),
-            group: member("group").and_then(Node::text).map_or_else(|| broadcast.id.to_string(), str::to_owned),
+            template: notification_member("template").and_then(Node::text).map(str::to_owned),
+            group: notification_member("group")
+                .and_then(Node::text)
+                .map_or_else(|| broadcast.id.to_string(), str::to_owned),
             channels,
             broadcast,
         })

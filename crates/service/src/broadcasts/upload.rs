@@ -55,7 +55,7 @@ pub struct AudienceUpload<'d> {
     rows_in_chunk: usize,
     chunk_count: u32,
     row_count: u64,
-    bad_row_count: u64,
+    unreadable_row_count: u64,
     row_problems: Vec<RowProblem>,
 }
 
@@ -109,14 +109,14 @@ impl BroadcastService {
         let upload = broadcast.upload.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
         let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let content = BroadcastContent::from_stored(&request_json, "none")?;
-        let row_ids = RowIdDeriver::new(self.intake.secret(), id, &content.channels);
+        let row_id_deriver = RowIdDeriver::new(self.intake.secret(), id, &content.channels);
         Ok(Some(AudienceUpload {
             service: self,
             owner: owner.clone(),
             broadcast_id: id,
             upload_number: upload.number,
             reserved_chunk_count: upload.reserved_chunks,
-            reader: AudienceReader::new(options, row_ids),
+            reader: AudienceReader::new(options, row_id_deriver),
             content,
             workbook_permit: None,
             workbook: None,
@@ -124,7 +124,7 @@ impl BroadcastService {
             rows_in_chunk: 0,
             chunk_count: 0,
             row_count: 0,
-            bad_row_count: 0,
+            unreadable_row_count: 0,
             row_problems: Vec::new(),
         }))
     }
@@ -144,14 +144,16 @@ impl AudienceUpload<'_> {
         Ok(())
     }
 
-    /// Ends the file. Call [`Self::store_remaining_batch`] until it returns false, then [`Self::complete`].
+    /// Signals that the whole file has been received. Call [`Self::store_remaining_batch`] until it returns false, then
+    /// [`Self::complete`].
     ///
     /// # Errors
     /// [`UploadError`]: the caller must abort the upload.
     pub fn end_file(&mut self) -> Result<(), UploadError> {
         let workbook = self.reader.finish().map_err(UploadError::File)?;
         self.acquire_workbook_permit()?;
-        self.workbook = workbook.zip(self.workbook_permit.take()).map(|(file, slot)| WorkbookStream::start(file, slot));
+        self.workbook =
+            workbook.zip(self.workbook_permit.take()).map(|(file, permit)| WorkbookStream::start(file, permit));
         Ok(())
     }
 
@@ -183,7 +185,7 @@ impl AudienceUpload<'_> {
             upload_number: self.upload_number,
             chunk_count: self.chunk_count,
             row_count: self.row_count,
-            unreadable_row_count: self.bad_row_count,
+            unreadable_row_count: self.unreadable_row_count,
         };
         let templates =
             self.service.intake.load_templates(&self.owner, self.content.template.iter().cloned().collect()).await?;
@@ -245,7 +247,7 @@ impl AudienceUpload<'_> {
     }
 
     fn skip_row(&mut self, problem: RowProblem) {
-        self.bad_row_count += 1;
+        self.unreadable_row_count += 1;
         if self.row_problems.len() < MAX_REPORTED_ROWS {
             self.row_problems.push(problem);
         }
@@ -288,8 +290,8 @@ impl AudienceUpload<'_> {
         let chunk_id =
             ChunkId { broadcast: self.broadcast_id, upload_number: self.upload_number, chunk_index: self.chunk_count };
         self.service.store.put_rows(chunk_id, &self.chunk_buffer).await?;
-        // If the upload was aborted or superseded, its chunks may already have been deleted, and this one would be
-        // orphaned.
+        // If the upload was aborted or superseded, its chunks may already have been deleted, so delete the chunk just
+        // written, which would otherwise be orphaned.
         let current_upload = self.service.find(&self.owner, self.broadcast_id).await?.and_then(|stored| stored.upload);
         if current_upload.is_none_or(|upload| upload.number != self.upload_number) {
             self.service

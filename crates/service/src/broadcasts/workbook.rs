@@ -8,10 +8,10 @@ use tokio::task::JoinHandle;
 pub(super) const MAX_WORKBOOKS: usize = 2;
 const ITEMS_PER_BATCH: usize = 128;
 
-/// Dropping the stream stops the thread at its next batch.
+/// A stream of item batches from a workbook. Dropping it stops the reader thread at its next batch.
 pub(super) struct WorkbookStream {
     batches: mpsc::Receiver<Vec<Item>>,
-    /// `None` once its result has been returned.
+    /// The reader thread. `None` once its result has been returned.
     reader: Option<JoinHandle<Result<(), TableError>>>,
 }
 

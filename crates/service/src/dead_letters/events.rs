@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{DeadLetterService, Result};
 
-/// How long a dead event is stored. It is shorter than the default deduplication window, so that a redrive still
-/// recognises what the event's other routes have sent.
+/// How long a dead event is stored. It is shorter than the default deduplication window, so that a redrive does not
+/// duplicate the notifications that the event's successful routes already created.
 const DEAD_EVENT_RETENTION: Duration = Duration::from_secs(14 * 24 * 3_600);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 const PAGE_SIZE: u16 = 100;
@@ -53,6 +53,7 @@ impl Document for DeadEventPayload {
     }
 }
 
+/// Returns the key of the list that holds an owner's dead events.
 fn list_key(owner: &Owner) -> Key {
     owner.document_key("dead letters", &[])
 }
@@ -76,9 +77,9 @@ impl DeadLetterService {
         reason: &str,
     ) -> Result<()> {
         let attributes = event.attributes.iter().flat_map(|(name, text)| [name.as_bytes(), text.as_bytes()]);
-        let parts: Vec<&[u8]> = attributes.chain([event.body.as_slice()]).collect();
-        let (id, at) = (
-            owner.document_key("letter", &[source, &hex(&self.intake.secret().hash(&parts))]),
+        let hashed_parts: Vec<&[u8]> = attributes.chain([event.body.as_slice()]).collect();
+        let (id, now) = (
+            owner.document_key("letter", &[source, &hex(&self.intake.secret().hash(&hashed_parts))]),
             self.intake.deps.clock.now(),
         );
         let (event_key, payload_key) = document_keys(owner, id);
@@ -87,18 +88,18 @@ impl DeadLetterService {
             source: source.into(),
             position: event.position.clone(),
             reason: reason.into(),
-            dead_lettered_at: at,
+            dead_lettered_at: now,
         };
         let upsert = |dead_event: &mut Option<DeadEvent>| {
-            let at = dead_event.as_ref().map_or(at, |existing| existing.dead_lettered_at);
+            let dead_lettered_at = dead_event.as_ref().map_or(now, |existing| existing.dead_lettered_at);
             dead_event
-                .insert(DeadEvent { dead_lettered_at: at, ..new_event.clone() })
+                .insert(DeadEvent { dead_lettered_at, ..new_event.clone() })
                 .dead_lettered_at
                 .plus(DEAD_EVENT_RETENTION)
         };
         let expires_at = self.intake.deps.vault.update(event_key, upsert).await?;
         // Oversized or non-UTF-8 payloads are not stored: no route could ever accept them.
-        let is_within_size_limit = parts.iter().map(|part| part.len()).sum::<usize>() <= MAX_EVENT_BYTES;
+        let is_within_size_limit = hashed_parts.iter().map(|part| part.len()).sum::<usize>() <= MAX_EVENT_BYTES;
         let (Ok(body), true) = (std::str::from_utf8(&event.body), is_within_size_limit) else { return Ok(()) };
         let payload = DeadEventPayload {
             attributes: event.attributes.clone(),

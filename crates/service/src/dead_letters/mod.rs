@@ -126,11 +126,11 @@ pub struct DeadLetterFilter {
 }
 
 impl DeadLetterFilter {
-    fn wants_events(&self) -> bool {
+    fn includes_events(&self) -> bool {
         self.kind.as_deref() != Some("delivery") && self.class.is_none() && self.channel.is_none()
     }
 
-    fn wants_deliveries(&self) -> bool {
+    fn includes_deliveries(&self) -> bool {
         self.kind.as_deref() != Some("event") && self.source.is_none()
     }
 
@@ -138,9 +138,9 @@ impl DeadLetterFilter {
         let field_matches =
             |expected: &Option<String>, actual: &str| expected.as_ref().is_none_or(|expected| expected == actual);
         let fields_match = match dead_letter {
-            DeadLetter::Event(event) => self.wants_events() && field_matches(&self.source, &event.source),
+            DeadLetter::Event(event) => self.includes_events() && field_matches(&self.source, &event.source),
             DeadLetter::Delivery(delivery, _) => {
-                self.wants_deliveries()
+                self.includes_deliveries()
                     && field_matches(&self.class, &delivery.class)
                     && field_matches(&self.channel, delivery.channel.name())
             }
@@ -154,7 +154,9 @@ impl DeadLetterFilter {
 /// Position in the list of dead letters: first the events, then the notifications in each of [`DEAD_LETTER_STATES`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum DeadLetterCursor {
+    /// The key of the last event listed.
     Events(Option<Key>),
+    /// An index into `DEAD_LETTER_STATES`, and the search cursor within that state.
     Deliveries(usize, Option<u64>),
 }
 
@@ -193,11 +195,11 @@ impl DeadLetterService {
         }
         if let Some(DeadLetterCursor::Events(after)) = next_cursor {
             let (events, next_event_key) =
-                if filter.wants_events() { self.list_dead_events(owner, after).await? } else { (Vec::new(), None) };
+                if filter.includes_events() { self.list_dead_events(owner, after).await? } else { (Vec::new(), None) };
             dead_letters.extend(events.into_iter().map(DeadLetter::Event));
             next_cursor = next_event_key
                 .map(|_| DeadLetterCursor::Events(next_event_key))
-                .or(filter.wants_deliveries().then_some(DeadLetterCursor::Deliveries(0, None)));
+                .or(filter.includes_deliveries().then_some(DeadLetterCursor::Deliveries(0, None)));
         }
         while let (Some(DeadLetterCursor::Deliveries(state_index, after)), ..100) = (next_cursor, dead_letters.len()) {
             let page = self

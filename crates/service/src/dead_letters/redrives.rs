@@ -32,10 +32,10 @@ pub struct Redrive {
     /// `(chunk index, offset in chunk)` of the next dead letter among those that the preview selected.
     #[serde(rename = "next")]
     pub(super) next_position: (u32, u32),
-    /// No node runs a step before this time, because another holds the lease or because of the rate limit.
+    /// The earliest time of the next step: when the current lease expires, or when the rate limit allows it.
     #[serde(rename = "due")]
     pub(super) due_at: UnixMs,
-    /// Only the node that claimed the latest step may write its result.
+    /// Fencing token: only the node that claimed the latest step may write its result.
     pub(super) fence: u64,
 }
 
@@ -94,9 +94,9 @@ impl DeadLetterService {
         };
         let add_redrive = |redrives: &mut Vec<Redrive>| {
             if let Some(existing) = redrives.iter().find(|redrive| redrive.id == new_redrive.id) {
-                let is_same = (&existing.filter, &existing.progress.options)
+                let is_same_request = (&existing.filter, &existing.progress.options)
                     == (&new_redrive.filter, &new_redrive.progress.options);
-                return if is_same {
+                return if is_same_request {
                     CreateRedriveResult::Done(Box::new(existing.clone()))
                 } else {
                     CreateRedriveResult::KeyReused
@@ -134,13 +134,13 @@ impl DeadLetterService {
         id: &str,
         command: RedriveCommand,
     ) -> Result<Option<(bool, Redrive)>> {
-        let apply = |redrives: &mut Vec<Redrive>| {
+        let apply_command = |redrives: &mut Vec<Redrive>| {
             redrives
                 .iter_mut()
                 .find(|redrive| redrive.id == id)
                 .map(|redrive| (redrive.progress.apply_command(command), redrive.clone()))
         };
-        let result = self.update_redrives(&caller.owner(), apply).await?;
+        let result = self.update_redrives(&caller.owner(), apply_command).await?;
         if let Some((true, redrive)) = &result {
             self.intake.deps.telemetry.record(&TelemetryEvent::Redrive {
                 id: redrive.id.clone(),
@@ -151,6 +151,7 @@ impl DeadLetterService {
         Ok(result)
     }
 
+    /// Drops the owner's expired redrives, applies `update` to the rest and stores the result.
     pub(super) async fn update_redrives<R: Send>(
         &self,
         owner: &Owner,

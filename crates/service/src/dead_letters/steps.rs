@@ -28,8 +28,8 @@ const STEP_LEASE: Duration = Duration::from_secs(10);
 /// One page of a preview. It is written only once, so a step that is run again reports the same counts.
 #[derive(Clone, Serialize, Deserialize)]
 struct PreviewChunk {
-    /// The selected dead letters, each with the time it was dead-lettered. A different time later on means that it has
-    /// failed again since the preview.
+    /// The selected dead letters, each with the time it was dead-lettered. If that time has since changed, the dead
+    /// letter has failed again after the preview.
     #[serde(rename = "frozen")]
     selected_dead_letters: Vec<(DeadLetterId, UnixMs)>,
     counts: RedriveCounts,
@@ -81,16 +81,17 @@ impl DeadLetterService {
         }
     }
 
+    /// Claims a redrive, runs its next preview or redrive step, and stores the progress.
     async fn step_redrive(&self, caps: &dyn CapStore, owner: &Owner, id: &str) -> Result<()> {
         let started_at = self.intake.deps.clock.now();
-        let claim = |redrives: &mut Vec<Redrive>| {
+        let claim_step = |redrives: &mut Vec<Redrive>| {
             let redrive = redrives
                 .iter_mut()
                 .find(|redrive| redrive.id == id && redrive.is_active() && redrive.due_at <= started_at)?;
             (redrive.due_at, redrive.fence) = (started_at.plus(STEP_LEASE), redrive.fence + 1);
             Some(redrive.clone())
         };
-        let Some(mut claimed_redrive) = self.update_redrives(owner, claim).await? else { return Ok(()) };
+        let Some(mut claimed_redrive) = self.update_redrives(owner, claim_step).await? else { return Ok(()) };
         let counts = match claimed_redrive.progress.state {
             RedriveState::Previewing => self.preview_step(caps, owner, &mut claimed_redrive).await?,
             _ => {
@@ -102,7 +103,7 @@ impl DeadLetterService {
                 .await?
             }
         };
-        let settle = |redrives: &mut Vec<Redrive>| {
+        let save_step_result = |redrives: &mut Vec<Redrive>| {
             let redrive =
                 redrives.iter_mut().find(|redrive| redrive.id == id && redrive.fence == claimed_redrive.fence)?;
             (redrive.preview_cursor, redrive.next_position, redrive.fence) =
@@ -114,12 +115,13 @@ impl DeadLetterService {
             redrive.progress.record_step(&counts);
             (!redrive.is_active()).then_some(redrive.progress.state.name())
         };
-        if let Some(state) = self.update_redrives(owner, settle).await? {
+        if let Some(state) = self.update_redrives(owner, save_step_result).await? {
             self.intake.deps.telemetry.record(&TelemetryEvent::Redrive { id: id.into(), state, actor: None });
         }
         Ok(())
     }
 
+    /// Evaluates the next page of dead letters, stores the selected ones as a chunk, and advances `redrive`.
     async fn preview_step(&self, caps: &dyn CapStore, owner: &Owner, redrive: &mut Redrive) -> Result<RedriveCounts> {
         let (mut dead_letters, cursor) = self.list(owner, &redrive.filter, redrive.preview_cursor).await?;
         dead_letters.retain(|dead_letter| dead_letter.dead_lettered_at() <= redrive.created_at);
@@ -203,31 +205,30 @@ impl DeadLetterService {
         Ok(counts)
     }
 
+    /// Redrives one dead letter from the preview. Returns counts in which exactly one outcome is 1.
     async fn redrive_dead_letter(
         &self,
         caps: &dyn CapStore,
         caller: &Caller,
         redrive: &Redrive,
-        (id, since): (DeadLetterId, UnixMs),
+        (id, dead_lettered_at): (DeadLetterId, UnixMs),
     ) -> Result<RedriveCounts> {
-        let [redriven_count, already_handled_count, skipped_count] =
-            [(1, 0, 0), (0, 1, 0), (0, 0, 1)].map(|(redriven_count, already_handled_count, skipped_count)| {
-                RedriveCounts {
-                    redriven: redriven_count,
-                    already_handled: already_handled_count,
-                    skipped: skipped_count,
-                    ..RedriveCounts::default()
-                }
+        let [one_redriven, one_already_handled, one_skipped] =
+            [(1, 0, 0), (0, 1, 0), (0, 0, 1)].map(|(redriven, already_handled, skipped)| RedriveCounts {
+                redriven,
+                already_handled,
+                skipped,
+                ..RedriveCounts::default()
             });
         let owner = caller.owner();
         let Some(dead_letter) =
-            self.get(&owner, id).await?.filter(|dead_letter| dead_letter.dead_lettered_at() == since)
+            self.get(&owner, id).await?.filter(|dead_letter| dead_letter.dead_lettered_at() == dead_lettered_at)
         else {
-            let DeadLetterId::Delivery(id) = id else { return Ok(already_handled_count) };
+            let DeadLetterId::Delivery(id) = id else { return Ok(one_already_handled) };
             let was_redriven_by_this_redrive = self.delivery_service.load_delivery(id).await?.is_some_and(|delivery| {
                 delivery.actions.iter().any(|action| action.key == action_key(caller, &redrive.id, id))
             });
-            return Ok(if was_redriven_by_this_redrive { redriven_count } else { already_handled_count });
+            return Ok(if was_redriven_by_this_redrive { one_redriven } else { one_already_handled });
         };
         // Evaluate again: days may have passed since the preview.
         if !redrive
@@ -235,7 +236,7 @@ impl DeadLetterService {
             .options
             .includes(&self.evaluate_dead_letters(caps, &owner, std::slice::from_ref(&dead_letter)).await?[0])
         {
-            return Ok(skipped_count);
+            return Ok(one_skipped);
         }
         let dead_event = match dead_letter {
             DeadLetter::Event(dead_event) => dead_event,
@@ -251,20 +252,20 @@ impl DeadLetterService {
                         )
                         .await?
                     {
-                        ActionOutcome::Done { .. } => redriven_count,
-                        ActionOutcome::ContentPurged => skipped_count,
-                        _ => already_handled_count,
+                        ActionOutcome::Done { .. } => one_redriven,
+                        ActionOutcome::ContentPurged => one_skipped,
+                        _ => one_already_handled,
                     },
                 );
             }
         };
         let Some((event, rules)) = self.restore_dead_event(&owner, &dead_event).await? else {
-            return Ok(skipped_count);
+            return Ok(one_skipped);
         };
         let counts = match self.event_service.accept(&dead_event.source, &rules, &[event]).await.as_deref() {
-            Ok([EventOutcome::Accepted]) => redriven_count,
-            Ok([EventOutcome::Duplicate]) => already_handled_count,
-            Ok(_) | Err(StoreError::Corrupt(_)) => return Ok(skipped_count),
+            Ok([EventOutcome::Accepted]) => one_redriven,
+            Ok([EventOutcome::Duplicate]) => one_already_handled,
+            Ok(_) | Err(StoreError::Corrupt(_)) => return Ok(one_skipped),
             Err(error) => return Err(error.clone()),
         };
         // Delete only after the accept: a crash in between leaves a dead letter whose redrive is recognised as a

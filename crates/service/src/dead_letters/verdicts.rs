@@ -43,10 +43,11 @@ impl DeadLetterService {
             .flat_map(|(_, calls)| calls)
             .map(|(delivery, notification)| Some((delivery, notification)))
             .collect();
-        let mut is_full = check_caps_full(&(self.intake.deps.policy)(), caps, calls).await?.into_iter();
+        let mut cap_full_flags = check_caps_full(&(self.intake.deps.policy)(), caps, calls).await?.into_iter();
         let all_verdicts = evaluations.into_iter().map(|(mut verdicts, calls)| {
-            verdicts
-                .extend(is_full.by_ref().take(calls.len()).filter(|is_full| *is_full).map(|_| RedriveVerdict::OverCap));
+            verdicts.extend(
+                cap_full_flags.by_ref().take(calls.len()).filter(|is_full| *is_full).map(|_| RedriveVerdict::OverCap),
+            );
             if verdicts.is_empty() { [RedriveVerdict::Safe].into() } else { verdicts }
         });
         Ok(all_verdicts.collect())
@@ -134,6 +135,7 @@ impl DeadLetterService {
     }
 }
 
+/// Returns an evaluation with one verdict and no provider calls.
 fn single_verdict(verdict: RedriveVerdict) -> DeadLetterEvaluation {
     ([verdict].into(), Vec::new())
 }

@@ -24,7 +24,7 @@ impl RedriveWorker {
         let (mut sweep_progress, mut delay) = (BTreeMap::new(), RETRY_DELAY);
         loop {
             sleep(&*self.clock, delay).await;
-            let round = async {
+            let run_due_work = async {
                 let has_more_work = self.dead_letters.step_redrives(&*self.caps, &*self.holds).await;
                 Ok(if has_more_work == Ok(true) {
                     has_more_work
@@ -33,7 +33,7 @@ impl RedriveWorker {
                 })
             };
             delay = RETRY_DELAY;
-            match catch_panic(&*self.telemetry, round).await {
+            match catch_panic(&*self.telemetry, run_due_work).await {
                 Ok(Ok(true)) => delay /= 20,
                 Ok(Err(error)) => {
                     self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "dead_letters", error })

@@ -42,7 +42,7 @@ impl DeliveryService {
     }
 
     /// Writes the transitions for the deliveries at the given indexes. Returns the indexes of deliveries that changed
-    /// concurrently and must be decided again.
+    /// concurrently, whose transitions must be recomputed.
     async fn write_transitions(
         &self,
         batch: &[(usize, Transition)],
@@ -50,12 +50,13 @@ impl DeliveryService {
     ) -> Result<Vec<usize>, StoreError> {
         let (mut retry_indices, mut stale_indices, mut is_unavailable) = (Vec::new(), Vec::new(), false);
         let writes = batch.iter().map(|(_, transition)| transition.next.clone()).collect();
-        let write_result = self.deliveries.apply(writes).await?;
-        for ((index, Transition { next, telemetry: events }), write_result) in batch.iter().zip(write_result) {
+        let write_results = self.deliveries.apply(writes).await?;
+        for ((index, Transition { next: updated, telemetry: events }), write_result) in batch.iter().zip(write_results)
+        {
             match write_result {
                 WriteResult::Done => {
-                    events.iter().for_each(|event| self.telemetry.record(&step_telemetry(next, event.clone())));
-                    deliveries[*index] = next.clone();
+                    events.iter().for_each(|event| self.telemetry.record(&step_telemetry(updated, event.clone())));
+                    deliveries[*index] = updated.clone();
                 }
                 WriteResult::Conflict(current) => {
                     deliveries[*index] = *current;

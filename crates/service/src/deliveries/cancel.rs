@@ -137,9 +137,9 @@ impl DeliveryService {
             summary.notifications.push(record.notification.id);
             deliveries.extend(record.deliveries);
         }
-        let was_cancelled =
+        let is_cancelled =
             |delivery: &Delivery| delivery.has_ended() && matches!(cancel_outcome(delivery), CancelOutcome::Cancelled);
-        let cancelled_before: Vec<bool> = deliveries.iter().map(was_cancelled).collect();
+        let cancelled_before: Vec<bool> = deliveries.iter().map(is_cancelled).collect();
         let updated_deliveries = if dry_run {
             deliveries
         } else {
@@ -148,7 +148,7 @@ impl DeliveryService {
         cancelled_before
             .into_iter()
             .zip(&updated_deliveries)
-            .for_each(|(cancelled_before, delivery)| summary.record_delivery(cancelled_before, delivery));
+            .for_each(|(was_cancelled, delivery)| summary.record_delivery(was_cancelled, delivery));
         summary.possibly_sent_count += self.count_possibly_sent_in_digests(caller, &updated_deliveries).await?;
         let newly_cancelled_count = summary.cancelled_count - summary.already_cancelled_count;
         if !dry_run && newly_cancelled_count + summary.in_flight_count > 0 {
@@ -173,15 +173,15 @@ impl DeliveryService {
             .iter()
             .filter_map(Delivery::merged_into)
             .for_each(|digest_id| *item_counts_by_digest.entry(digest_id).or_default() += 1);
-        let mut total = 0;
+        let mut possibly_sent_count = 0;
         for (digest_id, item_count) in item_counts_by_digest {
             let record = self.deliveries.read(&caller.owner(), digest_id).await?;
-            if record.is_none_or(|stored| {
-                stored.deliveries.iter().any(|delivery| delivery.may_have_arrived() || !delivery.has_ended())
+            if record.is_none_or(|digest| {
+                digest.deliveries.iter().any(|delivery| delivery.may_have_arrived() || !delivery.has_ended())
             }) {
-                total += item_count;
+                possibly_sent_count += item_count;
             }
         }
-        Ok(total)
+        Ok(possibly_sent_count)
     }
 }

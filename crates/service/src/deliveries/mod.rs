@@ -1,5 +1,6 @@
-//! Actions on stored deliveries: cancel, redrive, send again, resolve and mark as seen. Each loads the delivery, lets
-//! the domain decide, and writes the result unless the delivery has changed meanwhile.
+//! Actions on stored deliveries: cancel, redrive, send again, resolve and mark as seen. Each loads the delivery,
+//! computes its transition with the domain state machine, and writes the result unless the delivery has changed
+//! meanwhile.
 
 mod bulk;
 pub mod cancel;
@@ -30,7 +31,7 @@ use crate::accept::{Intake, PolicySource};
 use crate::request::caller::Caller;
 use crate::telemetry::step_telemetry;
 
-/// Maximum number of attempts to apply a decision to a delivery that keeps changing concurrently.
+/// Maximum number of compare-and-set attempts on a delivery that keeps changing concurrently.
 pub(super) const MAX_CAS_ATTEMPTS: u32 = 16;
 
 /// The outcome of a manual action.
@@ -166,6 +167,7 @@ impl DeliveryService {
             .pop())
     }
 
+    /// Runs the state machine on `delivery` and `event`. Nothing is stored.
     pub(super) fn decide_transition(&self, delivery: &Delivery, event: DeliveryEvent) -> Result<Transition, StepError> {
         let policy = (self.policy)();
         let configured_class = policy.classes.get(&delivery.class).cloned();
@@ -185,30 +187,33 @@ impl DeliveryService {
         Ok(self.deliveries.load(vec![id]).await?.pop())
     }
 
+    /// Applies `event` and stores the result with compare-and-set, retrying on conflicts.
     pub(super) async fn apply_delivery_event(
         &self,
         mut delivery: Delivery,
         event: &DeliveryEvent,
     ) -> Result<TransitionOutcome, StoreError> {
         for _ in 0..MAX_CAS_ATTEMPTS {
-            let Transition { next, telemetry: step_events } = match self.decide_transition(&delivery, event.clone()) {
-                Ok(transition) => transition,
-                Err(error) => {
-                    // A duplicate gets the same response as the original, so the original must be durable first.
-                    self.deliveries.wait_until_durable().await?;
-                    return Ok(TransitionOutcome::Rejected(error, Box::new(delivery)));
-                }
-            };
-            match self.deliveries.apply(vec![next.clone()]).await?.pop() {
+            let Transition { next: updated, telemetry: step_events } =
+                match self.decide_transition(&delivery, event.clone()) {
+                    Ok(transition) => transition,
+                    Err(error) => {
+                        // A duplicate gets the same response as the original, so the original's write must be durable
+                        // first.
+                        self.deliveries.wait_until_durable().await?;
+                        return Ok(TransitionOutcome::Rejected(error, Box::new(delivery)));
+                    }
+                };
+            match self.deliveries.apply(vec![updated.clone()]).await?.pop() {
                 Some(WriteResult::Done) => {
                     for step_event in step_events {
-                        self.telemetry.tracer().inspect(|tracer| tracer.record_transition(&next, &step_event));
+                        self.telemetry.tracer().inspect(|tracer| tracer.record_transition(&updated, &step_event));
                         self.telemetry
                             .outcome_counter()
-                            .inspect(|counter| counter.record_transition(&next, &step_event));
-                        self.telemetry.record(&step_telemetry(&next, step_event));
+                            .inspect(|counter| counter.record_transition(&updated, &step_event));
+                        self.telemetry.record(&step_telemetry(&updated, step_event));
                     }
-                    return Ok(TransitionOutcome::Written(Box::new(next)));
+                    return Ok(TransitionOutcome::Written(Box::new(updated)));
                 }
                 Some(WriteResult::Conflict(current_delivery)) => delivery = *current_delivery,
                 // The write would have ended an active claim; reload the delivery and decide again.
@@ -224,6 +229,7 @@ impl DeliveryService {
     }
 }
 
+/// Derives the key that identifies a manual action on a delivery from the idempotency key `key`.
 pub(super) fn action_key(caller: &Caller, key: &str, delivery_id: DeliveryId) -> Key {
     let delivery_id = delivery_id.to_string();
     let parts = [&caller.tenant, &caller.environment, &caller.namespace, key, &delivery_id].map(str::as_bytes);

@@ -20,24 +20,27 @@ pub async fn search_all_spellings(
     }
     let with_hash = |hash: &String| SearchQuery { address_hash: Some(hash.clone()), ..query.clone() };
     let queries: Vec<SearchQuery> = query.address_hash.iter().chain(other_hashes).map(with_hash).collect();
-    let mut matching_queries = Vec::new();
+    let mut queries_with_results = Vec::new();
     for query in queries {
         let page = store.search(query.clone()).await?;
         if !page.records.is_empty() || page.next_cursor.is_some() {
-            matching_queries.push((query, page));
+            queries_with_results.push((query, page));
         }
     }
     // A query by ids examines the same ids for every hash, so its pages already end at the same cursor.
-    if matching_queries.len() > 1 && query.ids.is_none() {
-        let limit = (query.limit / u16::try_from(matching_queries.len()).unwrap_or(u16::MAX)).max(1);
+    if queries_with_results.len() > 1 && query.ids.is_none() {
+        let limit = (query.limit / u16::try_from(queries_with_results.len()).unwrap_or(u16::MAX)).max(1);
         return search_and_merge(
             store,
-            matching_queries.into_iter().map(|(query, _)| SearchQuery { limit, ..query }).collect(),
+            queries_with_results.into_iter().map(|(query, _)| SearchQuery { limit, ..query }).collect(),
         )
         .await;
     }
-    let next_cursor = matching_queries.first().and_then(|(_, page)| page.next_cursor);
-    Ok(SearchPage { records: matching_queries.into_iter().flat_map(|(_, page)| page.records).collect(), next_cursor })
+    let next_cursor = queries_with_results.first().and_then(|(_, page)| page.next_cursor);
+    Ok(SearchPage {
+        records: queries_with_results.into_iter().flat_map(|(_, page)| page.records).collect(),
+        next_cursor,
+    })
 }
 
 /// Merges the queries' pages into one that ends at a single cursor. A cursor is a position among all records, and the
@@ -54,8 +57,8 @@ async fn search_and_merge(store: &dyn DeliveryStore, queries: Vec<SearchQuery>) 
             // This page extends past the merged cursor. Drop the records that the next page will return, so that none
             // is listed twice.
             let next_page = store.search(SearchQuery { after: next_cursor, ..query }).await?;
-            let next_page: HashSet<_> = next_page.records.iter().map(|record| record.notification.id).collect();
-            page.records.retain(|record| !next_page.contains(&record.notification.id));
+            let next_page_ids: HashSet<_> = next_page.records.iter().map(|record| record.notification.id).collect();
+            page.records.retain(|record| !next_page_ids.contains(&record.notification.id));
         }
         records.append(&mut page.records);
     }

@@ -1,7 +1,8 @@
-//! Builds digests from a slot's items. The order of steps ensures that a crash between any two loses and duplicates
-//! nothing. First, each item is marked as about to join the digest, after which it can no longer be cancelled. Next,
-//! the digest is accepted, with its member list, under an id derived from the slot. Finally, the items end. A worker
-//! that runs after a crash, or concurrently, finds the digest by that id and follows its member list.
+//! Builds digests from a slot: the items of one digest group up to one end time. The steps are ordered so that a crash
+//! between any two neither loses nor duplicates an item. First, each item is marked as about to join the digest, after
+//! which it can no longer be cancelled. Next, the digest is accepted, with its member list, under an id derived from
+//! the slot. Finally, the items' own deliveries are ended as merged. A worker that runs after a crash, or concurrently,
+//! finds the digest by that id and follows its member list.
 
 pub mod worker;
 
@@ -38,10 +39,10 @@ use crate::telemetry::step_telemetry;
 /// Number of records read concurrently.
 const MAX_CONCURRENT_READS: usize = 16;
 
-/// Maximum size of a digest's frozen items, since a digest is accepted in one step and sent as one message.
+/// Maximum size of the stored data of a digest's items, since a digest is accepted in one step and sent as one message.
 const MAX_DIGEST_BYTES: usize = 192 * 1024;
 
-/// Maximum number of digest parts built in one pass; the next pass continues.
+/// Maximum number of digests (parts) built from one slot in one pass. The next pass builds the rest.
 const MAX_PARTS_PER_PASS: u32 = 64;
 
 /// Result of building a slot's digests.
@@ -79,7 +80,7 @@ enum DigestPlan {
     Planned(Box<NewNotification>),
     /// Rendering the template timed out.
     RenderTimeout,
-    /// No message can be rendered from this many items.
+    /// Rendering failed; a digest with fewer items may succeed.
     Unrenderable,
 }
 
@@ -112,7 +113,7 @@ impl DigestService {
     /// [`StoreError`]: retrying continues the operation.
     pub async fn flush_slot(&self, due_slot: &DueSlot) -> Result<FlushOutcome, StoreError> {
         let slot = due_slot.slot;
-        let mut part = 0;
+        let mut part_index = 0;
         for _ in 0..MAX_PARTS_PER_PASS {
             let scan = self.scan_slot(due_slot).await?;
             self.intake.deps.digests.leave_digest_slot(slot, scan.ids_to_remove).await?;
@@ -130,17 +131,17 @@ impl DigestService {
             let Some(class) = policy.classes.get(&scan.items[0].record.notification.class) else {
                 return Ok(FlushOutcome::RetryLater);
             };
-            let stored_members = self.find_unfinished_part(due_slot, &mut part, &scan.items).await?;
-            let id = slot.digest_id(part);
+            let stored_members = self.find_unfinished_part(due_slot, &mut part_index, &scan.items).await?;
+            let digest_id = slot.digest_id(part_index);
             let members = match stored_members {
                 Some(members) => members,
-                None => match self.build_part(due_slot, (part, id), scan.items, (&policy, class)).await? {
+                None => match self.build_part(due_slot, (part_index, digest_id), scan.items, (&policy, class)).await? {
                     Some(members) => members,
                     None => return Ok(FlushOutcome::RetryLater),
                 },
             };
-            self.end_items(slot, id, &members, due_slot).await?;
-            part += 1;
+            self.complete_item_merges(slot, digest_id, &members, due_slot).await?;
+            part_index += 1;
         }
         Ok(FlushOutcome::RetryLater)
     }
@@ -217,7 +218,7 @@ impl DigestService {
         items.retain(|item| item.delivery().merging_into().is_none_or(|digest_id| digest_id == id));
         let max_items = policy.admission_rules(&class.name).digest.map_or(usize::MAX, |rules| rules.max_items.into());
         items.truncate(max_items.min(count_items_within_size_limit(&items)));
-        let items = self.mark_items(items, id, class).await?;
+        let items = self.mark_items_as_merging(items, id, class).await?;
         let mut item_count = items.len();
         while item_count > 0 {
             // If the items do not fit in one message, retry with half of them; the rest go into later parts.
@@ -266,17 +267,17 @@ impl DigestService {
         }
     }
 
-    /// Marks the items as about to join digest `id`, and returns those that are now marked.
-    async fn mark_items(
+    /// Marks the items as about to join the digest, and returns those that are now marked.
+    async fn mark_items_as_merging(
         &self,
         items: Vec<DigestItem>,
-        id: NotificationId,
+        digest_id: NotificationId,
         class: &Class,
     ) -> Result<Vec<DigestItem>, StoreError> {
         let mut marked_items = Vec::with_capacity(items.len());
         let (mut pending_items, mut writes) = (Vec::new(), Vec::new());
         for item in items {
-            match step(item.delivery(), class, DeliveryEvent::MergeStarted { digest_id: id }, self.step_context()) {
+            match step(item.delivery(), class, DeliveryEvent::MergeStarted { digest_id }, self.step_context()) {
                 Ok(transition) => {
                     writes.push(transition.next.clone());
                     pending_items.push((item, transition));
@@ -287,8 +288,8 @@ impl DigestService {
             }
         }
         if !writes.is_empty() {
-            let write_result = self.intake.deps.deliveries.apply(writes).await?;
-            for ((item, transition), write_result) in pending_items.into_iter().zip(write_result) {
+            let write_results = self.intake.deps.deliveries.apply(writes).await?;
+            for ((item, transition), write_result) in pending_items.into_iter().zip(write_results) {
                 if write_result == WriteResult::Done {
                     transition
                         .telemetry
@@ -303,7 +304,7 @@ impl DigestService {
     }
 
     /// Ends the slot's items that are in the digest, and unmarks those that were marked for it but left out.
-    async fn end_items(
+    async fn complete_item_merges(
         &self,
         slot: DigestSlot,
         id: NotificationId,
@@ -408,6 +409,7 @@ impl DigestService {
 }
 
 impl SlotScan {
+    /// Records one item as waiting, claimed, not yet stored or removable. `stored_item` is its record and inputs JSON.
     fn classify(
         &mut self,
         slot: DigestSlot,

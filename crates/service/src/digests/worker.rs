@@ -15,7 +15,7 @@ use futures::{StreamExt as _, stream};
 
 use super::{DigestService, FlushOutcome};
 
-/// Maximum time between polls, and so the time to notice items that another node added.
+/// Maximum time between polls, which bounds the delay in noticing items that another node added.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of slots fetched in one poll.

@@ -23,7 +23,8 @@ use crate::accept::PolicySource;
 use crate::background::{RETRY_DELAY, catch_panic, sleep};
 use crate::dead_letters::DeadLetterService;
 
-/// How often a batch's acknowledgement deadline is extended. Well within the shortest `ack_wait`.
+/// How often a batch's acknowledgement deadline is extended. Well below the shortest `ack_wait` that a source can be
+/// configured with.
 const EXTEND_INTERVAL: Duration = Duration::from_millis(300);
 /// A batch that the store has not accepted within this time is returned to the broker: another node may be able to
 /// reach the store, and brokers limit how long they wait for an acknowledgement.
@@ -64,17 +65,17 @@ impl Consumer {
     async fn connect_and_consume(
         &self,
         reader_number: u16,
-        source: &dyn Connector<dyn EventSource>,
+        connector: &dyn Connector<dyn EventSource>,
         stopping: &watch::Receiver<bool>,
     ) -> Result<(), TransportError> {
         if self.is_paused().await? {
             return Ok(());
         }
         // Probe the store first; otherwise an outage would use up the delivery attempts of the next events.
-        if let Some(part) = self.deliveries.probe().await?.pop() {
-            return Err(TransportError(format!("part of the store is unavailable: {part}")));
+        if let Some(unavailable_part) = self.deliveries.probe().await?.pop() {
+            return Err(TransportError(format!("part of the store is unavailable: {unavailable_part}")));
         }
-        let mut source = with_timeout(&*self.clock, source.connect()).await?;
+        let mut source = with_timeout(&*self.clock, connector.connect()).await?;
         let mut pause_checked_at = self.clock.monotonic();
         while !*stopping.borrow() {
             self.process_batch(reader_number, &mut *source).await?;
@@ -184,6 +185,7 @@ impl Consumer {
         Ok(outcomes)
     }
 
+    /// Accepts events. A panic or corrupt data marks all of them as failed; other store errors are returned.
     async fn try_accept(
         &self,
         rules: &SourceRules,
@@ -205,7 +207,7 @@ impl Consumer {
     pub async fn monitor_lag(self: Arc<Self>, connector: Arc<dyn Connector<dyn EventSource>>) {
         let mut connection = None;
         loop {
-            let sample = async {
+            let read_stats = async {
                 let mut source = match connection.take() {
                     Some(source) => source,
                     None => connector.connect().await?,
@@ -214,7 +216,7 @@ impl Consumer {
                 self.emit(FlowEvent::Lost(connection.insert(source).take_trimmed_count()));
                 Ok(stats)
             };
-            let result = catch_panic(&*self.telemetry, with_timeout(&*self.clock, sample)).await;
+            let result = catch_panic(&*self.telemetry, with_timeout(&*self.clock, read_stats)).await;
             self.emit(FlowEvent::Connection {
                 connection_number: 0,
                 error: result.as_ref().err().map(ToString::to_string),

@@ -36,13 +36,16 @@ pub use self::route::{RoutedEvent, route_event};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// Size in bytes of the events that are routed and accepted together. Each is copied several times for every route.
+/// Maximum total size of the events that are routed and accepted together. Each event is copied several times for every
+/// route.
 const MAX_GROUP_BYTES: usize = 2 * 1024 * 1024;
 
 /// Outcome of processing an event. If it matches several routes, the variant declared last takes precedence.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EventOutcome {
+    /// No route matches the event.
     Unrouted,
+    /// The message is a Kafka tombstone, which marks a key as deleted.
     Tombstone,
     /// The event predates its source's `start_at`.
     BeforeStart,
@@ -131,7 +134,7 @@ impl EventService {
     ) -> Result<Vec<EventOutcome>> {
         let mut outcomes = Vec::with_capacity(events.len());
         while outcomes.len() < events.len() {
-            let group = next_group(&events[outcomes.len()..]);
+            let group = take_size_limited_group(&events[outcomes.len()..]);
             outcomes.extend(self.accept_group(source, rules, group).await?);
         }
         Ok(outcomes)
@@ -199,7 +202,7 @@ impl EventService {
             routed_events.iter().zip(self.prepare_candidates(&caller, rules, routed_events.iter().collect()).await?)
         {
             match (self.intake.matches_stored_intent(&caller, &candidate).await?, candidate.into_planned()) {
-                (Some(is_same), _) if is_same || routed_event.entry_point == EntryPoint::Unique => {}
+                (Some(is_same_request), _) if is_same_request || routed_event.entry_point == EntryPoint::Unique => {}
                 (None, Ok(planned)) => preview.notifications.push((planned, routed_event.time)),
                 _ => return Ok(None),
             }
@@ -223,8 +226,8 @@ impl EventService {
         let brand_ids = routed_events.iter().filter_map(|routed_event| routed_event.brand.clone()).collect();
         let brands = &self.intake.load_brands(caller, brand_ids).await?;
         let routes = routed_events.iter().filter_map(|routed_event| rules.routes.get(&routed_event.route_name));
-        let names = routes.map(|route| route.template.clone()).collect();
-        let templates = &self.intake.load_templates(&caller.owner(), names).await?;
+        let template_names = routes.map(|route| route.template.clone()).collect();
+        let templates = &self.intake.load_templates(&caller.owner(), template_names).await?;
         let mut candidates = Vec::with_capacity(routed_events.len());
         for group in routed_events.chunks(8) {
             for routed_event in group {
@@ -259,7 +262,7 @@ impl EventService {
             let node = json::parse(json_text.as_bytes())
                 .map_err(|_| to_refusal(FieldProblem::new("/data", "is nested too deeply")))?;
             let submission = validate_request(&node, None, self.intake.validation_context(&policy, context, now))?;
-            // Without this check, yesterday's login codes would be sent when an outage or a pause ends.
+            // Reject expired events; otherwise yesterday's login codes would be sent when an outage or a pause ends.
             if !rules.accepts_expired && is_expired(&submission.class, routed_event.time.max(submission.send_at), now) {
                 return Err(to_refusal(FieldProblem::new(
                     "/time",
@@ -281,7 +284,7 @@ impl EventService {
 }
 
 /// Returns the first events that fit [`MAX_GROUP_BYTES`], and at least one.
-fn next_group(events: &[ReceivedMessage]) -> &[ReceivedMessage] {
+fn take_size_limited_group(events: &[ReceivedMessage]) -> &[ReceivedMessage] {
     let mut total_bytes = 0;
     let first_excess_index = events.iter().position(|event| {
         total_bytes += event.body.len();
@@ -310,7 +313,7 @@ mod tests {
     fn large_events_are_accepted_a_few_at_a_time() {
         let group_len = |sizes: &[usize]| {
             let event = |size: &usize| ReceivedMessage { body: vec![0; *size], ..ReceivedMessage::default() };
-            next_group(&sizes.iter().map(event).collect::<Vec<_>>()).len()
+            take_size_limited_group(&sizes.iter().map(event).collect::<Vec<_>>()).len()
         };
         let half = MAX_GROUP_BYTES / 2;
         assert_eq!([group_len(&[100; 128]), group_len(&[half; 3]), group_len(&[3 * half, 1])], [128, 2, 1]);

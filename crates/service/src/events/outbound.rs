@@ -24,8 +24,8 @@ pub(super) fn to_seen_event(
     delivery: &Delivery,
     notification: &Notification,
 ) -> Option<OutboundEvent> {
-    let (at, seen) = (change.at?, TimelineEvent::Receipt { kind: ReceiptKind::Seen });
-    let has_receipt = delivery.timeline.entries.iter().any(|entry| entry.at == at && entry.event == seen);
+    let (at, seen_receipt) = (change.at?, TimelineEvent::Receipt { kind: ReceiptKind::Seen });
+    let has_receipt = delivery.timeline.entries.iter().any(|entry| entry.at == at && entry.event == seen_receipt);
     let id = format!("{}-{}-seen", change.delivery, at.0);
     has_receipt.then(|| build_event((id, "belfry.delivery.seen".into()), change, delivery, notification))
 }

@@ -39,9 +39,9 @@ pub struct Publisher {
     pub telemetry: Arc<dyn TelemetrySink>,
 }
 
-/// Where an event is stored until it is published.
+/// Where an event is stored until it is published: a delivery journal, or the workflow run events.
 #[derive(Clone, Copy)]
-enum StoredEvent {
+enum EventLocation {
     Journal(SinkEventKind, JournalEntry),
     Run(Key),
 }
@@ -50,10 +50,11 @@ enum StoredEvent {
 struct Batch {
     events: Vec<OutboundEvent>,
     /// For each of `events`, where it is stored until it is published.
-    pending: Vec<StoredEvent>,
-    /// Stored events that can be removed, because they are already published or need not be.
-    finished: Vec<StoredEvent>,
+    pending: Vec<EventLocation>,
+    /// Stored events that are already published or need not be.
+    removable: Vec<EventLocation>,
     lag: u64,
+    /// Changes that cannot be published because their record no longer exists.
     lost_count: u64,
 }
 
@@ -88,9 +89,10 @@ impl Publisher {
         for kind in &self.kinds {
             self.read_journal(*kind, is_retry, &mut batch).await?;
         }
-        // Reading workflow run events needs every shard, so a failure here must not block the other events.
+        // Reading workflow run events needs every shard, so its error is returned only after the other events are
+        // published.
         let run_events_result = self.read_run_events(&mut batch).await;
-        let Batch { events, pending, mut finished, lag, lost_count } = batch;
+        let Batch { events, pending, mut removable, lag, lost_count } = batch;
         self.emit(FlowEvent::Stats(BrokerStats { lag: Some(lag), warning: None }));
         let mut confirmed_indices = Vec::new();
         let publish = async {
@@ -108,17 +110,17 @@ impl Publisher {
         };
         let publish_result = with_timeout(&*self.clock, publish).await;
         self.emit(FlowEvent::Events { outcome: "published", count: confirmed_indices.len() });
-        finished.extend(confirmed_indices.into_iter().map(|index| pending[index]));
-        self.remove(&finished).await?;
-        *removed_count = finished.len();
+        removable.extend(confirmed_indices.into_iter().map(|index| pending[index]));
+        self.remove_stored_events(&removable).await?;
+        *removed_count = removable.len();
         self.emit(FlowEvent::Lost(lost_count));
         publish_result?;
         Ok(run_events_result?)
     }
 
     async fn read_journal(&self, kind: SinkEventKind, is_retry: bool, batch: &mut Batch) -> Result<(), StoreError> {
-        let Some(name) = kind.journal_name(&self.sink_name) else { return Ok(()) };
-        let JournalBatch { entries: mut changes, lag } = self.journal.fetch_changes(&name, &self.node).await?;
+        let Some(journal_name) = kind.journal_name(&self.sink_name) else { return Ok(()) };
+        let JournalBatch { entries: mut changes, lag } = self.journal.fetch_changes(&journal_name, &self.node).await?;
         batch.lag += lag;
         // After a failure, or if there are too many changes for one batch, start at a varying offset so that no change
         // is starved.
@@ -138,8 +140,8 @@ impl Publisher {
                 Some((delivery, stored)) => Some(outbound::to_cloud_event(&change, delivery, &stored.notification)),
                 None => None,
             };
-            let entries = if event.is_some() { &mut batch.pending } else { &mut batch.finished };
-            entries.push(StoredEvent::Journal(kind, change));
+            let entries = if event.is_some() { &mut batch.pending } else { &mut batch.removable };
+            entries.push(EventLocation::Journal(kind, change));
             batch.events.extend(event);
         }
         Ok(())
@@ -152,23 +154,23 @@ impl Publisher {
         let run_events = self.workflows.fetch_run_events(&self.sink_name, &self.node).await?;
         batch.lag += run_events.lag;
         for (key, event) in run_events.events {
-            batch.pending.push(StoredEvent::Run(key));
+            batch.pending.push(EventLocation::Run(key));
             batch.events.push(event);
         }
         Ok(())
     }
 
-    async fn remove(&self, finished: &[StoredEvent]) -> Result<(), StoreError> {
+    async fn remove_stored_events(&self, removable: &[EventLocation]) -> Result<(), StoreError> {
         let (mut changes_by_kind, mut run_keys) = (BTreeMap::<SinkEventKind, Vec<JournalEntry>>::new(), Vec::new());
-        for stored in finished {
-            match *stored {
-                StoredEvent::Journal(kind, change) => changes_by_kind.entry(kind).or_default().push(change),
-                StoredEvent::Run(key) => run_keys.push(key),
+        for location in removable {
+            match *location {
+                EventLocation::Journal(kind, change) => changes_by_kind.entry(kind).or_default().push(change),
+                EventLocation::Run(key) => run_keys.push(key),
             }
         }
         for (kind, changes) in changes_by_kind {
-            if let Some(name) = kind.journal_name(&self.sink_name) {
-                self.journal.mark_published(&name, changes).await?;
+            if let Some(journal_name) = kind.journal_name(&self.sink_name) {
+                self.journal.mark_published(&journal_name, changes).await?;
             }
         }
         if run_keys.is_empty() { Ok(()) } else { self.workflows.remove_run_events(run_keys).await }

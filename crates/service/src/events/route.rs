@@ -131,7 +131,7 @@ fn ensure_distinct_ids(routed_events: Vec<RoutedEvent>) -> Result<Vec<RoutedEven
             &first.route_name,
             &routed_events
                 .iter()
-                .find(|candidate| candidate.id == first.id && candidate.route_name != first.route_name)?
+                .find(|other| other.id == first.id && other.route_name != first.route_name)?
                 .route_name,
         ))
     }) {
@@ -142,6 +142,7 @@ fn ensure_distinct_ids(routed_events: Vec<RoutedEvent>) -> Result<Vec<RoutedEven
     }
 }
 
+/// Whether `at` is known and earlier than the source's `start_at`.
 fn is_before_start(at: Option<UnixMs>, rules: &SourceRules) -> bool {
     at.is_some() && at < rules.start_at
 }
@@ -172,6 +173,8 @@ fn missing_field_problem(name: &str, expression: &str) -> FieldProblem {
 }
 
 impl StructuredEvent<'_> {
+    /// Evaluates a route expression: a template if it contains `{`, a JSON pointer if it starts with `/`, otherwise a
+    /// literal.
     fn evaluate(&self, expression: &str) -> Result<Option<String>, String> {
         if expression.contains('{') {
             return self.variables.get_or_init(|| ExpressionContext::from_json(self.node.raw)).render(expression);
@@ -217,7 +220,7 @@ impl StructuredEvent<'_> {
         for (name, expression) in &route.to {
             match self.evaluate_field("to", expression)? {
                 Some(value) => drop(to.insert(name.clone(), value.into())),
-                // The recipient id is required: without it, their preferences would be bypassed.
+                // The recipient id is required: without it, the recipient's preferences would be bypassed.
                 None if name == "recipient" || route.to.len() == 1 => {
                     return Err(missing_field_problem(&format!("to/{name}"), expression));
                 }
@@ -257,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_with_a_byte_order_mark_also_matches_the_event_stored_without_data() {
+    fn legacy_fingerprint_treats_data_with_a_bom_as_absent() {
         let rules = SourceRules {
             owner: Owner { tenant: "acme".into(), environment: "live".into() },
             start_at: None,

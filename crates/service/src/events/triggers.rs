@@ -1,4 +1,4 @@
-//! Submits the triggers that routes with a `workflow` produce from events.
+//! Submits workflow triggers for events whose route names a `workflow`.
 
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::ports::StoreError;

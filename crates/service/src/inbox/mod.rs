@@ -44,8 +44,8 @@ impl InboxService {
     }
 
     /// Returns, for each inbox, a few bytes that change whenever the inbox does.
-    pub async fn change_stamps(&self, inboxes: Vec<Key>) -> Vec<Result<Vec<u8>>> {
-        self.vault.documents.get_documents(inboxes, DocumentPart::Stamp).await
+    pub async fn change_stamps(&self, inbox_keys: Vec<Key>) -> Vec<Result<Vec<u8>>> {
+        self.vault.documents.get_documents(inbox_keys, DocumentPart::Stamp).await
     }
 
     /// Loads each entry's content. Entries whose content has been deleted in the meantime are omitted.
@@ -59,7 +59,7 @@ impl InboxService {
         let (inbox, now) = (self.load(recipient).await?, self.clock.now());
         let is_seen = |entry: &InboxEntry| state != MessageState::Unread && ids.contains(&entry.id);
         let seen_delivery_ids: Vec<_> = inbox.entries(now).filter(is_seen).map(|entry| entry.delivery).collect();
-        // Record the receipts first: a message that shows as read must not escalate.
+        // Record the receipts first: a message that shows as read must not be escalated to another channel.
         for batch in seen_delivery_ids.chunks(MAX_BATCH_ITEMS) {
             let deliveries = self.deliveries.load(batch.to_vec()).await?;
             self.delivery_service.apply_event_to_all(deliveries, |_| DeliveryEvent::Receipt(ReceiptKind::Seen)).await?;

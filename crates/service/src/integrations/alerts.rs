@@ -98,8 +98,8 @@ impl AlertGroup {
         json!([self.receiver, self.org_id, self.group_key]).to_string()
     }
 
-    /// Builds the message, with an empty key. It goes to untagged destinations and to those tagged with the severity of
-    /// one of the alerts.
+    /// Builds the message, with an empty idempotency key. It is sent to untagged destinations and to those tagged with
+    /// the severity of one of the alerts.
     #[must_use]
     pub fn to_message(&self, target: &IntegrationTarget) -> InboundMessage {
         let firing_count = self.alerts.iter().filter(|alert| alert.status == AlertStatus::Firing).count();
@@ -114,7 +114,7 @@ impl AlertGroup {
         let alert_name = self
             .common_labels
             .as_ref()
-            .and_then(|value| value.get("alertname"))
+            .and_then(|labels| labels.get("alertname"))
             .map(|value| truncate(&to_single_line(value), MAX_NAME_CHARS));
         let mut request_fields = Map::from_iter([("class".to_owned(), json!(target.class))]);
         request_fields.extend(

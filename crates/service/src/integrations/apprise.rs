@@ -62,8 +62,8 @@ impl AppriseRequest {
         self.fields.entry(name.to_owned()).or_default().push(value);
     }
 
-    /// Reads the JSON text in place. Parsed into a tree, a body of tiny values would take many times its size in
-    /// memory.
+    /// Reads the JSON text without building a tree, which for a body of many tiny values would use many times the body
+    /// size in memory.
     fn parse_json(&mut self, body: &[u8]) -> Result<()> {
         let not_json_error = |cause: &dyn Display| field_problem("", &format!("must be a JSON object, but is {cause}"));
         let decoded = text::decode(body).map_err(|error| not_json_error(&error))?;
@@ -94,14 +94,14 @@ impl AppriseRequest {
             // Ignore files beyond the limit: an email with that many is rejected anyway, and other channels do not use
             // them.
             JsonKind::Object if name.starts_with("attach") && self.files.len() < MAX_VALUES => {
-                let is_used = |key: &str| ["base64", "filename", "mimetype"].contains(&key);
-                let used_members = value.members().filter(|(key, _)| is_used(key));
-                let file = used_members
+                let is_file_member = |key: &str| ["base64", "filename", "mimetype"].contains(&key);
+                let file_members = value.members().filter(|(key, _)| is_file_member(key));
+                let file = file_members
                     .filter_map(|(key, text)| Some((key.into_owned(), text.text()?.into_owned())))
                     .collect();
                 self.files.push(parse_attachment(file, self.files.len())?);
             }
-            // The tags in a nested list must all match.
+            // The tags in a nested list must all match, which is written by joining them with spaces.
             JsonKind::List => self.add_value(name, join_with_spaces(value.items().filter_map(RawJson::text))),
             JsonKind::Number | JsonKind::Bool => {
                 self.add_value(name, value.as_str().parse::<Value>().map_err(|_| invalid_value_error())?.to_string());
@@ -127,6 +127,7 @@ impl AppriseRequest {
         Some(())
     }
 
+    /// Returns a field's non-blank values.
     fn values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.fields.get(name).into_iter().flatten().map(String::as_str).filter(|value| !value.trim().is_empty())
     }
@@ -135,6 +136,7 @@ impl AppriseRequest {
         self.values(name).next().unwrap_or_default()
     }
 
+    /// Returns the entry of `allowed` that the field names, ignoring case, or the first entry if the field is blank.
     fn read_choice(&self, name: &str, allowed: &[&'static str]) -> Result<&'static str> {
         let choice = allowed
             .iter()
@@ -198,7 +200,7 @@ impl AppriseRequest {
         }
     }
 
-    /// Builds the message, with an empty key.
+    /// Builds the message, with an empty idempotency key.
     ///
     /// # Errors
     /// A field is invalid.
@@ -316,21 +318,21 @@ mod tests {
     #[test]
     fn the_fingerprint_of_html_does_not_depend_on_the_layout() {
         let html = "<div>a</div><div>b</div>";
-        let stored = json!({"subject": "ab", "text": "ab", "html": html, "attachments": []});
+        let tag_stripped_content = json!({"subject": "ab", "text": "ab", "html": html, "attachments": []});
         let message = parse_message(&json!({"format": "html", "body": html}));
         assert_eq!(message.content["text"], "a\nb");
-        assert_eq!(message.fingerprint_json, content_hashes_json(stored.as_object().unwrap()));
+        assert_eq!(message.fingerprint_json, content_hashes_json(tag_stripped_content.as_object().unwrap()));
     }
 
     #[test]
     fn unsupported_attachment_type_becomes_octet_stream() {
-        for (given_type, sent_type) in [
+        for (declared_type, sent_type) in [
             ("message/rfc822", "application/octet-stream"),
             ("multipart/related", "application/octet-stream"),
             ("", "application/octet-stream"),
             ("text/csv;charset=utf-8", "text/csv;charset=utf-8"),
         ] {
-            let file = json!({"filename": "out/report", "mimetype": given_type, "base64": "YQ=="});
+            let file = json!({"filename": "out/report", "mimetype": declared_type, "base64": "YQ=="});
             let content = parse_message(&json!({"body": "See file", "attachments": [file]})).content;
             assert_eq!(
                 content["attachments"],

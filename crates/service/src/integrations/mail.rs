@@ -42,11 +42,10 @@ pub fn parse_email(
             message.headers_raw().filter(|(header_name, _)| header_name.eq_ignore_ascii_case(name));
         matching_headers.next().map(|(_, value)| to_single_line(value)).filter(|text| !text.is_empty())
     };
-    let is_known = |name: &str| REQUEST_FIELD_HEADERS.contains(&name) || ["key", "recipient"].contains(&name);
-    if message
-        .headers_raw()
-        .any(|(name, _)| name.to_lowercase().strip_prefix(BELFRY_HEADER_PREFIX).is_some_and(|suffix| !is_known(suffix)))
-    {
+    let is_known_suffix = |name: &str| REQUEST_FIELD_HEADERS.contains(&name) || ["key", "recipient"].contains(&name);
+    if message.headers_raw().any(|(name, _)| {
+        name.to_lowercase().strip_prefix(BELFRY_HEADER_PREFIX).is_some_and(|suffix| !is_known_suffix(suffix))
+    }) {
         return Err("unknown X-Belfry- header; must be one of Key, Class, Reference, Group, Scope and Recipient");
     }
     let explicit_key = header("x-belfry-key").or_else(|| header("idempotency-key"));
@@ -72,7 +71,7 @@ pub fn parse_email(
         let mut visible_addresses =
             [decoded_headers.to(), decoded_headers.cc(), decoded_headers.bcc()].into_iter().flat_map(header_addresses);
         let name = visible_addresses
-            .find(|candidate| candidate.address().is_some_and(|candidate| candidate.eq_ignore_ascii_case(email)))
+            .find(|entry| entry.address().is_some_and(|address| address.eq_ignore_ascii_case(email)))
             .and_then(Addr::name);
         Addressee {
             destination: Destination::Email(email.clone()),

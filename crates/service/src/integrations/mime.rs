@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 use super::mime_size;
 use crate::request::address;
 
-/// Limit on Content-Type headers. It bounds the recursion when nested messages are dropped, since each level needs one.
+/// Maximum number of Content-Type headers. Each nested message needs one, so this also bounds the recursion depth when
+/// the parsed message is dropped.
 const MAX_CONTENT_TYPES: usize = 500;
 pub(super) const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
 
@@ -23,7 +24,7 @@ pub(super) fn parse(raw: &[u8]) -> Option<Message<'_>> {
     let content_type_headers = raw
         .windows(header_name.len())
         .filter(|window| window[0] | 0x20 == b'c' && window.eq_ignore_ascii_case(header_name));
-    // With debug assertions, the parser panics on a part that is truncated within its headers.
+    // Catch panics: with debug assertions, the parser panics on a part that is truncated within its headers.
     (content_type_headers.count() <= MAX_CONTENT_TYPES && mime_size::is_within_limits(raw))
         .then(|| std::panic::catch_unwind(|| MessageParser::default().parse(raw)).ok()?)?
 }

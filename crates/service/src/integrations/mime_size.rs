@@ -1,6 +1,6 @@
 //! Limits the header size and part count of a MIME message before it is parsed. The parser builds a value for every
-//! part, header and address, so megabytes of tiny ones would take hundreds of megabytes. Bodies and attachments do not
-//! count.
+//! part, header and address, so a few megabytes of tiny ones would use hundreds of megabytes of memory. Bodies and
+//! attachments do not count.
 
 use mail_parser::decoders::base64::base64_decode;
 use mail_parser::decoders::quoted_printable::quoted_printable_decode;
@@ -32,15 +32,15 @@ fn charge_message(raw: &[u8], remaining_depth: usize, remaining_bytes: &mut usiz
         *remaining_bytes = remaining_bytes
             .checked_sub(PART_OVERHEAD_BYTES * delimiter_positions(header, &boundaries).count().max(1))?;
         let lowercase = header.to_ascii_lowercase();
-        let mentions = |text: &str| lowercase.windows(text.len()).any(|window| window == text.as_bytes());
+        let header_contains = |text: &str| lowercase.windows(text.len()).any(|window| window == text.as_bytes());
         // The parts of a `multipart/digest` are messages by default, without a Content-Type.
         let is_in_digest = delimiter_positions(header, &digest_boundaries).next().is_some();
-        let is_message = is_in_digest || mentions("message/rfc822") || mentions("message/global");
-        if mentions("multipart/digest") {
+        let is_message = is_in_digest || header_contains("message/rfc822") || header_contains("message/global");
+        if header_contains("multipart/digest") {
             add_declared_boundaries(header, &mut digest_boundaries);
         }
-        let is_base64 = mentions("base64");
-        if is_message && !is_base64 && !mentions("quoted-printable") {
+        let is_base64 = header_contains("base64");
+        if is_message && !is_base64 && !header_contains("quoted-printable") {
             rest = after_header;
             continue;
         }
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_headers_or_parts_are_found_wherever_they_are() {
+    fn limits_apply_to_nested_and_encoded_parts() {
         let headers = "a:\r\n".repeat(MAX_HEADER_BYTES / 4) + "\r\n";
         let attached_message_header = "Content-Type: message/rfc822\r\n";
         for (case, message) in [

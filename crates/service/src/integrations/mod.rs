@@ -1,6 +1,6 @@
 //! Converts messages from integrations (SMTP, Apprise, Alertmanager) into requests for the accept path. Each
-//! destination gets its own notification, so a retry completes what is left and destinations succeed or fail
-//! independently.
+//! destination gets its own notification, so a retry sends only to the remaining destinations, and destinations succeed
+//! or fail independently.
 
 pub mod alerts;
 pub mod apprise;
@@ -94,7 +94,7 @@ impl InboundMessage {
             .to_string()
     }
 
-    /// Approximate size of one copy, in bytes.
+    /// Approximate size of the copy for one destination, in bytes.
     #[must_use]
     pub fn approximate_size(&self) -> usize {
         let attachments = self.content.get("attachments").and_then(Value::as_array).into_iter().flatten();
@@ -110,7 +110,7 @@ impl InboundMessage {
 
     fn to_request(&self, addressee: &Addressee) -> Value {
         let mut body = self.request_fields.clone();
-        let (mut to, channel, part_names): (_, _, &[&str]) = match &addressee.destination {
+        let (mut to, channel, content_field_names): (_, _, &[&str]) = match &addressee.destination {
             Destination::Email(email) => (
                 json!({"email": mime::format_mailbox(addressee.name.as_deref(), email)}),
                 Some("email"),
@@ -128,7 +128,7 @@ impl InboundMessage {
             let field = if *name == "chat" { "text" } else { name };
             Some((field.to_owned(), self.content.get(*name)?.clone()))
         };
-        body.insert("content".into(), Value::Object(part_names.iter().filter_map(content_field).collect()));
+        body.insert("content".into(), Value::Object(content_field_names.iter().filter_map(content_field).collect()));
         body.insert("to".into(), to);
         body.extend(channel.map(|channel| ("channels".to_owned(), json!([channel]))));
         body.into()
@@ -222,7 +222,7 @@ fn content_hashes_json(content: &Map<String, Value>) -> String {
 }
 
 /// Builds content for every channel from a title and a text. `kind` is Apprise's `type`.
-fn content_for_all_channels(title: &str, text: &str, kind: &str) -> Map<String, Value> {
+fn content_for_all_channels(title: &str, text: &str, message_type: &str) -> Map<String, Value> {
     let (title, text) = (to_single_line(title), strip_control_chars(text));
     let full_text = [title.as_str(), text.as_str()].join("\n").trim().to_owned();
     let subject = truncate(&to_single_line(full_text.lines().next().unwrap_or_default()), MAX_TITLE_CHARS);
@@ -231,7 +231,7 @@ fn content_for_all_channels(title: &str, text: &str, kind: &str) -> Map<String, 
         ("sms", json!(truncate(&full_text, MAX_SMS_CHARS))),
         ("chat", json!(truncate(&full_text, MAX_CHAT_CHARS))),
         ("push", json!({"title": subject, "body": truncate(body, MAX_PUSH_CHARS)})),
-        ("webhook", json!({"title": title, "body": text, "type": kind})),
+        ("webhook", json!({"title": title, "body": text, "type": message_type})),
         ("subject", json!(subject)),
         ("text", json!(body)),
     ];
@@ -248,7 +248,7 @@ fn to_single_line(text: &str) -> String {
     join_with_spaces(strip_control_chars(text).split_whitespace())
 }
 
-/// Joins words without first collecting them, which for short words takes many times their size.
+/// Joins words without first collecting them, since a vector of short words would use many times their size in memory.
 fn join_with_spaces(words: impl Iterator<Item = impl AsRef<str>>) -> String {
     let mut joined = String::new();
     for (index, word) in words.enumerate() {

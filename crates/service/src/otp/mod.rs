@@ -120,13 +120,14 @@ impl OtpService {
             validity: policy.login_code_rules.validity.min(trial_submission.class.expiry),
             ..policy.login_code_rules
         };
-        let (key, address_hashes) =
+        let (document_key, address_hashes) =
             (request.scope.document_key(caller), self.verifiable_address_hashes(&trial_submission));
-        let new_code = self.generate_code(key, &rules, now);
-        let issue = |code_state: &mut Option<LoginCodeState>| {
+        let new_code = self.generate_code(document_key, &rules, now);
+        let issue_code = |code_state: &mut Option<LoginCodeState>| {
             code_state.get_or_insert_default().issue(id, &address_hashes, &new_code, &rules, now)
         };
-        let code = self.intake.deps.vault.update(key.into(), issue).await?.map_err(SendCodeError::Throttled)?;
+        let code =
+            self.intake.deps.vault.update(document_key.into(), issue_code).await?.map_err(SendCodeError::Throttled)?;
 
         let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
         let mut submission = parse_notification(&request.notification_json(code.digits.len(), &valid_until), context)?;
@@ -159,15 +160,20 @@ impl OtpService {
         slots.map(|slot| (slot.channel, slot.hash(self.intake.secret()))).collect()
     }
 
-    fn generate_code(&self, key: Key, rules: &CodeRules, now: UnixMs) -> LoginCode {
+    fn generate_code(&self, document_key: Key, rules: &CodeRules, now: UnixMs) -> LoginCode {
         // The modulo bias is below one in a billion.
         let number = self.intake.deps.rng.next_u64() % 10_u64.pow(rules.digits.into());
         let digits = format!("{number:0width$}", width = rules.digits.into());
-        LoginCode { mac: self.code_mac(key, &digits), digits, expires_at: now.plus(rules.validity), used: false }
+        LoginCode {
+            mac: self.code_mac(document_key, &digits),
+            digits,
+            expires_at: now.plus(rules.validity),
+            used: false,
+        }
     }
 
-    fn code_mac(&self, key: Key, digits: &str) -> Key {
-        let hash = self.intake.secret().hash(&[b"code", key.as_bytes(), digits.as_bytes()]);
+    fn code_mac(&self, document_key: Key, digits: &str) -> Key {
+        let hash = self.intake.secret().hash(&[b"code", document_key.as_bytes(), digits.as_bytes()]);
         Key::from_bytes(std::array::from_fn(|index| hash[index]))
     }
 
@@ -175,7 +181,7 @@ impl OtpService {
     /// returned.
     ///
     /// # Errors
-    /// [`StoreError`]: retrying with the same `key` does not count as another attempt.
+    /// [`StoreError`]: retrying with the same idempotency `key` does not count as another attempt.
     pub async fn check(
         &self,
         caller: &Caller,
@@ -184,15 +190,15 @@ impl OtpService {
         entered_code: &str,
     ) -> Result<CodeCheckResponse, StoreError> {
         let (document_key, rules) = (scope.document_key(caller), (self.intake.deps.policy)().login_code_rules);
-        // Users type the code as it is displayed: "482 913".
+        // Ignore spaces and hyphens, since users type the code as it is displayed: "482 913".
         let guess_mac = self.code_mac(
             document_key,
             &entered_code.replace(|character: char| character.is_whitespace() || character == '-', ""),
         );
-        let key = derive_notification_id(caller, key, None).0;
+        let attempt_key = derive_notification_id(caller, key, None).0;
         let check = |stored_state: &mut Option<LoginCodeState>| {
             let (state, now) = (stored_state.get_or_insert_default(), self.intake.deps.clock.now());
-            let result = (state.check(key, guess_mac, &rules, now), state.take_obsolete_notifications(now));
+            let result = (state.check(attempt_key, guess_mac, &rules, now), state.take_obsolete_notifications(now));
             stored_state.take_if(|stored_state| stored_state.retain_until().is_none());
             result
         };
@@ -214,16 +220,16 @@ impl OtpService {
         &self,
         caller: &Caller,
         obsolete_ids: Vec<NotificationId>,
-        check_result: CodeVerdict,
+        verdict: CodeVerdict,
     ) -> Result<(), StoreError> {
-        let reason = match check_result {
+        let reason = match verdict {
             CodeVerdict::Ok => "the code was used",
             CodeVerdict::Locked => "too many wrong codes were tried",
             CodeVerdict::Wrong | CodeVerdict::Expired | CodeVerdict::Used | CodeVerdict::NoCode => return Ok(()),
         };
         let stop_event = |delivery: &Delivery| {
             DeliveryEvent::StopRequested(match delivery.escalation_stage {
-                Some(_) if check_result == CodeVerdict::Ok => StopRequest::Unneeded,
+                Some(_) if verdict == CodeVerdict::Ok => StopRequest::Unneeded,
                 _ => StopRequest::Cancel { cancelled_by: caller.key_id.clone(), reason: reason.into() },
             })
         };
@@ -258,6 +264,8 @@ impl OtpService {
         Ok(code_state.status(&(self.intake.deps.policy)().login_code_rules, self.intake.deps.clock.now()))
     }
 
+    /// Ends a lockout by resetting the wrong guesses and the request limit.
+    ///
     /// # Errors
     /// [`StoreError`]: safe to retry.
     pub async fn unlock(&self, caller: &Caller, scope: &CodeScope) -> Result<(), StoreError> {
@@ -285,17 +293,20 @@ impl OtpService {
 }
 
 fn parse_notification(request_json: &str, context: ValidationContext<'_>) -> Result<Submission, SendCodeError> {
-    let invalid = |detail| validation_error(vec![FieldProblem::new("", detail)]);
-    let node = json::parse(request_json.as_bytes()).map_err(|_| invalid("cannot be converted to a notification"))?;
+    let invalid_request_error = |detail| validation_error(vec![FieldProblem::new("", detail)]);
+    let node = json::parse(request_json.as_bytes())
+        .map_err(|_| invalid_request_error("cannot be converted to a notification"))?;
     let parsed = submission::validate_request(&node, None, context).map_err(SendCodeError::Refused)?;
     if parsed.slots.iter().any(|slot| slot.channel == ChannelKind::Inbox) {
-        return Err(invalid("must specify channels: classes.code includes the inbox, which API keys can read"));
+        return Err(invalid_request_error(
+            "must specify channels: classes.code includes the inbox, which API keys can read",
+        ));
     }
     Ok(parsed)
 }
 
-/// Formats the expiry as a time of day. Unlike "for ten minutes", it is still correct if the message is delayed or
-/// resent.
+/// Formats a code's expiry as a time of day, which unlike "for ten minutes" is still correct if the message is delayed
+/// or resent.
 fn format_time_of_day(at: UnixMs, zone: Option<&str>) -> String {
     let at = jiff::Timestamp::from_millisecond(at.0).unwrap_or_default();
     let zone = zone.and_then(|name| jiff::tz::TimeZone::get(name).ok()).unwrap_or(jiff::tz::TimeZone::UTC);

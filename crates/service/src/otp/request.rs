@@ -57,19 +57,20 @@ impl CodeRequest {
         let channels = parse_channels(request, problems);
         let scope = CodeScope::parse(request, problems)?;
         let template = request.get("template").map_or("\"login_code\"", |node| node.raw);
-        let forwarded = serialize_members(request.members().filter(|(name, _)| ["reference", "brand"].contains(name)));
-        let has_own_purpose = data_has("purpose");
+        let forwarded_members =
+            serialize_members(request.members().filter(|(name, _)| ["reference", "brand"].contains(name)));
+        let data_has_purpose = data_has("purpose");
         let to = serialize_members(to.iter().flat_map(ObjectReader::members));
         let mut data = serialize_members(data_members());
         // The purpose goes into the metadata because support staff need it to look up the verification attempts and any
         // lockout.
         let [recipient, purpose] = [&scope.recipient, &scope.purpose].map(|text| Json::from(text.as_str()));
         // Unlike the code, `purpose` is not a reserved variable: callers may already pass their own to their templates.
-        if !has_own_purpose {
+        if !data_has_purpose {
             data += &format!(r#","purpose":{purpose}"#);
         }
         let json_before_code = format!(
-            r#"{{"class":"{CODE_CLASS}","template":{template}{forwarded},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
+            r#"{{"class":"{CODE_CLASS}","template":{template}{forwarded_members},"metadata":{{"purpose":{purpose}}},"to":{{"recipient":{recipient}{to}}},"data":{{"#
         );
         Some(Self { scope, channels, json_around_code: (json_before_code, data + "}}") })
     }

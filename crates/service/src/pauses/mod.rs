@@ -102,6 +102,7 @@ impl ActivePauses {
     }
 }
 
+/// Returns the delivery's attributes that pauses are matched against.
 fn pause_subject<'a>(delivery: &'a Delivery, notification: Option<&'a Notification>) -> CallSubject<'a> {
     CallSubject {
         tenant: &delivery.tenant,
@@ -179,12 +180,14 @@ impl PauseService {
         new_pause: PauseRecord,
         tenant_scope: Option<&str>,
     ) -> Result<Option<Upserted<PauseRecord>>, StoreError> {
-        // Two concurrent requests must not both take the last free slot.
+        // Serialize tenants' requests, so that two cannot both pass the capacity check when only one pause fits.
         let _guard = match tenant_scope {
             Some(_) => Some(self.tenant_put_lock.lock().await),
             None => None,
         };
-        if tenant_scope.is_some() && !has_capacity(&self.cache.store().list_pauses().await?, &new_pause, tenant_scope) {
+        if tenant_scope.is_some()
+            && !tenant_has_capacity(&self.cache.store().list_pauses().await?, &new_pause, tenant_scope)
+        {
             return Ok(None);
         }
         let save_result = self.cache.store().save_pause(&new_pause).await?;
@@ -221,9 +224,9 @@ impl PauseService {
     pub async fn list(&self, tenant_scope: Option<&str>) -> Result<Vec<PauseWithCount>, StoreError> {
         self.cache.refresh().await?;
         let (active_pauses, now) = (self.active_pauses(), self.clock.now());
-        let stored = active_pauses.active_at(now).filter(|entry| is_in_scope(tenant_scope, entry)).cloned();
+        let records = active_pauses.active_at(now).filter(|entry| is_in_scope(tenant_scope, entry)).cloned();
         let mut pauses: Vec<PauseWithCount> =
-            stored.map(|stored| PauseWithCount { record: stored, held_count: 0, is_lower_bound: false }).collect();
+            records.map(|record| PauseWithCount { record, held_count: 0, is_lower_bound: false }).collect();
         pauses.sort_by_key(|entry| (entry.record.pause.since, entry.record.id()));
         if !pauses.is_empty()
             && !self.count_held_deliveries(&mut pauses, &active_pauses.exempt_classes, Delivery::waits_for_pause).await
@@ -246,7 +249,7 @@ impl PauseService {
     async fn count_held_deliveries(
         &self,
         pauses: &mut [PauseWithCount],
-        exempt: &BTreeSet<String>,
+        exempt_classes: &BTreeSet<String>,
         should_count: fn(&Delivery, UnixMs) -> bool,
     ) -> bool {
         let deadline = self.clock.monotonic() + COUNT_TIMEOUT;
@@ -264,10 +267,10 @@ impl PauseService {
             scanned_count += page.deliveries.len();
             let now = self.clock.now();
             for (delivery, notification) in page.deliveries.iter().filter(|(delivery, _)| should_count(delivery, now)) {
-                let (subject, exempt) =
-                    (pause_subject(delivery, notification.as_ref()), exempt.contains(&delivery.class));
+                let (subject, is_exempt) =
+                    (pause_subject(delivery, notification.as_ref()), exempt_classes.contains(&delivery.class));
                 let holding_pauses =
-                    pauses.iter_mut().filter(|entry| entry.record.pause.applies_to(&subject, exempt, now));
+                    pauses.iter_mut().filter(|entry| entry.record.pause.applies_to(&subject, is_exempt, now));
                 holding_pauses.for_each(|entry| entry.held_count += 1);
             }
             cursor = page.next_cursor;
@@ -278,6 +281,7 @@ impl PauseService {
         false
     }
 
+    /// Reads a page of waiting deliveries. Returns `None` if the store fails or the deadline passes.
     async fn read_waiting_page(
         &self,
         after: Option<&str>,
@@ -318,7 +322,7 @@ fn is_in_scope(tenant_scope: Option<&str>, pause: &PauseRecord) -> bool {
 }
 
 /// Whether a tenant may add the pause. Tenants must not use up capacity that the operator may need urgently.
-fn has_capacity(pauses: &[PauseRecord], new_pause: &PauseRecord, tenant_scope: Option<&str>) -> bool {
+fn tenant_has_capacity(pauses: &[PauseRecord], new_pause: &PauseRecord, tenant_scope: Option<&str>) -> bool {
     let tenant_pause_count = pauses.iter().filter(|stored| is_in_scope(tenant_scope, stored)).count();
     pauses.iter().any(|stored| stored.id() == new_pause.id())
         || tenant_pause_count < MAX_TENANT_PAUSES && pauses.len() + RESERVED_FOR_OPERATORS < MAX_PAUSES
@@ -425,7 +429,7 @@ fn target_name_error(kind: &str, name: &str, (policy, forced): (&Policy, bool)) 
         }
         "workflow" if name != TOPIC_NOTIFICATION_WORKFLOW => check_workflow_name(name).err(),
         // Only the public id is accepted, never the secret key, because pauses appear in logs.
-        "key" if !is_key_name(name) => {
+        "key" if !is_api_key_id(name) => {
             Some("is not the public name of an API key: expected `key_` and 12 hex digits".into())
         }
         "class" if !policy.classes.contains_key(name) => {
@@ -438,7 +442,7 @@ fn target_name_error(kind: &str, name: &str, (policy, forced): (&Policy, bool)) 
     }
 }
 
-fn is_key_name(name: &str) -> bool {
+fn is_api_key_id(name: &str) -> bool {
     name.strip_prefix("key_")
         .is_some_and(|digits| digits.len() == 12 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }

@@ -30,9 +30,9 @@ pub const TOGGLE_NAMES: &[&str] =
 const MAX_WRITE_ATTEMPTS: usize = 16;
 
 pub const LINK_MEMBERS: &[&str] = &["locale", "until", "brand"];
-/// Default lifetime of a link to a recipient's page.
+/// Default lifetime of a link to a recipient's preferences page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
-/// Maximum lifetime of a link to a recipient's page.
+/// Maximum lifetime of a link to a recipient's preferences page.
 const MAX_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// The effective preferences for one category.
@@ -41,7 +41,7 @@ pub struct EffectivePreference {
     pub category: String,
     /// Whether the category cannot be turned off.
     pub required: bool,
-    /// The setting for each of the class's own channels and of `channels_in_use`.
+    /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
     pub channels: BTreeMap<ChannelKind, bool>,
     /// The channels that the category's requests, escalation and workflows use by default, and that can deliver.
     pub channels_in_use: BTreeSet<ChannelKind>,
@@ -141,7 +141,7 @@ impl PreferenceService {
         preferences: &Preferences,
         known_channel: Option<ChannelKind>,
     ) -> Result<Vec<EffectivePreference>, StoreError> {
-        let (policy, mut effective) = ((self.policy)(), Vec::new());
+        let (policy, mut effective_by_category) = ((self.policy)(), Vec::new());
         for class in policy.classes.values() {
             let workflow_channels = match &self.workflows {
                 Some(workflows) => workflows.workflow_channels(owner, class).await?,
@@ -153,13 +153,13 @@ impl PreferenceService {
             let listed_channels = class.channels.iter().chain(&channels_in_use);
             let channels = listed_channels.map(|channel| (*channel, is_enabled(*channel))).collect();
             let (category, required) = (class.name.clone(), class.required);
-            effective.push(EffectivePreference { category, required, channels, channels_in_use });
+            effective_by_category.push(EffectivePreference { category, required, channels, channels_in_use });
         }
-        Ok(effective)
+        Ok(effective_by_category)
     }
 }
 
-/// Parses a request for a link to a recipient's page: its locale and expiry.
+/// Parses a request for a link to a recipient's preferences page: its locale and expiry.
 ///
 /// # Errors
 /// Every invalid field.
@@ -226,8 +226,9 @@ fn parse_preferences(node: &Node<'_>, policy: &Policy) -> Result<Preferences, Ve
     let global_toggles =
         object.get("every").and_then(|node| read_toggles(node, "/every", &mut problems)).unwrap_or_default();
     let mut categories = BTreeMap::new();
-    let members = object.get("categories").and_then(|node| ObjectReader::open_any(node, "/categories", &mut problems));
-    for (name, node) in members.iter().flat_map(ObjectReader::members) {
+    let category_object =
+        object.get("categories").and_then(|node| ObjectReader::open_any(node, "/categories", &mut problems));
+    for (name, node) in category_object.iter().flat_map(ObjectReader::members) {
         let pointer = crate::request::json::child_pointer("/categories", name);
         if !policy.classes.contains_key(name) {
             let class_names: Vec<_> = policy.classes.keys().map(String::as_str).collect();

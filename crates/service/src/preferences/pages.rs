@@ -68,8 +68,7 @@ pub enum SubscriptionStatus {
     Off,
     /// The category cannot be turned off, even from the link in an email sent before it became required.
     Required,
-    /// Not sent whatever the recipient chooses: the address bounced, the recipient complained, or an operator blocked
-    /// it.
+    /// Blocked regardless of preferences: the address bounced, the recipient complained, or an operator blocked it.
     Blocked(BlockScope),
 }
 
@@ -239,7 +238,7 @@ impl PreferencePageService {
             // A suppression would have no effect on a required category.
             return Ok(());
         }
-        self.suppress(link, address, category).await?;
+        self.suppress_category(link, address, category).await?;
         self.telemetry.record(&TelemetryEvent::Unsubscribed { class: category.clone(), resubscribed: false });
         Ok(())
     }
@@ -280,36 +279,39 @@ impl PreferencePageService {
         let latest_choices: BTreeMap<(&str, ChannelGroup), bool> = submitted_choices
             .iter()
             .filter(is_optional)
-            .map(|(category, group, on)| ((category.as_str(), *group), *on))
+            .map(|(category, group, is_enabled)| ((category.as_str(), *group), *is_enabled))
             .collect();
-        let mut submitted_choices: Vec<(String, ChannelGroup, bool)> =
-            latest_choices.into_iter().map(|((category, group), on)| (category.to_owned(), group, on)).collect();
+        let mut submitted_choices: Vec<(String, ChannelGroup, bool)> = latest_choices
+            .into_iter()
+            .map(|((category, group), is_enabled)| (category.to_owned(), group, is_enabled))
+            .collect();
         let unsubscribed_from_all = self.active_suppressions(link).await?.iter().any(is_global_unsubscribe);
         let address_group = link.address.as_ref().map(|address| ChannelGroup::from_channel(address.channel));
-        let choices = self.choices(link).await?;
+        let current_choices = self.choices(link).await?;
         // Drop unchanged choices, so that they do not overwrite stored settings that the page does not show.
-        submitted_choices.retain(|(category, group, on)| {
-            let shown_choice = choices.categories.iter().find(|choice| choice.category == *category);
+        submitted_choices.retain(|(category, group, is_enabled)| {
+            let shown_choice = current_choices.categories.iter().find(|choice| choice.category == *category);
             let status = shown_choice.and_then(|choice| choice.by_channel.get(group));
             // If a category is off only because the address unsubscribed from everything, its choice must still be
             // stored explicitly.
             let can_drop_if_unchanged = !(unsubscribed_from_all && address_group == Some(*group));
             !(can_drop_if_unchanged
-                && status == Some(&if *on { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
+                && status == Some(&if *is_enabled { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
         });
         self.update_preferences(link, &submitted_choices).await?;
         let Some(address) = &link.address else { return Ok(()) };
         let address_choices = submitted_choices.iter().filter(|(_, group, _)| address_group == Some(*group));
-        let (enabled_choices, disabled_choices): (Vec<_>, Vec<_>) = address_choices.partition(|(.., on)| *on);
+        let (enabled_choices, disabled_choices): (Vec<_>, Vec<_>) =
+            address_choices.partition(|(.., is_enabled)| *is_enabled);
         for (category, ..) in &enabled_choices {
             self.lift_unsubscribe(link, address, Some(category)).await?;
         }
-        let mut avoided_global_fallback = true;
-        // Preferences are not stored for a bare address, so its opt-outs are stored as suppressions.
+        let mut stored_all_individually = true;
+        // Preferences are not stored for an address without a recipient id, so its opt-outs are stored as suppressions.
         for (category, ..) in disabled_choices.iter().filter(|_| link.recipient.is_none()) {
-            avoided_global_fallback &= self.suppress(link, address, category).await?;
+            stored_all_individually &= self.suppress_category(link, address, category).await?;
         }
-        if !enabled_choices.is_empty() && avoided_global_fallback {
+        if !enabled_choices.is_empty() && stored_all_individually {
             // Lift the global unsubscribe: the categories that stay off were just stored individually.
             self.lift_unsubscribe(link, address, None).await?;
         }
@@ -361,7 +363,12 @@ impl PreferencePageService {
     }
 
     /// Suppresses a category for the address. Returns `false` if everything had to be suppressed instead.
-    async fn suppress(&self, link: &LinkPayload, address: &LinkedAddress, category: &str) -> Result<bool, StoreError> {
+    async fn suppress_category(
+        &self,
+        link: &LinkPayload,
+        address: &LinkedAddress,
+        category: &str,
+    ) -> Result<bool, StoreError> {
         let entry = self.unsubscribe_entry(address, Some(category));
         match self.suppressions.put_suppression(&link.owner(), &entry).await? {
             PutSuppressionResult::Stored(_) => Ok(true),

@@ -19,12 +19,14 @@ use crate::request::caller::Caller;
 
 /// How long an interrupted erasure can be resumed.
 const ERASURE_RETENTION: Duration = Duration::from_secs(30 * 24 * 3_600);
-/// After an interruption this long the erasure starts over, since new data may have appeared behind its cursor.
+/// After an interruption this long the erasure starts over, since new data may have appeared in the part already
+/// scanned.
 const STALE_AFTER: Duration = Duration::from_secs(600);
 const PAGE_SIZE: u16 = 50;
 const MAX_RETAINED_IDS: usize = 100;
 
-/// What an erasure has done so far. An interrupted step is repeated, and the work of its first run is not counted.
+/// What an erasure has done so far. An interrupted step is repeated, and what the interrupted run erased is not
+/// counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasureReport {
     #[serde(rename = "done")]
@@ -63,7 +65,7 @@ impl ErasureReport {
 }
 
 /// The stages of an erasure, in order. Data that could create more notifications is erased first, and data that an
-/// in-flight provider call could still write to is erased last.
+/// in-flight provider call could still write to is erased last. A tuple variant holds the cursor of its next page.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum ErasureStage {
     #[default]
@@ -73,8 +75,8 @@ pub(super) enum ErasureStage {
         #[serde(rename = "query")]
         query_index: usize,
         after: Option<u64>,
-        /// Whether this pass found anything. If so, another pass follows, since a digest may have been created behind
-        /// the cursor.
+        /// Whether this pass found anything. If so, another pass follows, since a digest may have been created in the
+        /// part already scanned.
         #[serde(rename = "again")]
         needs_another_pass: bool,
     },
@@ -117,15 +119,15 @@ pub(super) struct ErasureStep<'a> {
 }
 
 impl PrivacyService {
-    /// Runs the next step of an erasure. `purposes` lists the login codes to delete, since they cannot be found from
-    /// the recipient id alone.
+    /// Runs the next step of an erasure. `purposes` lists the purposes whose login codes are deleted, since codes
+    /// cannot be found from the recipient id alone.
     pub async fn erase(&self, caller: &Caller, subject: &DataSubject, purposes: &[String]) -> Result<ErasureReport> {
         self.ensure_all_records_are_visible().await?;
         let (owner, deps) = (caller.owner(), &self.intake.deps);
         let (stored_recipient, now) = (self.load_recipient(&owner, subject).await?, deps.clock.now());
         let hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
-        let document_key = owner.document_key("erasure", &[&self.subject_hash(subject)]).into();
-        let begin = |saved_state: &mut Option<ErasureState>| {
+        let document_key = owner.document_key("erasure", &[&self.erasure_id(subject)]).into();
+        let start_or_resume = |saved_state: &mut Option<ErasureState>| {
             let initial_state = ErasureState {
                 address_hashes: hashes.clone(),
                 stage: ErasureStage::Recipient,
@@ -139,14 +141,14 @@ impl PrivacyService {
             }
             state.clone()
         };
-        let previous_state = deps.vault.update(document_key, begin).await?;
+        let previous_state = deps.vault.update(document_key, start_or_resume).await?;
         let (hashes, report) = (previous_state.address_hashes.clone(), previous_state.report.clone());
         let mut step = ErasureStep { privacy: self, caller, owner, subject, address_hashes: hashes, report };
         let stage = match previous_state.stage.clone() {
             ErasureStage::Recipient => step.erase_recipient(stored_recipient).await?,
             ErasureStage::Schedules(after) => step.erase_schedules(after).await?,
-            ErasureStage::Records { query_index: query, after, needs_another_pass } => {
-                step.erase_records(query, after, needs_another_pass).await?
+            ErasureStage::Records { query_index, after, needs_another_pass } => {
+                step.erase_records(query_index, after, needs_another_pass).await?
             }
             ErasureStage::Profiles(after) => step.erase_profile_addresses(after).await?,
             ErasureStage::DeadTokens(after) => step.erase_dead_tokens(after).await?,
@@ -164,12 +166,12 @@ impl PrivacyService {
             updated_at: deps.clock.now(),
         };
         // If two callers erase the same person concurrently, the first to finish a step advances the state.
-        let advance = |saved_state: &mut Option<ErasureState>| {
+        let save_next_state = |saved_state: &mut Option<ErasureState>| {
             if saved_state.as_ref() == Some(&previous_state) {
                 *saved_state = Some(next_state.clone()).filter(|_| !report.is_done);
             }
         };
-        deps.vault.update(document_key, advance).await?;
+        deps.vault.update(document_key, save_next_state).await?;
         if report.is_done {
             deps.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::Erased {
                 actor: caller.key_id.clone(),
@@ -182,7 +184,7 @@ impl PrivacyService {
 
     /// Identifies an erasure. The hash covers only the request's own addresses, not their other spellings, so that the
     /// erasure can be resumed across releases.
-    fn subject_hash(&self, subject: &DataSubject) -> String {
+    fn erasure_id(&self, subject: &DataSubject) -> String {
         let address_hashes: BTreeSet<String> =
             subject.addresses.iter().map(|address| self.hash_address(address)).collect();
         let recipient = subject.recipient.as_deref().unwrap_or_default();
@@ -196,6 +198,7 @@ fn is_pending(delivery: &Delivery) -> bool {
 }
 
 impl ErasureStep<'_> {
+    /// Erases one page of notification records, first cancelling their pending deliveries. Returns the next stage.
     async fn erase_records(
         &mut self,
         query_index: usize,
@@ -266,8 +269,10 @@ impl ErasureStep<'_> {
             self.privacy.delivery_service.apply_event_to_all(pending_deliveries, move |_| stop_event.clone()).await?
         {
             self.report.cancelled_count += u32::from(updated_delivery.stop_request.is_some());
-            if let Some(stale_delivery) =
-                records.iter_mut().flat_map(|item| &mut item.deliveries).find(|item| item.id == updated_delivery.id)
+            if let Some(stale_delivery) = records
+                .iter_mut()
+                .flat_map(|record| &mut record.deliveries)
+                .find(|delivery| delivery.id == updated_delivery.id)
             {
                 *stale_delivery = updated_delivery;
             }
@@ -283,7 +288,7 @@ impl ErasureStep<'_> {
             subject_deliveries.iter().map(|delivery| delivery.address_hash.clone()).collect();
         self.redact_suppressions(hashes.into_iter().filter(|hash| !self.address_hashes.contains(hash)).collect())
             .await?;
-        // Other people's copies are cleared too, since each shows everyone in To and Cc.
+        // Other people's copies are cleared from the outbox too, since each shows everyone in To and Cc.
         if records.iter().flat_map(|record| &record.deliveries).any(Delivery::may_have_arrived) {
             self.clear_outbox_for_records(records).await?;
         }

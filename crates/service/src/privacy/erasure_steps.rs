@@ -40,15 +40,16 @@ impl ErasureStep<'_> {
             return Ok(ErasureStage::Recipient);
         }
         let known_addresses =
-            stored_recipient.iter().flat_map(|item| profile_addresses(&item.profile)).map(str::to_owned);
-        let tokens = stored_recipient.iter().flat_map(|item| &item.devices).map(|item| item.token.token.0.clone());
+            stored_recipient.iter().flat_map(|recipient| profile_addresses(&recipient.profile)).map(str::to_owned);
+        let tokens =
+            stored_recipient.iter().flat_map(|recipient| &recipient.devices).map(|device| device.token.token.0.clone());
         self.clear_outbox(known_addresses.chain(tokens).collect()).await?;
         if let Some(recipient_id) = &self.subject.recipient {
             // Remove even if no recipient was found, to complete an interrupted removal.
             self.privacy.intake.deps.recipients.remove_recipient(&self.owner, recipient_id).await?;
         }
         self.report.profile_count += u32::from(stored_recipient.is_some());
-        self.report.device_count += stored_recipient.map_or(0, |item| item.devices.len() as u32);
+        self.report.device_count += stored_recipient.map_or(0, |recipient| recipient.devices.len() as u32);
         Ok(ErasureStage::Schedules(None))
     }
 
@@ -85,17 +86,20 @@ impl ErasureStep<'_> {
     /// Removes the person from a schedule's trigger, and deletes the schedule if they were its only recipient. Returns
     /// whether the schedule referred to the person.
     async fn erase_from_scheduled_trigger(&self, listed_schedule: &Schedule) -> Result<bool> {
-        let Some(person) = &self.subject.recipient else { return Ok(false) };
+        let Some(recipient_id) = &self.subject.recipient else { return Ok(false) };
         let Some(trigger) = ScheduledTrigger::from_stored(&listed_schedule.notification) else { return Ok(false) };
-        let remainder = trigger.without_person(person);
-        if remainder.as_ref() == Some(&trigger) {
+        let remaining_trigger = trigger.without_person(recipient_id);
+        if remaining_trigger.as_ref() == Some(&trigger) {
             return Ok(false);
         }
         let store = &self.privacy.schedules;
         let Some(stored) = store.get_schedule(&self.owner, &listed_schedule.name).await? else { return Ok(false) };
-        let next = remainder.map(|trigger| Schedule { notification: trigger.to_stored(), ..stored.schedule.clone() });
+        let updated_schedule =
+            remaining_trigger.map(|trigger| Schedule { notification: trigger.to_stored(), ..stored.schedule.clone() });
         if stored.schedule.notification != listed_schedule.notification
-            || store.write_schedule(&self.owner, &listed_schedule.name, Some(&stored.raw), next.as_ref()).await?
+            || store
+                .write_schedule(&self.owner, &listed_schedule.name, Some(&stored.raw), updated_schedule.as_ref())
+                .await?
                 != WriteScheduleResult::Done
         {
             return Err(StoreError::Unavailable("a schedule was modified concurrently".into()));
@@ -114,8 +118,8 @@ impl ErasureStep<'_> {
             for (recipient_id, mut profile) in page.recipients {
                 let is_requested =
                     |address: &str| self.address_hashes.from_request.contains(&self.privacy.hash_address(address));
-                let email = profile.email.take_if(|value| is_requested(&value.email.0));
-                let phone = profile.phone.take_if(|value| is_requested(&value.0));
+                let email = profile.email.take_if(|mailbox| is_requested(&mailbox.email.0));
+                let phone = profile.phone.take_if(|number| is_requested(&number.0));
                 if email.is_some() || phone.is_some() {
                     store.put_profile(&self.owner, &recipient_id, &profile).await?;
                     self.report.profile_count += 1;
@@ -137,6 +141,7 @@ impl ErasureStep<'_> {
             .await?;
         for dead_token in &page.tokens {
             if self.address_hashes.identifies_subject(self.subject, dead_token.recipient.as_deref(), &dead_token.hash) {
+                // Restoring a token deletes its entry from the dead token list.
                 store.restore_token(&self.owner, dead_token).await?;
             }
         }
@@ -172,6 +177,7 @@ impl ErasureStep<'_> {
         Ok(if next_cursor.is_some() { ErasureStage::DeadLetters(next_cursor) } else { ErasureStage::RemainingData })
     }
 
+    /// Erases the inbox, preferences, topic subscriptions, login codes and outbox messages, and redacts suppressions.
     pub async fn erase_remaining(&mut self, purposes: &[String]) -> Result<ErasureStage> {
         let deps = &self.privacy.intake.deps;
         if let Some(recipient_id) = &self.subject.recipient {

@@ -56,9 +56,9 @@ impl PrivacyService {
         self.ensure_all_records_are_visible().await?;
         let (intake, stored_recipient) = (&self.intake, self.load_recipient(owner, subject).await?);
         let address_hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
-        let (mut page, mut hashes) = (SubjectExport::default(), BTreeSet::new());
+        let (mut page, mut suppression_hashes) = (SubjectExport::default(), BTreeSet::new());
         if cursor == ExportCursor::default() {
-            hashes.extend(address_hashes.all().cloned());
+            suppression_hashes.extend(address_hashes.all().cloned());
             if let Some(recipient_id) = &subject.recipient {
                 let recipient_ref = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
                 let entries = self.inbox.load(&recipient_ref).await?.entries(intake.deps.clock.now()).collect();
@@ -77,11 +77,11 @@ impl PrivacyService {
             if !deliveries.is_empty()
                 && !queries[..query_index].iter().any(|earlier_query| earlier_query.matches(&record))
             {
-                hashes.extend(deliveries.iter().map(|delivery| delivery.address_hash.clone()));
+                suppression_hashes.extend(deliveries.iter().map(|delivery| delivery.address_hash.clone()));
                 page.notifications.push(self.export_record(NotificationRecord { deliveries, ..record }).await?);
             }
         }
-        page.suppressions = self.find_suppressions(owner, hashes.into_iter().collect()).await?;
+        page.suppressions = self.find_suppressions(owner, suppression_hashes.into_iter().collect()).await?;
         page.next =
             Some(ExportCursor(query_index + usize::from(search_page.next_cursor.is_none()), search_page.next_cursor))
                 .filter(|next| next.0 < queries.len());
@@ -102,7 +102,7 @@ impl PrivacyService {
             (notification.collapse, notification.event_id, notification.skipped_devices) = (None, None, Vec::new());
             return Ok(ExportedRecord { record, content: None });
         }
-        // Also withhold codes that callers generate themselves, as far as they can be recognised.
+        // Never export a login code. The class and template also identify most codes that callers generate themselves.
         let is_code = notification.class == "code"
             || notification.template.as_ref().is_some_and(|template| template.name == "login_code");
         let inputs_json = if is_code || notification.keep_content_ms == 0 {
@@ -111,8 +111,8 @@ impl PrivacyService {
             self.intake.deps.deliveries.get_inputs(notification.id).await?
         };
         let inputs = inputs_json
-            .and_then(|value| serde_json::from_str::<RenderInputs>(&value).ok())
-            .filter(|value| value.code.is_none());
+            .and_then(|json| serde_json::from_str::<RenderInputs>(&json).ok())
+            .filter(|inputs| inputs.code.is_none());
         let content = inputs.map(|parsed| {
             (Destinations { cc: Vec::new(), bcc: Vec::new(), devices: Vec::new(), ..parsed.to }, parsed.source)
         });

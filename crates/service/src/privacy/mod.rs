@@ -56,7 +56,8 @@ impl DataSubject {
         let mut addresses = Vec::new();
         for (pointer, node) in items {
             let Some(text) = read_text(node, &pointer, single_line(2048), problems) else { continue };
-            // A number in another format would match nothing, and would wrongly appear to be erased.
+            // Reject anything else: a phone number in another format would match nothing, and would wrongly appear to
+            // be erased.
             let is_address = address::parse_email(&text).is_ok()
                 || address::parse_phone(&text).is_ok()
                 || address::parse_webhook_target(&text).is_ok();
@@ -172,11 +173,11 @@ impl PrivacyService {
     fn collect_address_hashes(&self, subject: &DataSubject, stored_recipient: Option<&Recipient>) -> AddressHashes {
         let all_hashes = |address: &str| address::all_hashes_inferring_channel(self.intake.secret(), address);
         let profile_hashes =
-            stored_recipient.iter().flat_map(|item| profile_addresses(&item.profile)).flat_map(all_hashes);
+            stored_recipient.iter().flat_map(|recipient| profile_addresses(&recipient.profile)).flat_map(all_hashes);
         let tokens = stored_recipient
             .iter()
-            .flat_map(|item| &item.devices)
-            .flat_map(|item| item.previous_tokens.iter().chain([&item.token]));
+            .flat_map(|recipient| &recipient.devices)
+            .flat_map(|device| device.previous_tokens.iter().chain([&device.token]));
         AddressHashes {
             from_request: subject.addresses.iter().map(String::as_str).flat_map(all_hashes).collect(),
             from_profile: profile_hashes.chain(tokens.map(|token| token.hash.clone())).collect(),
@@ -185,13 +186,13 @@ impl PrivacyService {
 
     /// Returns the queries that together find the person's records. A record may match several.
     fn record_queries(&self, owner: &Owner, subject: &DataSubject, hashes: &AddressHashes) -> Vec<SearchQuery> {
-        let by_name = subject.recipient.clone().map(|name| {
+        let by_recipient_id = subject.recipient.clone().map(|name| {
             let hash = address::recipient_hash(self.intake.secret(), owner, &name);
             SearchQuery { recipient: Some(NamedRecipient { name, hash }), ..SearchQuery::for_owner(owner.clone()) }
         });
         let by_address =
             |hash: &String| SearchQuery { address_hash: Some(hash.clone()), ..SearchQuery::for_owner(owner.clone()) };
-        by_name.into_iter().chain(hashes.all().map(by_address)).collect()
+        by_recipient_id.into_iter().chain(hashes.all().map(by_address)).collect()
     }
 
     async fn find_suppressions(&self, owner: &Owner, hashes: Vec<String>) -> Result<Vec<SuppressionEntry>> {
@@ -214,5 +215,5 @@ impl PrivacyService {
 }
 
 fn profile_addresses(profile: &Profile) -> impl Iterator<Item = &str> {
-    profile.email.iter().map(|value| &value.email).chain(&profile.phone).map(|value| value.0.as_str())
+    profile.email.iter().map(|mailbox| &mailbox.email).chain(&profile.phone).map(|address| address.0.as_str())
 }

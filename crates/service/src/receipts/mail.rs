@@ -1,6 +1,6 @@
-//! Applies receipts for an email after it was accepted. Only the signed `X-Belfry-Mark` header that Belfry put in the
-//! email identifies the delivery and the address. Addresses in a report are used only to pick the matching entry; only
-//! the delivery's own address is ever suppressed.
+//! Applies receipts (delivery reports, bounces and complaints) for an email that a provider has accepted. Only the
+//! signed `X-Belfry-Mark` header that Belfry put in the email identifies the delivery and the address. Addresses in a
+//! report are used only to pick the matching entry; only the delivery's own address is ever suppressed.
 
 use std::time::Duration;
 
@@ -43,7 +43,8 @@ impl ReceiptService {
     /// # Errors
     /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn is_first_use(&self, single_use: &SingleUseSignature) -> Result<bool, StoreError> {
-        // The key is not scoped by tenant or provider: a signature is valid for all that share the signing key.
+        // The document key is not scoped by tenant or provider, since a signature is valid for every provider that
+        // shares the signing key.
         let key = Owner { tenant: String::new(), environment: String::new() }
             .document_key("receipt token", &[&single_use.token]);
         let first_use = || UsedReceiptToken(single_use.content_hash.clone(), single_use.expires_at);
@@ -80,7 +81,8 @@ impl ReceiptService {
         if receipt.statuses.is_empty() {
             return Ok(ReceiptOutcome::Ignored);
         }
-        // Providers that are fallbacks for each other share a sender address, and may share a bounce mailbox.
+        // Accept a bounce email via any provider: providers that are fallbacks for each other share a sender address,
+        // and may share a bounce mailbox.
         let belongs_to_provider = |candidate: &Delivery| {
             receipt.is_returned_mail || candidate.lane.provider == provider || candidate.has_failed_over_from(provider)
         };
@@ -99,21 +101,21 @@ impl ReceiptService {
         let has_response =
             !delivery.maybe_sent && matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced);
         let accepted_event = (!has_response).then(|| report_event(ReportStatus::Accepted, Reason::new(ReasonCode::Ok)));
-        let entry = |kind| SuppressionEntry::from_delivery(&delivery, kind, self.clock.now());
-        let hard_bounce = |reason: &Reason, until| SuppressionEntry {
+        let new_entry = |kind| SuppressionEntry::from_delivery(&delivery, kind, self.clock.now());
+        let bounce_entry = |reason: &Reason, until| SuppressionEntry {
             note: reason.detail.clone(),
             until,
-            ..entry(SuppressionKind::HardBounce)
+            ..new_entry(SuppressionKind::HardBounce)
         };
         let (event, suppression) = match verdict {
             MailStatus::Accepted => (accepted_event, None),
             MailStatus::Delivered => (Some(report_event(ReportStatus::Delivered, Reason::new(ReasonCode::Ok))), None),
             MailStatus::Bounced(reason) => {
-                let suppression = (reason.code == ReasonCode::NoSuchRecipient).then(|| hard_bounce(&reason, None));
+                let suppression = (reason.code == ReasonCode::NoSuchRecipient).then(|| bounce_entry(&reason, None));
                 (Some(report_event(ReportStatus::Bounced, reason)), suppression)
             }
             MailStatus::DomainNotFound(reason) => {
-                let suppression = hard_bounce(&reason, Some(self.clock.now().plus(MISSING_DOMAIN_SUPPRESSION)));
+                let suppression = bounce_entry(&reason, Some(self.clock.now().plus(MISSING_DOMAIN_SUPPRESSION)));
                 (Some(report_event(ReportStatus::Bounced, reason)), Some(suppression))
             }
             MailStatus::Complained if mark.send != delivery.send && has_complaint(&delivery) => {
@@ -123,7 +125,7 @@ impl ReceiptService {
                 if let Some(accepted_event) = accepted_event {
                     self.delivery_service.apply_delivery_event(delivery.clone(), &accepted_event).await?;
                 }
-                (Some(DeliveryEvent::Receipt(ReceiptKind::Complained)), Some(entry(SuppressionKind::Complaint)))
+                (Some(DeliveryEvent::Receipt(ReceiptKind::Complained)), Some(new_entry(SuppressionKind::Complaint)))
             }
         };
         let Some(event) = event else { return Ok(ReceiptOutcome::Ignored) };
@@ -190,8 +192,8 @@ impl ReceiptService {
         let is_own_address = |entry: &&RecipientStatus| {
             let hash =
                 entry.recipient.as_ref().map(|recipient| address::hash(&self.secret, ChannelKind::Email, &recipient.0));
-            // A complaint matches whatever its address, because reports omit or falsify the complainant's address to
-            // protect them.
+            // A complaint matches regardless of its address, because reports omit or falsify the complainant's address
+            // to protect them.
             entry.status == MailStatus::Complained || hash.is_none_or(|hash| hash == delivery.address_hash)
         };
         if let Some(own_status) = receipt.statuses.iter().find(is_own_address) {

@@ -22,18 +22,18 @@ pub async fn run(receipts: ReceiptService, policy: PolicySource, clock: Arc<dyn 
     let mut polls = FuturesUnordered::new();
     // Per provider: whether a poll or the pause after it is in progress, and the result of the last poll (`None` before
     // the first, `Some(None)` after a success).
-    let mut states: BTreeMap<String, (bool, Option<Option<MailboxError>>)> = BTreeMap::new();
+    let mut poll_states: BTreeMap<String, (bool, Option<Option<MailboxError>>)> = BTreeMap::new();
     loop {
         for (name, provider) in
             policy().providers.iter().filter(|(_, provider_config)| bounce_mailbox(&*provider_config.adapter).is_some())
         {
-            let (is_polling, last_result) = states.entry(name.clone()).or_default();
+            let (is_polling, last_result) = poll_states.entry(name.clone()).or_default();
             if !std::mem::replace(is_polling, true) {
                 polls.push(poll_and_sleep(&receipts, (name.clone(), provider.adapter.clone()), *last_result, &*clock));
             }
         }
         tokio::select! {
-            Some((name, result)) = polls.next() => drop(states.insert(name, (false, result))),
+            Some((name, result)) = polls.next() => drop(poll_states.insert(name, (false, result))),
             () = sleep(&*clock, DISCOVERY_INTERVAL) => {}
         }
     }
@@ -45,18 +45,18 @@ fn bounce_mailbox(provider: &dyn Provider) -> Option<&dyn BounceMailbox> {
 
 async fn poll_and_sleep(
     receipts: &ReceiptService,
-    (name, provider): (String, Arc<dyn Provider>),
+    (provider_name, provider): (String, Arc<dyn Provider>),
     last_result: Option<Option<MailboxError>>,
     clock: &dyn Clock,
 ) -> (String, Option<Option<MailboxError>>) {
-    let Some(mailbox) = bounce_mailbox(&*provider) else { return (name, last_result) };
-    let result = AssertUnwindSafe(poll_mailbox(receipts, &name, mailbox)).catch_unwind().await;
+    let Some(mailbox) = bounce_mailbox(&*provider) else { return (provider_name, last_result) };
+    let result = AssertUnwindSafe(poll_mailbox(receipts, &provider_name, mailbox)).catch_unwind().await;
     let error = result.unwrap_or(Err(MailboxError("reading the mailbox panicked"))).err();
     if last_result != Some(error) {
-        receipts.emit_receipt_event(&name, ReceiptEvent::Mailbox(error));
+        receipts.emit_receipt_event(&provider_name, ReceiptEvent::Mailbox(error));
     }
     sleep(clock, mailbox.poll_interval()).await;
-    (name, Some(error))
+    (provider_name, Some(error))
 }
 
 async fn poll_mailbox(

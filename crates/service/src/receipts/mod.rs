@@ -80,7 +80,7 @@ impl ReceiptService {
         else {
             return Ok(());
         };
-        let is_stop = report.reason.code == ReasonCode::SenderStopped;
+        let is_sms_stop = report.reason.code == ReasonCode::SenderStopped;
         let (cause, event) = (report.reason.code, DeliveryEvent::Reported { send, report });
         // Store the refused senders before applying the report, so that a crash in between does not lose them.
         if cause.is_account_or_sender_error()
@@ -90,7 +90,7 @@ impl ReceiptService {
         }
         // Suppress first, because once the report is applied a repeat counts as a duplicate. A crash in between then
         // cannot lose a STOP, and a replay cannot undo a later START.
-        if is_stop && self.delivery_service.decide_transition(&delivery, event.clone()).is_ok() {
+        if is_sms_stop && self.delivery_service.decide_transition(&delivery, event.clone()).is_ok() {
             let owner = Owner { tenant: delivery.tenant.clone(), environment };
             for sender in &senders {
                 self.store_stop(&owner, &delivery, sender).await?;
@@ -135,7 +135,7 @@ impl ReceiptService {
         });
     }
 
-    /// Suppresses messages from `sender` to the number of `delivery`.
+    /// Stores an SMS STOP: suppresses messages from `sender` to the delivery's phone number.
     async fn store_stop(&self, owner: &Owner, delivery: &Delivery, sender: &str) -> Result<(), StoreError> {
         let entry = SuppressionEntry::from_stop(delivery, sender, self.clock.now());
         if self.suppressions.put_suppression(owner, &entry).await? == PutSuppressionResult::TooMany {

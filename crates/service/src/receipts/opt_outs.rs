@@ -32,9 +32,9 @@ type Result<T> = std::result::Result<T, StoreError>;
 
 /// How long a callback waits for its reply to be applied. Twilio waits 15 seconds for the response.
 const CALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the worker spends on one number, or on the index of numbers, before it moves on to the next.
+/// How long the worker spends on one phone number's replies, or on the phone index backfill, before it moves on.
 const WORKER_TIMEOUT: Duration = Duration::from_secs(30);
-/// How much longer than the timeout a lease lasts, so that the writes in flight have ended.
+/// Extra time that a lease lasts after the timeout, to let in-flight writes finish.
 const LEASE_MARGIN: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const PAGE_SIZE: u16 = 100;
@@ -65,7 +65,7 @@ impl Document for PendingReplies {
 impl PendingReplies {
     /// Takes the lease if it is free, and returns the replies to apply.
     fn try_lease(&mut self, now: UnixMs, timeout: Duration) -> Option<Self> {
-        // A lease that ends far in the future was taken with a wrong clock.
+        // Treat a lease that ends far in the future as free: it was taken by a node with a wrong clock.
         if self.leased_until.is_some_and(|until| now < until && until.since(now) <= 2 * WORKER_TIMEOUT) {
             return None;
         }
@@ -78,7 +78,7 @@ impl PendingReplies {
     }
 }
 
-/// Stored replies that this node has leased. If it does not apply them, the background worker will.
+/// Stored replies that this node has leased. If the node does not apply them, the background worker will.
 pub struct LeasedReplies {
     key: DocumentKey,
     replies: PendingReplies,
@@ -166,12 +166,12 @@ impl OptOutService {
         let ReceiptService { clock, telemetry, .. } = &self.receipts;
         loop {
             sleep(&**clock, POLL_INTERVAL).await;
-            let round = async {
+            let run_due_work = async {
                 let apply_result = self.apply_abandoned().await;
                 let index_result = self.update_phone_index().await;
                 Ok(apply_result.and(index_result))
             };
-            if let Ok(result) = catch_panic(&**telemetry, round).await {
+            if let Ok(result) = catch_panic(&**telemetry, run_due_work).await {
                 self.report_store_error(result);
             }
         }
@@ -211,11 +211,13 @@ impl OptOutService {
                 result = result.and(self.apply_start(hash, &start_senders).await);
             }
             result?;
-            let finish = |stored: &mut Option<PendingReplies>| {
+            let delete_if_unchanged = |stored: &mut Option<PendingReplies>| {
                 stored.take_if(|pending| *pending == replies);
                 stored.clone().filter(|pending| pending.leased_until == replies.leased_until)
             };
-            let Some(newer_replies) = self.receipts.vault.update(key, finish).await? else { return Ok(()) };
+            let Some(newer_replies) = self.receipts.vault.update(key, delete_if_unchanged).await? else {
+                return Ok(());
+            };
             replies = newer_replies;
         }
     }

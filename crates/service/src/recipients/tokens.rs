@@ -90,8 +90,9 @@ impl RecipientTokens {
     #[must_use]
     pub fn verify(&self, token: &str, recipient: &str) -> Option<TokenGrant> {
         let (tenant, environment, expires_at, scopes) = match token.strip_prefix(INBOX_TOKEN_PREFIX) {
-            Some(sealed) => {
-                let (tenant, environment, expires_at) = self.vault.open_token(inbox_token_key(recipient), sealed)?;
+            Some(ciphertext) => {
+                let (tenant, environment, expires_at) =
+                    self.vault.open_token(inbox_token_key(recipient), ciphertext)?;
                 (tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox]))
             }
             None => {

@@ -21,7 +21,7 @@ pub fn parse_mailbox(text: &str) -> Result<Mailbox, &'static str> {
     if mail::is_address_list(text) { Err(mail::ADDRESS_LIST_MESSAGE) } else { parse_stored_mailbox(text) }
 }
 
-/// Parses a mailbox in a request that is already stored, where the name may look like a list of addresses.
+/// Like [`parse_mailbox`], but allows a display name that looks like a list of addresses, as stored requests may have.
 ///
 /// # Errors
 /// As [`parse_mailbox`].

@@ -137,7 +137,7 @@ pub struct ObjectReader<'n, 'a> {
 }
 
 impl<'n, 'a> ObjectReader<'n, 'a> {
-    /// Returns `None` if `node` is not an object. Members whose names are not listed as known are reported as problems.
+    /// Returns `None` if `node` is not an object. Members that are not in `known_members` are reported as problems.
     pub fn open(node: &'n Node<'a>, pointer: &str, known_members: &[&str], problems: &mut Problems) -> Option<Self> {
         // Count the members only if the text is long enough to have too many: each takes at least five bytes.
         if node.raw.len() > 5 * MAX_EXAMINED_CHILDREN && node.source().members().nth(MAX_EXAMINED_CHILDREN).is_some() {

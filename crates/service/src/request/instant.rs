@@ -3,11 +3,12 @@
 use belfry_domain::UnixMs;
 use jiff::Timestamp;
 
-/// 0000-01-01T00:00:00Z. An offset can name an instant before it, which could not be written back in UTC.
+/// 0000-01-01T00:00:00Z. A timestamp with an offset can denote an earlier instant, which RFC 3339 cannot express in
+/// UTC.
 const MIN_INSTANT: UnixMs = UnixMs(-62_167_219_200_000);
 
-/// Formats like `2026-11-29T22:06:00.123Z`: always UTC and always milliseconds, so that a replay has the same bytes. An
-/// instant outside the range of RFC 3339 is clamped to it.
+/// Formats like `2026-11-29T22:06:00.123Z`: always UTC and always milliseconds, so that a replayed response is
+/// byte-identical. An instant outside the range of RFC 3339 is clamped to it.
 #[must_use]
 pub fn rfc3339(at: UnixMs) -> String {
     let instant = Timestamp::from_millisecond(at.0).unwrap_or(if at.0 < 0 { Timestamp::MIN } else { Timestamp::MAX });
@@ -35,29 +36,29 @@ pub fn error_detail(text: &str) -> &'static str {
 
 /// Checks only the syntax; jiff validates the calendar date.
 fn looks_like_rfc3339(text: &[u8]) -> bool {
-    let shape = b"dddd-dd-ddTdd:dd:dd";
-    let matches_shape = |index: usize, byte: u8| match shape[index] {
+    let pattern = b"dddd-dd-ddTdd:dd:dd";
+    let matches_pattern = |index: usize, byte: u8| match pattern[index] {
         b'd' => byte.is_ascii_digit(),
         b'T' => byte.eq_ignore_ascii_case(&b'T'),
         literal => byte == literal,
     };
-    if text.len() < shape.len() + 1 || !(0..shape.len()).all(|index| matches_shape(index, text[index])) {
+    if text.len() < pattern.len() + 1 || !(0..pattern.len()).all(|index| matches_pattern(index, text[index])) {
         return false;
     }
-    let mut rest = &text[shape.len()..];
+    let mut rest = &text[pattern.len()..];
     if let Some(fraction) = rest.strip_prefix(b".") {
-        let digits = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        if digits == 0 || digits > 9 {
+        let digit_count = fraction.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        if digit_count == 0 || digit_count > 9 {
             return false;
         }
-        rest = &fraction[digits..];
+        rest = &fraction[digit_count..];
     }
     match rest {
         [b'Z' | b'z'] => true,
         [b'+' | b'-', h1, h2, b':', m1, m2] => {
-            let digits = [h1, h2, m1, m2].iter().all(|byte| byte.is_ascii_digit());
-            // RFC 3339 5.6: 00 to 23, 00 to 59.
-            digits && (*h1, *h2) <= (b'2', b'3') && *m1 <= b'5'
+            let are_digits = [h1, h2, m1, m2].iter().all(|byte| byte.is_ascii_digit());
+            // RFC 3339 5.6: offset hours are 00 to 23, and minutes 00 to 59.
+            are_digits && (*h1, *h2) <= (b'2', b'3') && *m1 <= b'5'
         }
         _ => false,
     }

@@ -71,7 +71,8 @@ impl TrunkRule {
         }
     }
 
-    /// Whether `digits` can follow a trunk prefix. Two zeros start toll-free numbers in several countries.
+    /// Whether `digits` can follow a trunk prefix. A leading zero is rejected, because toll-free numbers start with two
+    /// zeros in several countries.
     fn is_national_number(&self, digits: &str) -> bool {
         self.lengths.contains(&digits.len()) && !digits.starts_with('0')
     }
@@ -88,11 +89,11 @@ fn split_country_code(number: &str) -> Option<(&str, &str, TrunkRule)> {
         return None;
     }
     let is_country_code = |code: u16| matches!(code, 1 | 7 | 100..) || TWO_DIGIT_COUNTRY_CODES.contains(&code);
-    let (end, code) = (2..=4).find_map(|end| {
-        let code: u16 = number[1..end].parse().ok()?;
-        is_country_code(code).then_some((end, code))
+    let (code_end, code) = (2..=4).find_map(|code_end| {
+        let code: u16 = number[1..code_end].parse().ok()?;
+        is_country_code(code).then_some((code_end, code))
     })?;
-    Some((&number[..end], &number[end..], TrunkRule::for_country(code)?))
+    Some((&number[..code_end], &number[code_end..], TrunkRule::for_country(code)?))
 }
 
 /// Returns a number without the digits that are only dialled within its country. Any other text is returned unchanged.
@@ -116,8 +117,8 @@ pub fn spellings(number: &str) -> Vec<String> {
     let normalized = normalize(number);
     let mut all_spellings = vec![normalized.to_string()];
     if let Some((country_code, national, rule)) = split_country_code(&normalized) {
-        let with_prefix = rule.prefixes.iter().map(|prefix| [country_code, *prefix, national].concat());
-        let candidates = with_prefix.chain(argentine_national_forms(&normalized));
+        let prefixed_forms = rule.prefixes.iter().map(|prefix| [country_code, *prefix, national].concat());
+        let candidates = prefixed_forms.chain(argentine_national_forms(&normalized));
         all_spellings.extend(candidates.filter(|spelling| normalize(spelling) == normalized));
     }
     all_spellings
@@ -137,7 +138,7 @@ fn argentine_national_forms(number: &str) -> impl Iterator<Item = String> {
         .flat_map(|(area_code, rest)| ["+54", "+540", "+549"].map(|prefix| [prefix, area_code, "15", rest].concat()))
 }
 
-/// Splits digits after each length that their area code can have.
+/// Returns each possible split of `digits` into (area code, rest).
 fn argentine_area_code_splits(digits: &str) -> impl Iterator<Item = (&str, &str)> {
     let lengths: &[usize] = match digits.as_bytes() {
         [b'1', b'1', ..] => &[2],
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_agree_with_the_numbering_plans() {
+    fn country_code_and_trunk_prefix_tables_match_the_numbering_plans() {
         assert!(TRUNK_ZERO_CODES.is_sorted());
         let mut checked_count = 0;
         for plan in DATABASE.iter() {

@@ -102,8 +102,8 @@ pub fn read_mailbox(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> 
     };
     match address::parse_stored_mailbox(text) {
         Ok(mailbox) => {
-            // Transient, because an earlier release may have accepted such an address, and a retry of that request must
-            // still be recognized as a duplicate.
+            // The problem is transient, because an earlier release may have accepted such an address, and a retry of
+            // that request must still be recognized as a duplicate.
             if mail::is_address_list(text) {
                 problems.add_transient(FieldProblem::new(pointer, mail::ADDRESS_LIST_MESSAGE));
             }

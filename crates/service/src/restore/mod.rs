@@ -105,7 +105,7 @@ impl RestoreHoldService {
         self.holds.active_hold().await
     }
 
-    /// Counts a bounded number of held deliveries, starting from `after`.
+    /// Counts a bounded number of held deliveries, starting from the cursor `after`.
     ///
     /// # Errors
     /// As [`Self::active_hold`].
@@ -212,7 +212,7 @@ impl RestoreHoldService {
             let mut transitions = Vec::with_capacity(pending_deliveries.len());
             for delivery in pending_deliveries {
                 let class = Class::unconfigured(&delivery.class, delivery.lease);
-                // A rejected step means that an earlier cancellation already ended the delivery.
+                // A rejected transition means that an earlier cancellation already ended the delivery.
                 transitions.extend(
                     step(&delivery, &class, DeliveryEvent::StopRequested(stop_request.clone()), step_context).ok(),
                 );
@@ -221,10 +221,10 @@ impl RestoreHoldService {
                 return Ok(());
             }
             let writes = transitions.iter().map(|transition| transition.next.clone()).collect();
-            let write_result = self.deliveries.apply(writes).await?;
+            let write_results = self.deliveries.apply(writes).await?;
             pending_deliveries = Vec::new();
             let mut is_unavailable = false;
-            for (transition, write_result) in transitions.into_iter().zip(write_result) {
+            for (transition, write_result) in transitions.into_iter().zip(write_results) {
                 match write_result {
                     WriteResult::Done => {
                         *cancelled_count += u64::from(transition.next.state.name() == StateName::Cancelled);

@@ -1,4 +1,5 @@
-//! Schedule management: validates a schedule and its notification, stores it, and reports its next runs.
+//! Schedule management: validates a schedule and its notification, stores it, and reports its next runs. A slot is one
+//! time at which a schedule is due.
 
 pub mod trigger;
 pub mod worker;
@@ -29,8 +30,7 @@ pub const SCHEDULE_MEMBERS: &[&str] =
     &["cron", "time_zone", "missed", "until", "enabled", "notification", "topic", "workflow", "trigger"];
 pub const MISSED_MEMBERS: &[&str] = &["policy", "most"];
 pub const MISSED_POLICIES: &[&str] = &["skip", "catch_up"];
-/// Notification members that set its timing or identity. They are not allowed in a schedule, whose slot determines
-/// both.
+/// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.
 pub const FORBIDDEN_NOTIFICATION_MEMBERS: &[&str] = &["unique", "send_at", "expires_at", "intent_at"];
 /// Maximum size of the notification's JSON, as written.
 pub const MAX_NOTIFICATION_BYTES: usize = 32 * 1024;
@@ -174,7 +174,7 @@ impl ScheduleService {
             let new_schedule =
                 self.build_schedule(caller, name, spec, previous_record.as_ref().map(|stored| &stored.schedule));
             let is_unchanged = previous_record.as_ref().is_some_and(|stored| stored.schedule == new_schedule);
-            match self.write(&owner, name, previous_record.as_ref(), Some(&new_schedule)).await? {
+            match self.compare_and_set(&owner, name, previous_record.as_ref(), Some(&new_schedule)).await? {
                 WriteScheduleResult::Conflict => {}
                 WriteScheduleResult::TooMany => return Ok(PutScheduleResult::TooMany),
                 WriteScheduleResult::Done => {
@@ -218,11 +218,11 @@ impl ScheduleService {
         let has_same_times = previous.is_some_and(|previous| previous.cron == cron && previous.time_zone == *time_zone);
         // Keep a run that is already due if the times have not changed. Always recompute a future run, since a wrong
         // clock may have set it too far ahead.
-        let due_run = previous
+        let due_run_at = previous
             .and_then(|previous| previous.next_slot)
             .filter(|next_run_at| has_same_times && *next_run_at <= now);
-        let next_run_at = due_run
-            .filter(|due_run| recurrence.until.is_none_or(|until| *due_run <= until))
+        let next_run_at = due_run_at
+            .filter(|due_run_at| recurrence.until.is_none_or(|until| *due_run_at <= until))
             .or_else(|| recurrence.next_after(now));
         let new_schedule = Schedule {
             tenant: caller.tenant.clone(),
@@ -271,7 +271,7 @@ impl ScheduleService {
             let existing = schedule.paused.clone();
             Schedule { paused: existing.or_else(|| Some(paused.clone())), next_slot: None, ..schedule.clone() }
         };
-        self.change(caller, name, (change, |actor| ScheduleEvent::Paused { actor })).await
+        self.update_schedule(caller, name, (change, |actor| ScheduleEvent::Paused { actor })).await
     }
 
     /// Resumes a schedule at its next slot. Slots during the pause do not count as missed.
@@ -288,10 +288,11 @@ impl ScheduleService {
             },
             None => schedule.clone(),
         };
-        self.change(caller, name, (change, |actor| ScheduleEvent::Resumed { actor })).await
+        self.update_schedule(caller, name, (change, |actor| ScheduleEvent::Resumed { actor })).await
     }
 
-    async fn change(
+    /// Applies `change` with compare-and-set, and emits the event from `to_event` if the schedule changed.
+    async fn update_schedule(
         &self,
         caller: &Caller,
         name: &str,
@@ -301,7 +302,8 @@ impl ScheduleService {
         for _ in 0..MAX_CAS_ATTEMPTS {
             let Some(previous_record) = self.store.get_schedule(&owner, name).await? else { return Ok(None) };
             let new_schedule = change(&previous_record.schedule);
-            if self.write(&owner, name, Some(&previous_record), Some(&new_schedule)).await? == WriteScheduleResult::Done
+            if self.compare_and_set(&owner, name, Some(&previous_record), Some(&new_schedule)).await?
+                == WriteScheduleResult::Done
             {
                 if new_schedule != previous_record.schedule {
                     self.emit(&new_schedule, to_event(caller.key_id.clone()));
@@ -320,7 +322,7 @@ impl ScheduleService {
         let owner = caller.owner();
         for _ in 0..MAX_CAS_ATTEMPTS {
             let previous_record = self.store.get_schedule(&owner, name).await?;
-            if self.write(&owner, name, previous_record.as_ref(), None).await? == WriteScheduleResult::Done {
+            if self.compare_and_set(&owner, name, previous_record.as_ref(), None).await? == WriteScheduleResult::Done {
                 if let Some(previous_record) = previous_record {
                     self.emit(&previous_record.schedule, ScheduleEvent::Removed { actor: caller.key_id.clone() });
                 }
@@ -332,7 +334,7 @@ impl ScheduleService {
 
     /// Stores or deletes a schedule by compare-and-set. Writes even if nothing changes, so that the response waits
     /// until what was read is durable.
-    async fn write(
+    async fn compare_and_set(
         &self,
         owner: &Owner,
         name: &str,
@@ -374,20 +376,20 @@ fn read_recurrence(
     let cron = object
         .text("cron", single_line(MAX_CRON_LENGTH), problems)
         .and_then(|text| text.parse::<Cron>().map_err(|error| problems.add("/cron", error.to_string())).ok());
-    let zone = object.text("time_zone", single_line(64), problems).and_then(|name| match name.parse() {
-        Ok(zone) => Some((zone, name)),
+    let zone = object.text("time_zone", single_line(64), problems).and_then(|zone_name| match zone_name.parse() {
+        Ok(zone) => Some((zone, zone_name)),
         Err(_) => {
             problems.add("/time_zone", "must be an IANA time zone such as Europe/Stockholm");
             None
         }
     });
     let until = object.instant("until", problems);
-    let (cron, (zone, name)) = (cron?, zone?);
+    let (cron, (zone, zone_name)) = (cron?, zone?);
     let recurrence = Recurrence { cron, zone, until };
     if recurrence.next_after(now).is_none() {
         problems.add(if until.is_some() { "/until" } else { "/cron" }, "leaves no future runs");
     }
-    Some((recurrence, name))
+    Some((recurrence, zone_name))
 }
 
 fn read_missed_policy(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> MissedSlotPolicy {

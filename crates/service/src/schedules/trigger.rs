@@ -1,4 +1,5 @@
-//! Schedules that notify a topic or trigger a workflow. Each slot is one trigger, whose id derives from the slot.
+//! Schedules that notify a topic or trigger a workflow. Each slot (a time at which the schedule is due) is one trigger,
+//! whose id derives from the slot.
 
 use belfry_core::ports::StoreError;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
@@ -26,11 +27,11 @@ impl ScheduledTrigger {
     /// Parses `topic` with `notification`, or `workflow` with `trigger`.
     pub(super) fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
         let is_topic = !object.has("workflow");
-        let (name_member, body_member, other_members) = match is_topic {
+        let (name_member, body_member, conflicting_members) = match is_topic {
             true => ("topic", "notification", &["trigger"][..]),
             false => ("workflow", "trigger", &["topic", "notification"][..]),
         };
-        for member in other_members.iter().filter(|member| object.has(member)) {
+        for member in conflicting_members.iter().filter(|member| object.has(member)) {
             problems.add(object.pointer_to(member), format!("cannot be combined with `{name_member}`"));
         }
         let name = object.text(name_member, single_line(255), problems)?;
@@ -77,7 +78,7 @@ impl ScheduledTrigger {
         if self.is_topic { TriggerTarget::Topic(&self.name) } else { TriggerTarget::Workflow(&self.name) }
     }
 
-    /// Maps a pointer into the trigger's body to one into the schedule's definition.
+    /// Converts a JSON pointer into the trigger's body to a pointer into the schedule's definition.
     #[must_use]
     pub fn definition_pointer(&self, pointer: &str) -> String {
         match self.is_topic {
@@ -92,11 +93,15 @@ impl ScheduledTrigger {
         &self,
         intake: &Intake,
         caller: &Caller,
-        schedule: &str,
+        schedule_name: &str,
         slot: Option<UnixMs>,
     ) -> Result<(TriggerId, DerivedOutcome), StoreError> {
-        let id =
-            TriggerId::from_schedule_slot(&caller.tenant, &caller.environment, schedule, slot.unwrap_or(UnixMs(0)));
+        let id = TriggerId::from_schedule_slot(
+            &caller.tenant,
+            &caller.environment,
+            schedule_name,
+            slot.unwrap_or(UnixMs(0)),
+        );
         let trigger = DerivedTrigger {
             id,
             target: self.target(),
@@ -125,7 +130,7 @@ impl ScheduledTrigger {
         if !self.is_topic && audience().count() == recipient_nodes().filter(|node| is_person(node)).count() {
             return None;
         }
-        let other_ids = |parent: Option<&Node<'_>>, name: &str| {
+        let ids_without_person = |parent: Option<&Node<'_>>, name: &str| {
             json!(items_of(parent, name).filter_map(Node::text).filter(|id| *id != person).collect::<Vec<_>>())
         };
         let topics: Vec<&str> = items_of(body.member("to"), "topics").filter_map(Node::text).collect();
@@ -133,8 +138,10 @@ impl ScheduledTrigger {
         let rewritten = members.iter().map(|(name, node)| {
             let name: &str = name.as_ref();
             let text = match name {
-                "to" => json!({"topics": topics, "recipients": other_ids(Some(node), "recipients")}).to_string(),
-                "exclude" => other_ids(Some(&body), "exclude").to_string(),
+                "to" => {
+                    json!({"topics": topics, "recipients": ids_without_person(Some(node), "recipients")}).to_string()
+                }
+                "exclude" => ids_without_person(Some(&body), "exclude").to_string(),
                 "actor" if is_person(node) => json!(crate::workflows::ERASED_ACTOR).to_string(),
                 _ => node.raw.to_owned(),
             };

@@ -1,6 +1,6 @@
-//! Runs schedules. Any number of nodes may do so at once: each slot's notification has a deterministic id, so a second
-//! node's request is a duplicate. A slot is sent first and the schedule advanced afterwards; after a crash in between,
-//! the next node finds the slot already sent.
+//! Runs schedules. A slot is one time at which a schedule is due. Any number of nodes may run schedules at once: each
+//! slot's notification has a deterministic id, so a second node's request is a duplicate. A slot is sent first and the
+//! schedule advanced afterwards; after a crash in between, the next node finds the slot already sent.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -107,7 +107,7 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     let results =
         join_all(claimed_schedules.schedules.into_iter().map(|stored| run_schedule(deps, stored, restored_at))).await;
     results.into_iter().collect::<Result<(), _>>()?;
-    // More may be due than one call claims.
+    // Poll again immediately, since more schedules may be due than one call claims.
     Ok(Some(deps.clock.now()))
 }
 
@@ -130,8 +130,7 @@ async fn run_schedule(
     // After a render timeout, do not advance the schedule: it is claimed again soon, and slots already accepted are
     // then duplicates.
     let Some(slot_results) = send_slots(deps, &schedule, &due_runs.to_send).await? else { return Ok(()) };
-    let updated_schedule =
-        advanced_schedule(&schedule, &due_runs, slot_results.last().map(|slot_results| &slot_results.run));
+    let updated_schedule = advanced_schedule(&schedule, &due_runs, slot_results.last().map(|result| &result.run));
     let write_result = deps
         .schedules
         .write_schedule(&schedule.owner(), &schedule.name, Some(&raw_record), Some(&updated_schedule))
@@ -267,12 +266,16 @@ fn run_outcome(schedule: &Schedule, slot: UnixMs, outcome: AcceptOutcome) -> Sch
 }
 
 /// Handles a concurrent write to the schedule: if it was paused or removed, cancels the notifications just accepted.
-async fn cancel_if_stopped(deps: &SchedulerDeps, schedule: &Schedule, sent: &[SlotResult]) -> Result<(), StoreError> {
+async fn cancel_if_stopped(
+    deps: &SchedulerDeps,
+    schedule: &Schedule,
+    slot_results: &[SlotResult],
+) -> Result<(), StoreError> {
     let current_record = deps.schedules.get_schedule(&schedule.owner(), &schedule.name).await?;
     if current_record.is_some_and(|stored| stored.schedule.paused.is_none()) {
         return Ok(());
     }
-    for SlotResult { run, .. } in sent.iter().filter(|sent| sent.is_new) {
+    for SlotResult { run, .. } in slot_results.iter().filter(|result| result.is_new) {
         if let ScheduleRunOutcome::Accepted { notification } = &run.outcome {
             DeliveryService::new(&deps.intake).cancel(&schedule_caller(schedule), *notification, CANCEL_REASON).await?;
         } else if let ScheduleRunOutcome::Triggered { trigger } = &run.outcome {
@@ -282,9 +285,9 @@ async fn cancel_if_stopped(deps: &SchedulerDeps, schedule: &Schedule, sent: &[Sl
     Ok(())
 }
 
-fn emit_events(deps: &SchedulerDeps, schedule: &Schedule, due_runs: &DueRuns, sent: &[SlotResult]) {
+fn emit_events(deps: &SchedulerDeps, schedule: &Schedule, due_runs: &DueRuns, slot_results: &[SlotResult]) {
     let schedule_label = || ScheduleLabel::new(schedule);
-    for ScheduleRun { slot, at, outcome } in sent.iter().map(|sent| &sent.run) {
+    for ScheduleRun { slot, at, outcome } in slot_results.iter().map(|result| &result.run) {
         let lateness = at.since(*slot);
         let event = match outcome {
             ScheduleRunOutcome::Accepted { notification } => {

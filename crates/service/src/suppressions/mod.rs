@@ -250,15 +250,15 @@ fn read_on_conflict(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> O
 
 fn read_kind(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SuppressionKind {
     let kind_name = object.text("kind", single_line(32), problems);
-    let matched = kind_name.as_ref().map(|name| SETTABLE_KINDS.iter().find(|matched| matched.name() == name));
-    if matched == Some(None) {
+    let matched_kind = kind_name.as_ref().map(|name| SETTABLE_KINDS.iter().find(|kind| kind.name() == name));
+    if matched_kind == Some(None) {
         problems.add("/kind", "must be manual, hard_bounce, complaint or unsubscribe");
     }
-    matched.flatten().copied().unwrap_or(SuppressionKind::Manual)
+    matched_kind.flatten().copied().unwrap_or(SuppressionKind::Manual)
 }
 
-/// Reads the category. One that would have no effect is rejected, so that nobody wrongly believes they have turned
-/// something off.
+/// Reads the category. A category that would have no effect is rejected, so that nobody wrongly believes they have
+/// turned something off.
 fn read_category(
     object: &ObjectReader<'_, '_>,
     (kind, policy): (SuppressionKind, &Policy),

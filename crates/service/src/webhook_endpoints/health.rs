@@ -62,26 +62,28 @@ impl EndpointStore for WebhookEndpointService {
     ) -> Result<()> {
         let (EndpointCallResult { outcome, response_body: response, disable_after }, now) =
             (call_result, self.intake.deps.clock.now());
-        let next_health = called_endpoint.health.with_outcome(outcome, disable_after, now);
-        if next_health == called_endpoint.health {
+        let updated_health = called_endpoint.health.with_outcome(outcome, disable_after, now);
+        if updated_health == called_endpoint.health {
             return Ok(());
         }
-        let is_unchanged = |endpoint: &Endpoint| {
+        let is_unchanged_since_call = |endpoint: &Endpoint| {
             (endpoint.generation, endpoint.health.reset_at)
                 == (called_endpoint.generation, called_endpoint.health.reset_at)
         };
         // Notify the owner before disabling the endpoint. Once it is disabled no further call is made, so a crash
         // between the two steps would otherwise lose the email.
-        if next_health.disabled.is_some()
-            && let Some(endpoint) = self.get_endpoint(owner, &called_endpoint.name).await?.filter(is_unchanged)
+        if updated_health.disabled.is_some()
+            && let Some(endpoint) =
+                self.get_endpoint(owner, &called_endpoint.name).await?.filter(is_unchanged_since_call)
             && endpoint.health.disabled.is_none()
             && let Some((reason, _)) = endpoint.health.with_outcome(outcome, disable_after, now).disabled
         {
             self.notify_owner(owner, &endpoint, reason).await?;
         }
         let update = |stored: &mut Option<Endpoint>| {
-            let endpoint =
-                stored.as_mut().filter(|endpoint| is_unchanged(endpoint) && endpoint.health.disabled.is_none())?;
+            let endpoint = stored
+                .as_mut()
+                .filter(|endpoint| is_unchanged_since_call(endpoint) && endpoint.health.disabled.is_none())?;
             endpoint.health = endpoint.health.with_outcome(outcome, disable_after, now);
             Some(endpoint.health)
         };

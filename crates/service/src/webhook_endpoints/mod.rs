@@ -99,7 +99,7 @@ impl WebhookEndpointService {
         webhook_signing::generate_key(prefix, &*self.intake.deps.rng)
     }
 
-    /// Creates or updates an endpoint. Changing the URL resets the endpoint except for its keys, and deliveries
+    /// Creates or updates an endpoint. Changing the URL resets the endpoint except for its signing keys, and deliveries
     /// accepted earlier are not sent to either the old or the new URL.
     pub async fn put(&self, owner: &Owner, name: &str, spec: &EndpointSpec) -> Result<PutEndpointResult> {
         let new_endpoint = Endpoint {
@@ -186,10 +186,11 @@ impl WebhookEndpointService {
         };
         let fingerprint =
             self.intake.secret().hash(&[b"rotation", requested_key.as_bytes(), &overlap.as_millis().to_be_bytes()]);
+        // (id derived from the idempotency key, fingerprint of the request)
         let rotation = (derive_notification_id(caller, key, None).0, belfry_domain::hex(&fingerprint[..8]));
         let rotate = |stored: &mut Option<Endpoint>| {
             let Some(endpoint) = stored else { return RotateKeyResult::NotFound };
-            match endpoint.rotations.iter().find(|(earlier_rotation, _)| *earlier_rotation == rotation.0) {
+            match endpoint.rotations.iter().find(|(rotation_id, _)| *rotation_id == rotation.0) {
                 Some(earlier_rotation) if *earlier_rotation != rotation => return RotateKeyResult::KeyReused,
                 Some(_) => {}
                 None => endpoint.rotate(

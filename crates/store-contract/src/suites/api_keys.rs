@@ -12,7 +12,7 @@ on_every_store!(
     a_key_is_found_by_its_hash_and_by_its_id,
     creating_an_existing_key_id_replaces_nothing,
     keys_are_listed_oldest_first,
-    keys_are_paged_for_all_tenants_and_for_one,
+    key_paging_works_with_and_without_a_tenant_filter,
     each_owner_of_a_key_is_listed_once,
     a_revoked_key_stays_listed_with_its_first_revocation_time,
 );
@@ -67,7 +67,7 @@ async fn a_revoked_key_stays_listed_with_its_first_revocation_time(h: Harness) {
     assert_eq!(list_keys(&h).await[0], revoked_key);
 }
 
-async fn keys_are_paged_for_all_tenants_and_for_one(h: Harness) {
+async fn key_paging_works_with_and_without_a_tenant_filter(h: Harness) {
     // Keys share creation times, so that page boundaries fall between keys with the same time.
     let key = |n: i64| ApiKey { tenant: format!("t{}", n % 2), created_at: UnixMs(n / 5), ..api_key(n) };
     let keys: Vec<ApiKey> = (0..12).map(key).collect();
@@ -75,13 +75,13 @@ async fn keys_are_paged_for_all_tenants_and_for_one(h: Harness) {
         create_key(&h, key).await;
     }
     for tenant in [None, Some("t1"), Some("t")] {
-        let (mut listed_keys, mut after) = (Vec::new(), None);
+        let (mut listed_keys, mut cursor) = (Vec::new(), None);
         loop {
-            let page = h.store.list_key_page(tenant, after, 3).await.unwrap();
-            assert!(page.keys.len() == 3 || (page.keys.is_empty() && after.is_none()), "{tenant:?}: {page:?}");
+            let page = h.store.list_key_page(tenant, cursor, 3).await.unwrap();
+            assert!(page.keys.len() == 3 || (page.keys.is_empty() && cursor.is_none()), "{tenant:?}: {page:?}");
             listed_keys.extend(page.keys);
-            after = page.next_cursor;
-            if after.is_none() {
+            cursor = page.next_cursor;
+            if cursor.is_none() {
                 break;
             }
         }

@@ -22,7 +22,7 @@ on_every_store!(
     the_number_of_broadcasts_per_owner_is_limited,
     removing_a_broadcast_also_removes_its_content,
     paging_returns_each_active_broadcast_once,
-    a_chunk_holds_the_rows_written_last,
+    writing_a_chunk_replaces_its_rows,
     rows_are_cleared_by_upload_and_chunk_number,
 );
 
@@ -30,7 +30,7 @@ fn other_owner() -> Owner {
     Owner { tenant: "other".into(), environment: "live".into() }
 }
 
-/// Returns the broadcast with a sealed audience, which makes it active.
+/// Returns the broadcast with a completed audience upload, which makes it active.
 fn with_audience(broadcast: &Broadcast) -> Broadcast {
     let audience = Audience { upload_number: 1, chunk_count: 1, row_count: 1, unreadable_row_count: 0 };
     let layout = AudienceLayout {
@@ -167,13 +167,13 @@ async fn removing_a_broadcast_also_removes_its_content(h: Harness) {
 
 /// Reads all active broadcasts in pages of `limit`.
 async fn list_all_active(h: &Harness, limit: u16) -> Vec<Broadcast> {
-    let (mut broadcasts, mut after) = (Vec::new(), None::<String>);
+    let (mut broadcasts, mut cursor) = (Vec::new(), None::<String>);
     loop {
-        let page = h.store.list_active_broadcasts(after.as_deref(), limit).await.unwrap();
+        let page = h.store.list_active_broadcasts(cursor.as_deref(), limit).await.unwrap();
         assert!(page.broadcasts.len() <= usize::from(limit.clamp(1, MAX_ACTIVE_PAGE_SIZE)));
         broadcasts.extend(page.broadcasts);
-        after = page.next_cursor;
-        if after.is_none() {
+        cursor = page.next_cursor;
+        if cursor.is_none() {
             broadcasts.sort_by_key(|broadcast| broadcast.id);
             return broadcasts;
         }
@@ -210,7 +210,7 @@ fn chunk_id(key: &str, upload: u32, chunk: u32) -> ChunkId {
     ChunkId { broadcast: new_broadcast(&acme(), key).id, upload_number: upload, chunk_index: chunk }
 }
 
-async fn a_chunk_holds_the_rows_written_last(h: Harness) {
+async fn writing_a_chunk_replaces_its_rows(h: Harness) {
     let first_chunk = chunk_id("k", 1, 0);
     assert_eq!(h.store.get_rows(first_chunk).await.unwrap(), None);
     let large_rows = "ä\n".repeat(MAX_CHUNK_BYTES / 3);

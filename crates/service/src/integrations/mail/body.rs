@@ -51,12 +51,12 @@ impl Body {
         })
     }
 
-    /// Joins all body parts in each format. Consecutive parts are not alternatives: without converting them, an HTML
-    /// reader would see a footer but not the text above it.
+    /// Joins all body parts in each format. Consecutive parts are not alternatives, so each is converted to that
+    /// format. Otherwise an HTML reader would see a footer but not the text above it.
     fn join(message: &Message<'_>, read_part: impl Fn(&MessagePart<'_>, BodyFormat) -> Option<String>) -> Option<Self> {
-        let join_parts = |ids: &[u32], format: BodyFormat| -> Option<String> {
+        let join_parts = |part_ids: &[u32], format: BodyFormat| -> Option<String> {
             let parts: Vec<&MessagePart<'_>> =
-                ids.iter().filter(|id| is_body(message, **id)).filter_map(|id| message.part(*id)).collect();
+                part_ids.iter().filter(|id| is_body(message, **id)).filter_map(|id| message.part(*id)).collect();
             if !parts.iter().any(|part| BodyFormat::of(part) == format) {
                 return Some(String::new());
             }
@@ -78,9 +78,9 @@ pub(super) fn normalize_text(text: &str) -> String {
 
 /// Whether a part that the parser lists as a body really belongs to the body. The parser lists every inline part, even
 /// a file with a name.
-fn is_body(message: &Message<'_>, id: u32) -> bool {
-    let is_first = [&message.text_body, &message.html_body].iter().any(|ids| ids.first() == Some(&id));
-    message.part(id).is_some_and(|part| part.is_text() && (is_first || part.attachment_name().is_none()))
+fn is_body(message: &Message<'_>, part_id: u32) -> bool {
+    let is_first_body_part = [&message.text_body, &message.html_body].iter().any(|ids| ids.first() == Some(&part_id));
+    message.part(part_id).is_some_and(|part| part.is_text() && (is_first_body_part || part.attachment_name().is_none()))
 }
 
 /// Returns the parts that have content but are not in the body, with their ids, in order.

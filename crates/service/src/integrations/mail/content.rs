@@ -38,13 +38,13 @@ pub(super) fn extract(
     subject: &str,
     rules: &SmtpRules,
 ) -> Result<EmailContent, &'static str> {
-    check_parts(message)?;
+    check_parts_can_be_rebuilt(message)?;
     let intact_subject =
         |subject: &str| Some(to_single_line(subject)).filter(|text| !text.contains(char::REPLACEMENT_CHARACTER));
-    let (parsed_subject, subject) = (intact_subject(message.subject().unwrap_or_default()), intact_subject(subject));
-    let (parsed_body, body) = (Body::from_parser_text(message), Body::decode(raw, message));
-    let fingerprint_subject = parsed_subject.as_ref().or(subject.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
-    let fingerprint_body = parsed_body.as_ref().or(body.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
+    let (parser_subject, subject) = (intact_subject(message.subject().unwrap_or_default()), intact_subject(subject));
+    let (parser_body, body) = (Body::from_parser_text(message), Body::decode(raw, message));
+    let fingerprint_subject = parser_subject.as_ref().or(subject.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
+    let fingerprint_body = parser_body.as_ref().or(body.as_ref()).ok_or(UNDECODABLE_TEXT_MESSAGE)?;
 
     let parts = body::non_body_parts(message);
     let files: Option<Vec<Value>> = parts
@@ -92,7 +92,7 @@ pub(super) fn extract(
     Ok(EmailContent { fields, fingerprint_json, rejection: None })
 }
 
-fn check_parts(message: &Message<'_>) -> Result<(), &'static str> {
+fn check_parts_can_be_rebuilt(message: &Message<'_>) -> Result<(), &'static str> {
     let is_signed_or_encrypted = |part: &MessagePart<'_>| {
         let subtypes = ["signed", "encrypted", "pkcs7-mime", "x-pkcs7-mime"];
         part.content_type().and_then(|kind| kind.subtype()).is_some_and(|kind| subtypes.contains(&kind))
@@ -128,7 +128,7 @@ fn is_alternative(message: &Message<'_>, id: u32, part: &MessagePart<'_>) -> boo
     !is_file && (is_whole_invitation || message.parts.iter().any(is_alternative_parent))
 }
 
-/// Converts a part into a request's alternative. Returns `None` if its type or text is not valid there.
+/// Converts a part into a request's alternative. Returns `None` if a request would not accept its type or text.
 fn to_alternative(raw: &[u8], part: &MessagePart<'_>) -> Option<Value> {
     let declared_type = part.content_type()?;
     let parameter = |name: &str| Some(format!("; {name}={}", declared_type.attribute(name)?));

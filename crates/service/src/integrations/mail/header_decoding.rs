@@ -19,17 +19,18 @@ const MAX_LABEL_LEN: usize = 64;
 /// Returns a header-only email with the subject and address headers of `root` in UTF-8. Text that cannot be
 /// decoded gets replacement characters. `body_charset` applies to bytes that are neither encoded nor UTF-8.
 pub(super) fn to_utf8(raw: &[u8], root: &MessagePart<'_>, body_charset: Option<&str>) -> Vec<u8> {
-    header_block(raw, root, &MESSAGE_HEADERS, body_charset)
+    build_utf8_header_block(raw, root, &MESSAGE_HEADERS, body_charset)
 }
 
 /// Returns a part's file name, or `None` if it has none or it cannot be decoded.
 pub(super) fn filename(raw: &[u8], part: &MessagePart<'_>, body_charset: Option<&str>) -> Option<String> {
     let extended_name = FILENAME_PARAMETERS.into_iter().find_map(|(header_name, parameter)| {
         let header = part.headers.iter().find(|header| header.name.as_str().eq_ignore_ascii_case(header_name))?;
-        extended_parameter(std::str::from_utf8(raw_value(raw, header)).ok()?, parameter)
+        decode_extended_parameter(std::str::from_utf8(raw_value(raw, header)).ok()?, parameter)
     });
     let name = extended_name.or_else(|| {
-        let block = header_block(raw, part, &FILENAME_PARAMETERS.map(|(header_name, _)| header_name), body_charset);
+        let block =
+            build_utf8_header_block(raw, part, &FILENAME_PARAMETERS.map(|(header_name, _)| header_name), body_charset);
         let parsed = mime::parse(&block)?;
         parsed.root_part().attachment_name().map(str::to_owned)
     })?;
@@ -40,7 +41,8 @@ fn raw_value<'r>(raw: &'r [u8], header: &Header<'_>) -> &'r [u8] {
     raw.get(header.offset_start as usize..header.offset_end as usize).unwrap_or_default()
 }
 
-fn header_block(raw: &[u8], part: &MessagePart<'_>, names: &[&str], body_charset: Option<&str>) -> Vec<u8> {
+/// Builds a header block from those of the part's headers that are in `names`, converted to UTF-8.
+fn build_utf8_header_block(raw: &[u8], part: &MessagePart<'_>, names: &[&str], body_charset: Option<&str>) -> Vec<u8> {
     // The parser needs at least one header.
     let mut block = "MIME-Version: 1.0\r\n".to_owned();
     for header in &part.headers {
@@ -91,15 +93,15 @@ fn transcode_words(value: &str) -> String {
             rest = &rest[start + 2..];
             continue;
         };
-        let (label, mut pieces) = (first_word.charset_label, vec![first_word.bytes]);
+        let (charset, mut pieces) = (first_word.charset_label, vec![first_word.bytes]);
         rest = first_word.rest;
         while let Some(next_word) =
-            EncodedWord::parse(rest.trim_start()).filter(|next_word| next_word.charset_label == label)
+            EncodedWord::parse(rest.trim_start()).filter(|next_word| next_word.charset_label == charset)
         {
             pieces.push(next_word.bytes);
             rest = next_word.rest;
         }
-        out.push_str(&format!("=?utf-8?b?{}?=", STANDARD.encode(decode_adjacent_words(label, &pieces))));
+        out.push_str(&format!("=?utf-8?b?{}?=", STANDARD.encode(decode_adjacent_words(charset, &pieces))));
     }
     out + rest
 }
@@ -113,7 +115,8 @@ fn decode_adjacent_words(label: &str, pieces: &[Vec<u8>]) -> String {
 }
 
 /// Decodes a parameter of the form `name*=charset'language'text`, which may be split into numbered sections (RFC 2231).
-fn extended_parameter(header_value: &str, name: &str) -> Option<String> {
+fn decode_extended_parameter(header_value: &str, name: &str) -> Option<String> {
+    // (section number, whether it is percent-encoded, text)
     let mut sections: Vec<(u32, bool, &str)> = Vec::new();
     for (key, value) in header_value.split(';').filter_map(|parameter| parameter.split_once('=')) {
         let Some((_, suffix)) = key.trim().split_once('*').filter(|(key, _)| key.eq_ignore_ascii_case(name)) else {

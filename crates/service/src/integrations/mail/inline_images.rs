@@ -12,7 +12,7 @@ const SCHEME: &str = "cid:";
 
 pub(super) struct InlineImages<'h> {
     html: &'h str,
-    /// Where the HTML refers to each id.
+    /// The byte ranges at which the HTML refers to each Content-ID.
     references: BTreeMap<String, Vec<Range<usize>>>,
     seen_ids: BTreeSet<String>,
     /// References to rewrite, each with its new id, because the part is sent with a different Content-ID.
@@ -35,8 +35,8 @@ impl<'h> InlineImages<'h> {
     /// reference the part, which makes it an attachment: some programs give every part an id.
     pub(super) fn assign_id(&mut self, id: &str) -> Option<String> {
         let ranges = self.references.remove(id).or_else(|| self.references.remove(&unescape(id)));
-        let is_shown = ranges.is_some() || self.html.contains(&format!("{SCHEME}{id}"));
-        if !is_shown || !self.seen_ids.insert(id.to_owned()) {
+        let is_referenced = ranges.is_some() || self.html.contains(&format!("{SCHEME}{id}"));
+        if !is_referenced || !self.seen_ids.insert(id.to_owned()) {
             return None;
         }
         let is_legacy_id = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_@+".contains(&byte));
@@ -81,7 +81,7 @@ fn find_references(html: &str) -> BTreeMap<String, Vec<Range<usize>>> {
     references
 }
 
-/// Undoes the escaping of HTML and of RFC 2392.
+/// Decodes `&amp;` and the percent-encoding of a `cid:` URL (RFC 2392).
 fn unescape(url: &str) -> String {
     percent_decode_str(&url.replace("&amp;", "&")).decode_utf8_lossy().into_owned()
 }

@@ -72,8 +72,9 @@ impl Harness {
         assert_eq!(results, [EndReservationResult::Done]);
     }
 
-    fn cap_full(&self, until: UnixMs, in_flight_until: Option<UnixMs>) -> ReserveResult {
-        ReserveResult::Full { index: 0, full: CapFull { available_at: until, in_flight_until }, now: self.now() }
+    /// Builds the result expected when the first cap of a request is full.
+    fn full_result(&self, available_at: UnixMs, in_flight_until: Option<UnixMs>) -> ReserveResult {
+        ReserveResult::Full { index: 0, full: CapFull { available_at, in_flight_until }, now: self.now() }
     }
 }
 
@@ -84,13 +85,13 @@ async fn a_cap_admits_up_to_its_limit_and_again_when_the_window_slides(h: Harnes
         h.end_reservation(&cap, call_number, ReservationOutcome::Committed).await;
         h.clock.step(1_000);
     }
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(60), None));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(60), None));
     assert_eq!(h.reserve(&[cap_limit("other", 2)], 2).await, ReserveResult::Reserved);
     h.clock.step(57_999);
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(60), None));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(60), None));
     h.clock.step(1);
     assert_eq!(h.reserve(&cap, 2).await, ReserveResult::Reserved);
-    assert_eq!(h.reserve(&cap, 3).await, h.cap_full(at_secs(61), Some(at_secs(70))));
+    assert_eq!(h.reserve(&cap, 3).await, h.full_result(at_secs(61), Some(at_secs(70))));
 }
 
 async fn an_unfinished_reservation_counts_from_its_latest_possible_end(h: Harness) {
@@ -98,7 +99,7 @@ async fn an_unfinished_reservation_counts_from_its_latest_possible_end(h: Harnes
     assert_eq!(h.reserve(&cap, 0).await, ReserveResult::Reserved);
     // The worker died and never ends the reservation.
     h.clock.step(69_999);
-    assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(70), None));
+    assert_eq!(h.reserve(&cap, 1).await, h.full_result(at_secs(70), None));
     h.clock.step(1);
     assert_eq!(h.reserve(&cap, 1).await, ReserveResult::Reserved);
 }
@@ -111,7 +112,7 @@ async fn repeating_a_reservation_after_a_lost_reply_reserves_nothing_more(h: Har
     }
     assert_eq!(h.reserve(&caps, 1).await, ReserveResult::Reserved);
     // The first reservation was last retried four seconds into the test, so its maximum duration counts from then.
-    assert_eq!(h.reserve(&[caps[0]], 2).await, h.cap_full(at_secs(74), Some(at_secs(14))));
+    assert_eq!(h.reserve(&[caps[0]], 2).await, h.full_result(at_secs(74), Some(at_secs(14))));
     // A repeated reservation succeeds even when the cap is full.
     assert_eq!(h.reserve(&caps, 1).await, ReserveResult::Reserved);
 }
@@ -130,7 +131,7 @@ async fn a_call_reserves_under_all_its_caps_or_none(h: Harness) {
     for call_number in 3..8 {
         assert_eq!(h.reserve(&[caps[1]], call_number).await, ReserveResult::Reserved);
     }
-    assert_eq!(h.reserve(&[caps[1]], 8).await, h.cap_full(at_secs(70), Some(at_secs(10))));
+    assert_eq!(h.reserve(&[caps[1]], 8).await, h.full_result(at_secs(70), Some(at_secs(10))));
 }
 
 async fn a_reservation_whose_message_was_not_sent_is_released(h: Harness) {
@@ -148,11 +149,11 @@ async fn an_ended_reservation_counts_from_its_end(h: Harness) {
     assert_eq!(h.reserve(&cap, 0).await, ReserveResult::Reserved);
     h.clock.step(3_000);
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(63), None));
+    assert_eq!(h.reserve(&cap, 1).await, h.full_result(at_secs(63), None));
     // Ending the reservation again, or late, does not extend it.
     h.clock.step(30_000);
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(63), None));
+    assert_eq!(h.reserve(&cap, 1).await, h.full_result(at_secs(63), None));
 }
 
 async fn ending_an_unknown_reservation_affects_no_other(h: Harness) {
@@ -162,7 +163,7 @@ async fn ending_an_unknown_reservation_affects_no_other(h: Harness) {
     assert_eq!(h.reserve(&cap, 0).await, ReserveResult::Reserved);
     h.end_reservation(&cap, 1, ReservationOutcome::Released).await;
     h.end_reservation(&cap, 1, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 1).await, h.cap_full(at_secs(70), Some(at_secs(10))));
+    assert_eq!(h.reserve(&cap, 1).await, h.full_result(at_secs(70), Some(at_secs(10))));
 }
 
 async fn a_cap_is_definitely_full_only_once_its_reservations_have_ended(h: Harness) {
@@ -171,11 +172,11 @@ async fn a_cap_is_definitely_full_only_once_its_reservations_have_ended(h: Harne
         assert_eq!(h.reserve(&cap, call_number).await, ReserveResult::Reserved);
         h.clock.step(1_000);
     }
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(70), Some(at_secs(10))));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(70), Some(at_secs(10))));
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(62), Some(at_secs(11))));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(62), Some(at_secs(11))));
     h.end_reservation(&cap, 1, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(62), None));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(62), None));
 }
 
 async fn an_expired_reservation_is_not_treated_as_a_duplicate(h: Harness) {
@@ -184,9 +185,9 @@ async fn an_expired_reservation_is_not_treated_as_a_duplicate(h: Harness) {
     h.clock.step(70_000);
     assert_eq!(h.reserve(&cap, 1).await, ReserveResult::Reserved);
     // The first, expired reservation may still be in the ledger.
-    assert_eq!(h.reserve(&cap, 0).await, h.cap_full(at_secs(140), Some(at_secs(80))));
+    assert_eq!(h.reserve(&cap, 0).await, h.full_result(at_secs(140), Some(at_secs(80))));
     h.end_reservation(&cap, 0, ReservationOutcome::Committed).await;
-    assert_eq!(h.reserve(&cap, 2).await, h.cap_full(at_secs(140), Some(at_secs(80))));
+    assert_eq!(h.reserve(&cap, 2).await, h.full_result(at_secs(140), Some(at_secs(80))));
 }
 
 async fn expired_reservations_do_not_accumulate(h: Harness) {
@@ -202,7 +203,7 @@ async fn expired_reservations_do_not_accumulate(h: Harness) {
     for first_call in [300, 400, 500] {
         reserve_hundred(first_call).await;
     }
-    assert_eq!(h.reserve(&cap, 600).await, h.cap_full(at_secs(140), Some(at_secs(80))));
+    assert_eq!(h.reserve(&cap, 600).await, h.full_result(at_secs(140), Some(at_secs(80))));
 }
 
 async fn concurrent_reservations_succeed_exactly_up_to_the_limit(h: Harness) {
@@ -220,7 +221,7 @@ async fn a_lowered_limit_waits_for_all_excess_reservations_to_expire(h: Harness)
         h.end_reservation(&[cap_limit("cap", 5)], call_number, ReservationOutcome::Committed).await;
         h.clock.step(1_000);
     }
-    assert_eq!(h.reserve(&[cap_limit("cap", 2)], 5).await, h.cap_full(at_secs(63), None));
+    assert_eq!(h.reserve(&[cap_limit("cap", 2)], 5).await, h.full_result(at_secs(63), None));
     assert_eq!(h.reserve(&[cap_limit("cap", 6)], 5).await, ReserveResult::Reserved);
 }
 
@@ -236,7 +237,7 @@ async fn batch_results_are_in_request_order(h: Harness) {
     let competing_requests = requests.iter().map(competing_request).collect();
     let results = h.store.reserve_caps(competing_requests).await.unwrap();
     let expected: Vec<bool> = (0..128).map(|call_number| call_number % 2 == 1).collect();
-    assert_eq!(results.iter().map(|index| *index == ReserveResult::Reserved).collect::<Vec<_>>(), expected);
+    assert_eq!(results.iter().map(|result| *result == ReserveResult::Reserved).collect::<Vec<_>>(), expected);
     let release = |request: &ReserveRequest| EndReservationRequest {
         ledger_keys: request.limits.iter().map(|ledger_limit| ledger_limit.ledger_key).collect(),
         reservation_key: request.reservation_key,

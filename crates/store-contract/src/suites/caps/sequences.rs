@@ -33,7 +33,8 @@ struct ModelTest {
 }
 
 impl ModelTest {
-    /// Picks a random subset of the caps, and one of two ledgers for each.
+    /// Picks a random subset of the caps, and one of two ledgers for each. Returns each limit with the index of its
+    /// cap.
     fn random_limits(&mut self) -> Vec<(CapLimit, usize)> {
         let mut limits_with_index = Vec::new();
         for (index, cap) in self.caps.iter().enumerate() {
@@ -69,7 +70,7 @@ impl ModelTest {
         let now = self.stores[0].now();
         let model_reservations: Vec<CapReservation> = limits_with_index
             .iter()
-            .map(|(limit, cap)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap] })
+            .map(|(limit, cap_index)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap_index] })
             .collect();
         let expected = match self.model.reserve(now, &model_reservations, reservation, max_duration) {
             Ok(()) => ReserveResult::Reserved,
@@ -97,7 +98,7 @@ impl ModelTest {
         let now = self.stores[0].now();
         let model_reservations: Vec<CapReservation> = limits_with_index
             .iter()
-            .map(|(limit, cap)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap] })
+            .map(|(limit, cap_index)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap_index] })
             .collect();
         match outcome {
             ReservationOutcome::Committed => self.model.commit(now, &model_reservations, reservation),
@@ -111,23 +112,23 @@ impl ModelTest {
     }
 }
 
-async fn run(seed: u64, step_count: usize, stores: Vec<Harness>) {
-    let mut run = ModelTest { rng: SplitMix64(seed), stores, model: CapLedgers::default(), caps: sample_caps() };
+async fn run_model_test(seed: u64, step_count: usize, stores: Vec<Harness>) {
+    let mut test = ModelTest { rng: SplitMix64(seed), stores, model: CapLedgers::default(), caps: sample_caps() };
     for _ in 0..step_count {
-        run.step().await;
+        test.step().await;
     }
 }
 
 #[tokio::test]
 async fn in_memory_store_matches_the_model() {
     for seed in 0..60 {
-        run(seed, 300, vec![in_memory()]).await;
+        run_model_test(seed, 300, vec![in_memory()]).await;
     }
 }
 
 #[tokio::test]
 async fn all_stores_match_the_model() {
     for seed in 100..105 {
-        run(seed, 150, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
+        run_model_test(seed, 150, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
     }
 }
