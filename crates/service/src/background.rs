@@ -1,5 +1,5 @@
-//! Background loops over queues: incoming events, outgoing events, the archive, dead letter redrives and bounce
-//! mailboxes. Each may be dropped safely at any point.
+//! Helpers for the background loops over queues: incoming events, outgoing events, the archive, dead letter redrives
+//! and bounce mailboxes. Each loop may be cancelled safely at any point.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;

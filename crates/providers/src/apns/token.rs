@@ -22,7 +22,7 @@ pub const RENEWAL_AGE: Duration = Duration::from_secs(40 * 60);
 pub const MIN_RENEWAL_AGE: Duration = Duration::from_secs(20 * 60);
 /// Age at which a token expires and becomes unusable.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(60 * 60);
-/// Difference between the elapsed wall time and monotonic time above which the wall clock is taken to have jumped.
+/// If elapsed wall time and elapsed monotonic time differ by more than this, the wall clock has jumped.
 const MAX_CLOCK_DRIFT: Duration = Duration::from_secs(60);
 /// Maximum number of cached issuers that no provider uses any more.
 const MAX_UNUSED_ISSUERS: usize = 64;
@@ -145,7 +145,7 @@ fn token_age(jwt: &ApnsJwt, clock: &dyn Clock) -> Duration {
     clock.monotonic().saturating_sub(jwt.issued_at)
 }
 
-/// Whether the wall clock was set, forward or back, after the token was issued. Its `iat` is then out of date.
+/// Whether the wall clock was set forward or back after the token was issued. The token's `iat` is then out of date.
 fn has_wall_clock_jumped(jwt: &ApnsJwt, clock: &dyn Clock) -> bool {
     let expected_now = jwt.issued_at_wall.plus(token_age(jwt, clock));
     Duration::from_millis(clock.now().0.abs_diff(expected_now.0)) > MAX_CLOCK_DRIFT
@@ -164,6 +164,7 @@ impl JwtCache {
         Self::default()
     }
 
+    /// Returns the issuer for a key. Adding a new issuer first evicts unused ones that are expired or over the limit.
     pub(super) fn get_or_insert(&self, id: SignerId, signer: JwtSigner, clock: &dyn Clock) -> Arc<JwtIssuer> {
         let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(issuer) = issuers.get(&id) {
@@ -199,7 +200,7 @@ mod tests {
 
     use super::*;
 
-    /// A clock set in monotonic seconds. Its wall time advances in step.
+    /// A clock whose monotonic time the test sets, in seconds. Its wall time advances by the same amount.
     struct ManualClock(Mutex<u64>);
 
     impl ManualClock {

@@ -23,8 +23,8 @@ pub(super) fn classify(platform: ChatPlatform, response: &HttpsResponse, now: Un
         (_, 200..=299) if platform != ChatPlatform::Telegram || body["ok"] == true => {
             Outcome::Accepted { provider_ref: message_id_from_body(&body), reason: reason(ReasonCode::Ok) }
         }
-        // The token in a Telegram URL is Belfry's credential, whereas the token in a webhook URL belongs to the
-        // recipient.
+        // The token in a Telegram URL is Belfry's credential, so its rejection affects every recipient. The token in a
+        // webhook URL belongs to one recipient.
         (ChatPlatform::Telegram, 401 | 404) => {
             common::credential_throttled_outcome(reason(ReasonCode::CredentialRefused))
         }

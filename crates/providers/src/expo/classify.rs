@@ -1,5 +1,5 @@
-//! Maps Expo's tickets and receipts to outcomes and reports. No I/O. Only error codes are reported, never Expo's
-//! messages, which quote the device token.
+//! Maps Expo's tickets (its immediate response to a send) to outcomes, and its later receipts to reports. No I/O. Only
+//! error codes are reported, never Expo's messages, which quote the device token.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const MAX_CODE_LEN: usize = 40;
 const MAX_TICKET_ID_LEN: usize = 100;
 
 /// Returns the value if it has the form of an error code, and so cannot contain a token.
-fn error_code(value: &Value) -> Option<&str> {
+fn safe_error_code(value: &Value) -> Option<&str> {
     let is_code_byte = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
     value.as_str().filter(|code| code.len() <= MAX_CODE_LEN && code.bytes().all(is_code_byte))
 }
@@ -27,13 +27,13 @@ pub(super) fn classify_send(status: u16, body: &Value, retry_after: Option<Durat
     let ticket = &body["data"][0];
     match (status, ticket["status"].as_str()) {
         (200, Some("ok")) => {
-            let is_valid = |id: &&str| {
+            let is_valid_ticket_id = |id: &&str| {
                 (1..=MAX_TICKET_ID_LEN).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic())
             };
-            let provider_ref = ticket["id"].as_str().filter(is_valid).map(str::to_owned);
+            let provider_ref = ticket["id"].as_str().filter(is_valid_ticket_id).map(str::to_owned);
             Outcome::Accepted { provider_ref, reason: Reason::with_detail(ReasonCode::Ok, "200") }
         }
-        (200, Some("error")) => classify_ticket_error(error_code(&ticket["details"]["error"]), retry_after),
+        (200, Some("error")) => classify_ticket_error(safe_error_code(&ticket["details"]["error"]), retry_after),
         _ => classify_request_error(status, body, retry_after),
     }
 }
@@ -62,7 +62,7 @@ fn classify_ticket_error(code: Option<&str>, retry_after: Option<Duration>) -> O
 
 /// Classifies a request-level error: a response that has neither a ticket nor receipts.
 pub(super) fn classify_request_error(status: u16, body: &Value, retry_after: Option<Duration>) -> Outcome {
-    let code = error_code(&body["errors"][0]["code"]);
+    let code = safe_error_code(&body["errors"][0]["code"]);
     let reason = |reason_code| Reason::with_detail(reason_code, summarize(status, code));
     match (status, code) {
         (401, _) | (..500, Some("UNAUTHORIZED")) => credential_throttled_outcome(reason(ReasonCode::CredentialRefused)),
@@ -73,7 +73,7 @@ pub(super) fn classify_request_error(status: u16, body: &Value, retry_after: Opt
 
 /// Converts a receipt to a report. Returns `None` for an unknown status.
 pub(super) fn parse_receipt(ticket_id: &str, receipt: &Value) -> Option<DeliveryReport> {
-    let code = error_code(&receipt["details"]["error"]);
+    let code = safe_error_code(&receipt["details"]["error"]);
     let (status, reason_code) = match (receipt["status"].as_str()?, code) {
         ("ok", _) => (ReportStatus::Accepted, ReasonCode::Ok),
         ("error", Some("DeviceNotRegistered")) => (ReportStatus::Bounced, ReasonCode::NoSuchRecipient),
@@ -100,7 +100,7 @@ mod tests {
 
     const TOKEN: &str = "ExponentPushToken[secret]";
 
-    fn error(code: &str) -> Value {
+    fn error_entry(code: &str) -> Value {
         json!({"status": "error", "message": TOKEN, "details": {"error": code, "expoPushToken": TOKEN}})
     }
 
@@ -114,8 +114,8 @@ mod tests {
             ("ProviderError", Kind::NotAccepted, ReportStatus::Undelivered),
             (TOKEN, Kind::NotAccepted, ReportStatus::Undelivered),
         ] {
-            let outcome = classify_send(200, &json!({"data": [error(code)]}), None);
-            let report = parse_receipt("t", &error(code)).unwrap();
+            let outcome = classify_send(200, &json!({"data": [error_entry(code)]}), None);
+            let report = parse_receipt("t", &error_entry(code)).unwrap();
             assert_eq!((outcome.kind(), report.status), (expected_kind, expected_status), "{code}");
             assert!(!format!("{outcome:?}{report:?}").contains("secret"));
         }

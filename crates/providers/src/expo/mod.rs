@@ -29,7 +29,7 @@ use serde_json::json;
 use self::classify::{classify_request_error, classify_send, parse_receipt};
 use self::config::ExpoConfig;
 
-const JSON: &str = "application/json";
+const JSON_MEDIA_TYPE: &str = "application/json";
 /// How long Expo keeps a receipt.
 const RECEIPT_RETENTION: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of receipts per request, as in Expo's SDK.
@@ -57,7 +57,7 @@ impl ExpoProvider {
             send_uri: build_uri(config, "send")?,
             receipts_uri: build_uri(config, "getReceipts")?,
             authorization: build_authorization(config)?,
-            receipt_delay: receipt_delay(config)?,
+            receipt_delay: validate_receipt_delay(config)?,
             client: build_client(config)?,
             clock,
         })
@@ -69,15 +69,15 @@ impl ExpoProvider {
         let errors = [
             build_uri(config, "send").err(),
             build_authorization(config).err(),
-            receipt_delay(config).err(),
+            validate_receipt_delay(config).err(),
             build_client(config).err(),
         ];
         errors.into_iter().flatten().collect()
     }
 
     async fn post(&self, uri: &Uri, body: String, commit: CommitFn<'_>) -> Result<HttpsResponse, HttpsError> {
-        let mut request = common::post_request(uri.clone(), JSON, body);
-        request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
+        let mut request = common::post_request(uri.clone(), JSON_MEDIA_TYPE, body);
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON_MEDIA_TYPE));
         if let Some(authorization) = &self.authorization {
             request.headers_mut().insert(AUTHORIZATION, authorization.clone());
         }
@@ -171,7 +171,7 @@ fn build_authorization(config: &ExpoConfig) -> Result<Option<HeaderValue>, Confi
     Ok(Some(authorization))
 }
 
-fn receipt_delay(config: &ExpoConfig) -> Result<Duration, ConfigError> {
+fn validate_receipt_delay(config: &ExpoConfig) -> Result<Duration, ConfigError> {
     let delay = config.receipt_delay.0;
     if (Duration::from_secs(1)..=RECEIPT_RETENTION / 2).contains(&delay) {
         return Ok(delay);

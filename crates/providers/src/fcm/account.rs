@@ -72,8 +72,8 @@ impl ServiceAccount {
         })
     }
 
-    /// Signs a JWT that identifies this account for one hour from `now`. The result is identical within the same
-    /// second.
+    /// Signs a JWT that identifies this account for one hour from `now`. Calls within the same second return the same
+    /// JWT.
     ///
     /// # Errors
     /// Signing failed.

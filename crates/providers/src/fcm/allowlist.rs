@@ -68,6 +68,7 @@ const KNOWN_FIELDS: [&str; 13] = [
     "validate_only",
 ];
 
+/// Returns the term if it is on the allowlist.
 pub fn known_term(term: &str) -> Option<&'static str> {
     KNOWN_TERMS.into_iter().find(|candidate| *candidate == term)
 }
@@ -126,7 +127,7 @@ mod tests {
 
     #[test]
     fn quota_subjects_are_described_by_kind() {
-        for (input, expected, expected_device) in [
+        for (input, expected, is_device) in [
             ("project:42", "project quota", false),
             ("device:secret", "device quota", true),
             ("Device message rate", "device quota", true),
@@ -134,11 +135,7 @@ mod tests {
             ("clientip:192.0.2.1", "another quota", false),
             ("", "another quota", false),
         ] {
-            assert_eq!(
-                (describe_quota_subject(input), is_device_subject(input)),
-                (expected, expected_device),
-                "{input}"
-            );
+            assert_eq!((describe_quota_subject(input), is_device_subject(input)), (expected, is_device), "{input}");
         }
     }
 }

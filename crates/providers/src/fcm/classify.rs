@@ -1,6 +1,6 @@
-//! Maps FCM responses to outcomes, without I/O. The error details decide, because the status alone is ambiguous: a 404
-//! can mean an unregistered token or a wrong project, a 401 can concern Belfry's credentials or those for Apple, and a
-//! 400 or 429 can concern one message or all of them.
+//! Maps FCM responses to outcomes, without I/O. The outcome depends on the error details, because the status alone is
+//! ambiguous: a 404 can mean an unregistered token or a wrong project, a 401 can concern Belfry's credentials or those
+//! for Apple, and a 400 or 429 can concern one message or all of them.
 //!
 //! Based on Google's "FCM error codes" and "ErrorCode" pages, and on responses that others have reported.
 
@@ -129,8 +129,8 @@ impl<'a> FcmApiError<'a> {
     fn classify_by_status(&self) -> Outcome {
         match (self.response.status, self.rpc_status()) {
             (429, _) | (_, Some("RESOURCE_EXHAUSTED")) => self.classify_quota_error(),
-            (401, _) => self.credential_throttled(ReasonCode::CredentialRefused),
-            (403 | 404, _) => self.credential_throttled(ReasonCode::SetupRefused),
+            (401, _) => self.credential_throttled_outcome(ReasonCode::CredentialRefused),
+            (403 | 404, _) => self.credential_throttled_outcome(ReasonCode::SetupRefused),
             (413, _) => Outcome::Refused { reason: self.to_reason(ReasonCode::TooLarge) },
             (400, Some("INVALID_ARGUMENT")) => self.classify_invalid_argument(),
             _ => self.classify_unrecognised(),
@@ -140,9 +140,14 @@ impl<'a> FcmApiError<'a> {
     /// Classifies `INVALID_ARGUMENT`. FCM uses it alike for a bad token, a bad value and an oversized message, so a bad
     /// token is only recognised when a detail names the token.
     fn classify_invalid_argument(&self) -> Outcome {
-        let blames_token = self.violated_fields().any(|field| matches!(field, "message.token" | "message.fid"));
+        let is_token_field_invalid =
+            self.violated_fields().any(|field| matches!(field, "message.token" | "message.fid"));
         let apns_rejected_token = self.apns_reason().is_some_and(|reason| APNS_BAD_TOKEN_REASONS.contains(&reason));
-        let code = if blames_token || apns_rejected_token { ReasonCode::BadToken } else { ReasonCode::ContentRefused };
+        let code = if is_token_field_invalid || apns_rejected_token {
+            ReasonCode::BadToken
+        } else {
+            ReasonCode::ContentRefused
+        };
         Outcome::Refused { reason: self.to_reason(code) }
     }
 
@@ -158,7 +163,7 @@ impl<'a> FcmApiError<'a> {
         throttled_outcome(self.response.retry_after, scope, self.to_reason(ReasonCode::RateLimited))
     }
 
-    fn credential_throttled(&self, code: ReasonCode) -> Outcome {
+    fn credential_throttled_outcome(&self, code: ReasonCode) -> Outcome {
         Outcome::Throttled {
             retry_after: SETUP_FAILURE_DELAY,
             scope: ThrottleScope::Credential,
@@ -179,16 +184,16 @@ impl<'a> FcmApiError<'a> {
     fn to_reason(&self, code: ReasonCode) -> Reason {
         let reasons = self.details_of_type("google.rpc.ErrorInfo").filter_map(|detail| detail["reason"].as_str());
         let codes = self.rpc_status().into_iter().chain(self.fcm_error_code()).chain(reasons).chain(self.apns_reason());
-        let mut summary: Vec<&str> = Vec::new();
+        let mut terms: Vec<&str> = Vec::new();
         let known_terms =
             codes.filter_map(allowlist::known_term).chain(self.violated_fields().map(allowlist::known_field_prefix));
         for term in known_terms.chain(self.quota_subjects().map(allowlist::describe_quota_subject)).take(8) {
-            if !summary.contains(&term) {
-                summary.push(term);
+            if !terms.contains(&term) {
+                terms.push(term);
             }
         }
         let status = self.response.status.to_string();
-        let summary = std::iter::once(status.as_str()).chain(summary).collect::<Vec<_>>().join(" ");
+        let summary = std::iter::once(status.as_str()).chain(terms).collect::<Vec<_>>().join(" ");
         match self.setting_hint() {
             Some(hint) if matches!(code, ReasonCode::SetupRefused | ReasonCode::ThirdPartyRefused) => {
                 Reason::with_detail(code, format!("{hint}: {summary}"))

@@ -22,6 +22,7 @@ const MAX_TTL: Duration = Duration::from_secs(28 * 24 * 3600);
 
 /// Fields that select a message's target. A payload must not set them, because Belfry sets the device token.
 const TARGET_FIELDS: [&str; 5] = ["token", "fid", "topic", "condition", "name"];
+/// Each `*_FIELD` constant lists the spellings that FCM accepts for one field.
 const ANDROID_FIELD: [&str; 1] = ["android"];
 /// The alternative Android block. FCM rejects a message that has both it and `android`.
 const ANDROID_V2_FIELD: [&str; 2] = ["android_v2", "androidV2"];
@@ -69,9 +70,9 @@ pub fn build_body(
     let params = SendParams::new(settings.urgency, outgoing, now);
     let mut data = message.get_object(&DATA_FIELD)?;
     params.add_delivery_fields(&mut data)?;
-    let bytes = message.get_object(&NOTIFICATION_FIELD)?.content_bytes() + data.content_bytes();
-    if bytes > MAX_PAYLOAD_BYTES {
-        return Err(FcmMessageError::TooLarge { bytes });
+    let payload_bytes = message.get_object(&NOTIFICATION_FIELD)?.content_bytes() + data.content_bytes();
+    if payload_bytes > MAX_PAYLOAD_BYTES {
+        return Err(FcmMessageError::TooLarge { bytes: payload_bytes });
     }
     message.set(&DATA_FIELD, &data)?;
     params.apply_android(&mut message)?;
@@ -86,7 +87,7 @@ struct SendParams<'a> {
     urgency: Urgency,
     delivery_id: String,
     seen_token: Option<&'a str>,
-    /// The id by which a duplicate replaces the first copy.
+    /// The id under which a device replaces an earlier copy of the message with a later one.
     collapse_id: String,
     expires_at: UnixMs,
     /// Time to live in seconds.
@@ -162,6 +163,7 @@ impl<'a> SendParams<'a> {
         Ok(message.set(&ANDROID_V2_FIELD, &android)?)
     }
 
+    /// Sets the notification's `tag` to the collapse id, unless the caller set one.
     fn set_default_tag(&self, block: &mut RawJsonObject) -> Result<(), FcmMessageError> {
         let mut notification = block.get_object(&NOTIFICATION_FIELD)?;
         if !notification.contains(&["tag"]) {

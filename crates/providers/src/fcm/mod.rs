@@ -1,7 +1,7 @@
 //! Firebase Cloud Messaging (HTTP v1) push provider: one JSON POST per device.
 //!
-//! Before the request, only an access token is fetched, which delivers nothing. After the request, only an explicit FCM
-//! response proves that the message was not accepted. A 5xx is not such proof.
+//! Before the send request, only an access token is fetched, which delivers nothing. After the send request, only an
+//! explicit rejection from FCM proves that the message was not accepted. A 5xx is not such proof.
 
 mod account;
 mod allowlist;
@@ -118,9 +118,9 @@ impl FcmProvider {
         };
         let first_response = match self.send_once(body, &access_token.authorization, commit).await {
             Ok(raw_response) => raw_response,
-            Err(error) => return result_from_error(error),
+            Err(error) => return post_result_from_error(error),
         };
-        let response = self.parse_response(&first_response);
+        let response = self.to_fcm_response(&first_response);
         if !needs_new_access_token(&response) {
             return classify(&response).into();
         }
@@ -129,8 +129,8 @@ impl FcmProvider {
             Err(token_error) => return token_error.into(),
         };
         match self.send_once(body, &access_token.authorization, commit).await {
-            Ok(raw_response) => classify(&self.parse_response(&raw_response)).into(),
-            Err(error) => result_from_error(error),
+            Ok(raw_response) => classify(&self.to_fcm_response(&raw_response)).into(),
+            Err(error) => post_result_from_error(error),
         }
     }
 
@@ -149,7 +149,7 @@ impl FcmProvider {
         self.client.send(request, commit).await
     }
 
-    fn parse_response<'a>(&self, response: &'a HttpsResponse) -> FcmResponse<'a> {
+    fn to_fcm_response<'a>(&self, response: &'a HttpsResponse) -> FcmResponse<'a> {
         FcmResponse {
             status: response.status.as_u16(),
             body: response.body.as_deref(),
@@ -163,7 +163,7 @@ fn is_device_rejection(code: ReasonCode) -> bool {
     matches!(code, ReasonCode::BadToken | ReasonCode::ContentRefused | ReasonCode::WrongApp)
 }
 
-fn result_from_error(error: HttpsError) -> PostResult {
+fn post_result_from_error(error: HttpsError) -> PostResult {
     let outcome = error.to_outcome();
     let detail = if let HttpsError::NotAccepted { detail, .. } = error { detail } else { None };
     PostResult { outcome, detail }

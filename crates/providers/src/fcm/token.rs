@@ -16,6 +16,7 @@ use http::header::CONTENT_TYPE;
 
 use super::account::ServiceAccount;
 
+/// Fetches access tokens for a service account, using the JWT bearer grant.
 pub(super) struct ServiceAccountGrant {
     pub account: ServiceAccount,
     pub client: HttpsClient,

@@ -87,7 +87,7 @@ impl Provider for InboxProvider {
             created_at: now,
             expires_at: now.plus(self.retention),
         };
-        // Store the content first. It stays invisible until the inbox references it.
+        // Store the content first. The recipient cannot see it until their inbox references it.
         let Ok(expires_at) = self
             .vault
             .update(message_id.into(), |stored| stored.get_or_insert_with(|| message.clone()).expires_at)

@@ -88,7 +88,7 @@ impl OutboxProvider {
 
     /// Whether a copy of this send is already stored. `sim-unknown` uses this to lose only the first response. The
     /// check reads the store, so it survives a restart of Belfry, just as a real provider's state would.
-    async fn has_copy(&self, outgoing: &OutgoingMessage) -> Result<bool, StoreError> {
+    async fn has_stored_copy(&self, outgoing: &OutgoingMessage) -> Result<bool, StoreError> {
         let owner = Owner { tenant: outgoing.tenant.clone(), environment: outgoing.environment.clone() };
         let stored_messages = self.store.list(&owner, Some(&outgoing.address.0), None, COPY_SEARCH_LIMIT).await?;
         let send_key = outgoing.send_key.to_string();
@@ -155,18 +155,19 @@ impl OutboxProvider {
                 }
                 outcome
             }
-            SimulatedOutcome::Unknown => match self.has_copy(outgoing).await {
+            SimulatedOutcome::Unknown => match self.has_stored_copy(outgoing).await {
                 Ok(true) => self.accept(outgoing, call, None).await,
                 Ok(false) => self
                     .store_message(outgoing, call)
                     .await
-                    .map_or_else(|failure| failure, |_| unknown_outcome(ReasonCode::TimedOutAfter)),
+                    .map_or_else(|failure_outcome| failure_outcome, |_| unknown_outcome(ReasonCode::TimedOutAfter)),
                 // Nothing has been stored or committed yet.
                 Err(_) => not_accepted_outcome(ReasonCode::Unreachable, "the outbox is unavailable"),
             },
         }
     }
 
+    /// Stores the message, emits a receipt if `receipt_kind` is set, and returns the accepted outcome.
     async fn accept(
         &self,
         outgoing: &OutgoingMessage,
@@ -186,7 +187,7 @@ impl OutboxProvider {
                 }
                 Outcome::Accepted { provider_ref: Some(format!("outbox-{seq}")), reason: Reason::new(ReasonCode::Ok) }
             }
-            Err(failure) => failure,
+            Err(failure_outcome) => failure_outcome,
         }
     }
 }
@@ -212,11 +213,11 @@ impl Provider for OutboxProvider {
             Some(SimulatedFailure::TimeOutAfterAccept) => self
                 .store_message(outgoing, call)
                 .await
-                .map_or_else(|failure| failure, |_| unknown_outcome(ReasonCode::TimedOutAfter)),
+                .map_or_else(|failure_outcome| failure_outcome, |_| unknown_outcome(ReasonCode::TimedOutAfter)),
             Some(SimulatedFailure::CrashMidSend) => match self.store_message(outgoing, call).await {
                 // Die like a killed worker: no destructors, no draining, no final log output.
                 Ok(_) => std::process::abort(),
-                Err(failure) => failure,
+                Err(failure_outcome) => failure_outcome,
             },
         }
     }

@@ -15,7 +15,7 @@ pub(super) struct SendCounter {
 }
 
 impl SendCounter {
-    /// Counts an occurrence of this send and returns its total, including this one.
+    /// Counts one attempt of the send, and returns its number of attempts so far.
     pub(super) fn increment(&mut self, send_key: Key) -> u32 {
         if let Some(count) = self.counts.get_mut(&send_key) {
             *count = count.saturating_add(1);

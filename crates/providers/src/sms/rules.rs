@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// The wildcard in `countries` that allows every country.
 const ALL_COUNTRIES: &str = "*";
 
-/// Returns the default segment limit. Carriers do not reliably reassemble more.
+/// Returns the default segment limit. Carriers do not reliably reassemble messages with more segments.
 pub(super) const fn default_max_segments() -> u16 {
     10
 }
@@ -65,20 +65,20 @@ impl SmsRules {
     /// # Errors
     /// A [`ConfigError`] that names the invalid key.
     pub fn validate(self) -> Result<Self, ConfigError> {
-        let are_countries = |codes: &[String]| codes.iter().all(|code| code.parse::<Id>().is_ok());
+        let are_country_codes = |codes: &[String]| codes.iter().all(|code| code.parse::<Id>().is_ok());
         if !is_valid_sender(&self.from) {
             return Err(config_error("from", SENDER_RULE));
         }
         if !self.senders.iter().all(|sender| is_valid_sender(&sender.from)) {
             return Err(config_error("senders", format!("each `from` {SENDER_RULE}")));
         }
-        if !self.senders.iter().all(|sender| are_countries(&sender.countries)) {
+        if !self.senders.iter().all(|sender| are_country_codes(&sender.countries)) {
             return Err(config_error(
                 "senders",
                 "`countries` must be two-letter upper-case country codes, such as [\"SE\", \"GB\"]",
             ));
         }
-        if self.countries != [ALL_COUNTRIES] && (self.countries.is_empty() || !are_countries(&self.countries)) {
+        if self.countries != [ALL_COUNTRIES] && (self.countries.is_empty() || !are_country_codes(&self.countries)) {
             return Err(config_error(
                 "countries",
                 "must list the allowed destination countries, such as [\"SE\", \"GB\"], or [\"*\"] for all",
@@ -113,6 +113,7 @@ impl SmsRules {
         self.select_sender(outgoing, parse_country(&outgoing.address.0).ok().flatten())
     }
 
+    /// Identifies the circuit breaker for this message's sender and destination country.
     pub fn sender_circuit(&self, outgoing: &OutgoingMessage) -> UpstreamService {
         UpstreamService::configured_sender(sender_circuit_key(self.sender(outgoing), &outgoing.address.0))
     }
@@ -122,11 +123,11 @@ impl SmsRules {
         if let RenderedContent::Sms { from: Some(brand_sender), .. } = &outgoing.message {
             return brand_sender;
         }
-        let applies = |sender: &&SmsSender| {
+        let matches_message = |sender: &&SmsSender| {
             (sender.classes.is_empty() || sender.classes.contains(&outgoing.class))
                 && (sender.countries.is_empty() || is_country_listed(country, &sender.countries))
         };
-        self.senders.iter().find(applies).map_or(&self.from, |sender| &sender.from)
+        self.senders.iter().find(matches_message).map_or(&self.from, |sender| &sender.from)
     }
 
     /// Applies the rules to a message and returns the SMS to send.
@@ -167,8 +168,8 @@ fn is_country_listed(country: Option<Id>, countries: &[String]) -> bool {
     country.is_some_and(|country| countries.iter().any(|code| code == country.as_ref()))
 }
 
-/// Returns a number's country, using the whole number because +1 also covers Jamaica. Whether the number is in use is
-/// left to the provider, whose numbering plans are newer.
+/// Returns a number's country, using the whole number because +1 also covers Jamaica. Does not check whether the number
+/// is assigned: the provider has newer numbering plans.
 fn parse_country(number: &str) -> Result<Option<Id>, Reason> {
     let parsed_number = phonenumber::parse(None, number)
         .map_err(|_| Reason::with_detail(ReasonCode::BadNumber, "the number does not belong to any country"))?;

@@ -60,8 +60,8 @@ const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(60);
 enum RejectionCause {
     /// The subscription was created with a different VAPID key.
     KeyMismatch,
-    /// The VAPID token has expired or expires too far ahead. By the local clock it always expires in 1 to 23 hours, so
-    /// the local clock must be wrong by hours.
+    /// The VAPID token has expired or expires too far ahead. By the local clock, Belfry's tokens always expire in 1 to
+    /// 23 hours, so the local clock must be wrong by hours.
     ClockSkew,
     /// Any other problem with the VAPID token.
     InvalidToken,

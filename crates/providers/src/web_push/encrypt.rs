@@ -39,10 +39,10 @@ pub(super) fn encrypt(plaintext: &[u8], receiver: &ReceiverKeys) -> Result<Vec<u
     let mut sender_public_key = [0; POINT_LEN];
     sender_public_key.copy_from_slice(public_key.as_ref());
     let receiver_key = UnparsedPublicKey::new(&ECDH_P256, &receiver.p256dh);
-    let sealed = agree_ephemeral(private_key, &receiver_key, |shared_secret| {
+    let encrypted_body = agree_ephemeral(private_key, &receiver_key, |shared_secret| {
         seal(plaintext, &KeyExchange { shared_secret, receiver, sender_public_key, salt })
     });
-    sealed.map_err(|Unspecified| NotOnCurveError)?.map_err(|Unspecified| NotOnCurveError)
+    encrypted_body.map_err(|Unspecified| NotOnCurveError)?.map_err(|Unspecified| NotOnCurveError)
 }
 
 /// The inputs from which both sides derive their keys.
@@ -84,6 +84,7 @@ impl KeyExchange<'_> {
     }
 }
 
+/// Encrypts the record and prepends the aes128gcm header: salt, record size and sender's public key.
 fn seal(plaintext: &[u8], exchange: &KeyExchange<'_>) -> Result<Vec<u8>, Unspecified> {
     let keys = exchange.derive_keys()?;
     let mut record = Vec::with_capacity(plaintext.len() + 1 + AES_128_GCM.tag_len());

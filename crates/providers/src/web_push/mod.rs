@@ -83,8 +83,8 @@ impl WebPushProvider {
         self.vapid_tokens.public_key()
     }
 
-    /// Returns the summary for `doctor`. There is no fixed server to connect to, so it covers only what is known
-    /// without a subscription: the key pair matches and the subject is valid, or [`Self::new`] would have failed.
+    /// Returns the summary for `belfry doctor`. There is no fixed server to connect to, so it reports only what
+    /// [`Self::new`] has checked: that the key and the subject are valid.
     #[must_use]
     pub fn doctor_summary(&self) -> String {
         format!("the VAPID key and subject are valid; applicationServerKey is {}", self.application_server_key())

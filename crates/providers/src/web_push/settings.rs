@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn problems_name_their_key() {
+    fn errors_name_their_config_key() {
         assert_eq!(error_keys(&valid_config()), [""; 0]);
         assert_eq!(error_keys(&WebPushConfig { vapid_key: None, ..valid_config() }), ["vapid_key_file"]);
         assert_eq!(error_keys(&WebPushConfig { vapid_key: Some("x".into()), ..valid_config() }), ["vapid_key"]);

@@ -100,6 +100,7 @@ impl Subscription {
     }
 }
 
+/// Validates an endpoint URL and returns its URI, origin and lower-case host.
 fn parse_endpoint(text: &str, allow_internal: bool) -> Option<(Uri, String, String)> {
     // Reject a fragment (`#`), which is never sent, and credentials (anything before `@`).
     if text.len() > MAX_ENDPOINT_BYTES || text.contains('#') {

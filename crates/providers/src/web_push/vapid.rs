@@ -119,9 +119,10 @@ impl VapidKey {
 const TOKEN_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 /// A token is renewed at half its lifetime. Apple asks for at most one renewal per hour.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(6 * 60 * 60);
-/// A token is renewed immediately if a wall-clock step leaves it this close to expiry or to the 24-hour maximum: the
-/// clock was wrong when the token was issued.
+/// A token is renewed immediately if, after a wall-clock change, its remaining lifetime is within this margin of zero
+/// or of the 24-hour maximum. The clock was then wrong when the token was issued.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(60 * 60);
+/// The longest lifetime that RFC 8292 allows.
 const MAX_TOKEN_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum cached tokens, far above the number of real push services. Whoever registers a subscription chooses its
 /// service, so an unbounded cache could exhaust memory.

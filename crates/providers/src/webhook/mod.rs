@@ -68,9 +68,9 @@ impl WebhookProvider {
     /// Returns the configuration errors that [`Self::new`] would fail on.
     #[must_use]
     pub fn config_errors(config: &WebhookConfig) -> Vec<ConfigError> {
-        let client = build_client(config, Arc::new(SystemResolver));
+        let client_result = build_client(config, Arc::new(SystemResolver));
         [
-            client.err(),
+            client_result.err(),
             parse_allowed_hosts(config).err(),
             parse_signing_keys(config).err(),
             build_endpoint_rules(config).err(),
@@ -138,7 +138,7 @@ impl WebhookProvider {
 
 #[async_trait]
 impl Provider for WebhookProvider {
-    /// Receivers are asked to deduplicate by id, but there is no guarantee that they do.
+    /// Standard Webhooks asks receivers to deduplicate by id, but there is no guarantee that they do.
     fn duplicate_protection(&self) -> DuplicateProtection {
         DuplicateProtection::None
     }

@@ -98,6 +98,7 @@ impl Clock for ManualClock {
     }
 }
 
+/// A lease that is always valid (`true`) or always lost (`false`).
 struct FixedLease(bool);
 
 impl LeaseGate for FixedLease {
@@ -297,7 +298,7 @@ async fn an_unavailable_store_leaves_the_outcome_unknown() {
     let fixture = setup();
     fixture.store.unavailable.store(true, Ordering::SeqCst);
     assert_eq!(fixture.send(&outgoing_message("a", "ann@example.com")).await.kind(), OutcomeKind::Unknown);
-    // Nothing was committed here: the lookup for an earlier copy failed first.
+    // With `sim-unknown`, the lookup for an earlier copy fails before the call is committed, so nothing was sent.
     assert_eq!(fixture.send(&outgoing_message("u", "sim-unknown")).await.kind(), OutcomeKind::NotAccepted);
 }
 

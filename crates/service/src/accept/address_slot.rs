@@ -1,4 +1,4 @@
-//! A slot is the target of one delivery: its name within the notification, its address and its location in the request.
+//! An address slot is the destination of one delivery: a channel, an address and a name within the notification.
 
 use belfry_core::message::Address;
 use belfry_core::policy::DeviceScope;
@@ -12,6 +12,7 @@ use crate::request::address;
 #[derive(Clone, Debug)]
 pub struct AddressSlot {
     pub channel: ChannelKind,
+    /// Identifies the slot within its notification and channel. The delivery's id derives from it.
     pub name: String,
     pub address: Address,
 }

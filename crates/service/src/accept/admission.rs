@@ -25,14 +25,14 @@ impl Intake {
     /// once it is stored.
     pub(crate) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
         let policy = (self.deps.policy)();
-        let (mut positions, mut queries) = (Vec::new(), Vec::new());
+        let (mut delivery_positions, mut queries) = (Vec::new(), Vec::new());
         for (item_index, new_notification) in batch.iter().enumerate() {
             let Some(class) = policy.classes.get(&new_notification.notification.class) else { continue };
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
                 let query = ConsentQuery::new(delivery, &new_notification.notification, class.required)
                     .with_phone_hashes(|| phone::hashes_in_inputs(self.secret(), &new_notification.inputs));
                 if !query.is_empty() || policy.admission_rules(&class.name).defaults.disables_any() {
-                    positions.push((item_index, delivery_index, class));
+                    delivery_positions.push((item_index, delivery_index, class));
                     queries.push(query);
                 }
             }
@@ -43,7 +43,7 @@ impl Intake {
         }
         let mut store_error = None;
         for ((item_index, delivery_index, class), consent) in
-            positions.into_iter().zip(self.lookup_consent_with_timeout(queries).await)
+            delivery_positions.into_iter().zip(self.lookup_consent_with_timeout(queries).await)
         {
             let consent = match consent {
                 Ok(consent) => consent,

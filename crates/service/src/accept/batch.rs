@@ -50,7 +50,7 @@ pub fn prepare(
     if !problems.is_empty() {
         return Err(problems.into_sorted());
     }
-    // Each item gets a node of its own, so that only one item at a time is split into its members.
+    // Parse each item separately, so that only one item's members are held in memory at a time.
     Ok(items
         .into_iter()
         .map(|(_, item)| prepare_item(intake, context, &Node::from(item.source()), traceparent))
@@ -85,8 +85,8 @@ fn prepare_item(intake: &Intake, context: RequestContext<'_>, node: &Node<'_>, t
     let key = node.member(KEY_MEMBER).and_then(Node::text).unwrap_or_default().to_owned();
     let arrival = Arrival { key: key.clone(), via: EntryPoint::Batch, traceparent: traceparent.map(str::to_owned) };
     let mut candidate = intake.prepare(context, &arrival, node, Some(KEY_MEMBER));
-    if let Some(problem) = idempotency_key_error(&key) {
-        candidate.refuse(FieldProblem::new("/key", problem));
+    if let Some(detail) = idempotency_key_error(&key) {
+        candidate.refuse(FieldProblem::new("/key", detail));
     }
     BatchItem { key, candidate }
 }
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_are_counted_however_they_are_written() {
+    fn count_items_handles_escaped_keys_and_is_zero_for_invalid_batches() {
         let count_for =
             |item_count: usize| count_items(format!("{{\"items\":[{}]}}", vec!["{}"; item_count].join(",")).as_bytes());
         assert_eq!([count_for(0), count_for(MAX_BATCH_ITEMS), count_for(MAX_BATCH_ITEMS + 1)], [0, MAX_BATCH_ITEMS, 0]);

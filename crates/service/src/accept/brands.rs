@@ -33,7 +33,7 @@ impl LoadedBrands {
     }
 }
 
-/// Holds brands that were loaded earlier, such as the one frozen with a workflow trigger.
+/// Collects brands that were loaded earlier, such as the one stored with a workflow trigger.
 impl FromIterator<Brand> for LoadedBrands {
     fn from_iter<I: IntoIterator<Item = Brand>>(brands: I) -> Self {
         Self(brands.into_iter().map(|brand| (brand.id.clone(), Arc::new(brand))).collect())

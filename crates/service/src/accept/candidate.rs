@@ -17,7 +17,7 @@ pub struct Candidate {
     pub(super) fingerprint: Fingerprint,
     /// The fingerprint that an earlier release would have computed for this intent, if it differs from the current one.
     pub(super) legacy_fingerprint: Option<Fingerprint>,
-    /// The planned notification, or why it is refused. Taken out when it is passed to the store.
+    /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
     pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
 }
 
@@ -55,10 +55,15 @@ impl Candidate {
     /// Returns the lane of each planned delivery.
     #[must_use]
     pub fn lanes(&self) -> Vec<Lane> {
-        self.plan.iter().flatten().flat_map(|new| &new.deliveries).map(|delivery| delivery.lane.clone()).collect()
+        self.plan
+            .iter()
+            .flatten()
+            .flat_map(|planned| &planned.deliveries)
+            .map(|delivery| delivery.lane.clone())
+            .collect()
     }
 
-    /// Adds a reason to refuse the request. The refusal is then permanent rather than time-dependent.
+    /// Adds a reason to refuse the request, and makes the refusal permanent (not `Refusal::transient`).
     pub fn refuse(&mut self, problem: FieldProblem) {
         let mut errors = vec![problem];
         if let Err(refusal) = &mut self.plan {

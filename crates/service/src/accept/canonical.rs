@@ -117,31 +117,32 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
     let members: Vec<_> = node.source().members().filter(|(key, _)| Some(&**key) != excluded_member).collect();
     // One buffer, reused for the text of each part and finally of the whole request.
     let mut text = String::with_capacity(node.raw.len());
-    let mut parts = BTreeMap::new();
+    let mut field_hashes = BTreeMap::new();
     let mut remaining_part_count = MAX_PARTS.saturating_sub(members.len());
     for (key, member) in members.iter().take(MAX_PARTS) {
         let pointer = child_pointer("", key);
         let nested_members: Vec<_> = member.members().take(remaining_part_count + 2).collect();
         if (1..=remaining_part_count + 1).contains(&nested_members.len()) && key.len() <= MAX_SPLIT_NAME_BYTES {
             remaining_part_count -= nested_members.len() - 1;
-            parts.extend(
+            field_hashes.extend(
                 nested_members
                     .iter()
                     .map(|(name, part)| hash_part(secret, child_pointer(&pointer, name), *part, &mut text)),
             );
         } else {
-            parts.extend([hash_part(secret, pointer, *member, &mut text)]);
+            field_hashes.extend([hash_part(secret, pointer, *member, &mut text)]);
         }
     }
     text.clear();
     write_object(members, &mut text);
-    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: parts }
+    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes }
 }
 
-fn hash_part(secret: &Secret, pointer: String, part: RawJson<'_>, text: &mut String) -> (String, String) {
-    text.clear();
-    write_value(part, text);
-    let hash = secret.hash(&[pointer.as_bytes(), text.as_bytes()]);
+/// Returns `pointer` and a short keyed hash of the JSON value there. `buffer` is scratch space.
+fn hash_part(secret: &Secret, pointer: String, part: RawJson<'_>, buffer: &mut String) -> (String, String) {
+    buffer.clear();
+    write_value(part, buffer);
+    let hash = secret.hash(&[pointer.as_bytes(), buffer.as_bytes()]);
     (pointer, hex(&hash[..4]))
 }
 
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_bounded() {
+    fn a_fingerprint_has_at_most_64_field_hashes() {
         let nested_members: Vec<String> = (0..70).map(|n| format!("\"k{n}\":{n}")).collect();
         let wide_fingerprint =
             fingerprint_of(&format!("{{\"data\":{{{}}},\"to\":{{\"a\":1,\"b\":2}}}}", nested_members.join(",")));

@@ -24,10 +24,11 @@ pub fn is_missing_address(problem: &FieldProblem) -> bool {
 #[derive(Debug, Default)]
 pub struct ChannelSelection {
     pub channels: Vec<ChannelKind>,
-    /// All channels that were considered. One that was not selected had no address or no provider.
+    /// The selected channels, and those that were skipped because they had no address or no provider.
     pub considered: Vec<ChannelKind>,
 }
 
+/// Selects the channels that the request names, else those of the escalation, else the class's first with an address.
 pub fn select_channels(
     request: &ObjectReader<'_, '_>,
     class: Option<&Class>,
@@ -60,6 +61,7 @@ fn select_first_with_address(class: &Class, to: &Destinations, problems: &mut Pr
     }
 }
 
+/// Returns the channels for which `to` has an address, and reports a problem if there are none.
 fn channels_with_address(
     class_channels: &[ChannelKind],
     to: &Destinations,
@@ -117,6 +119,7 @@ fn report_missing_address(pointer: String, to: &Destinations, problems: &mut Pro
     }
 }
 
+/// Parses one entry of `channels`. Returns a list because `push` expands to every push channel.
 fn parse_channel(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<Vec<ChannelKind>> {
     match node.text().map(|name| (name, name.parse())) {
         Some((ALL_PUSH_CHANNELS, _)) => Some(ChannelKind::PUSH.to_vec()),

@@ -9,12 +9,13 @@ use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};
 
 use crate::request::fields::FieldProblem;
 
-/// One address slot on one channel.
+/// A channel and the name of one of its address slots.
 pub type ChannelSlot = (ChannelKind, String);
 
 /// Receives a rendered message and the index of its slot.
 pub type InspectMessage<'a> = &'a mut dyn FnMut(usize, &RenderedContent);
 
+/// The template operations needed to validate a request's content.
 pub trait ContentCheck: Send + Sync + 'static {
     /// Returns the current version of a template, in the available locale that best matches `locale`.
     ///
@@ -85,8 +86,8 @@ impl ContentCheck for TemplateCatalog {
                     inspect(index, &message);
                     hashes.push(belfry_templates::hash(&message));
                 }
-                Err(problem) => {
-                    let problem = to_field_problem(&inputs.source, &problem);
+                Err(error) => {
+                    let problem = to_field_problem(&inputs.source, &error);
                     if !problems.contains(&problem) {
                         problems.push(problem);
                     }
@@ -98,8 +99,8 @@ impl ContentCheck for TemplateCatalog {
 }
 
 /// Converts a rendering problem into a problem at the corresponding field of the request.
-fn to_field_problem(source: &ContentSource, problem: &RenderError) -> FieldProblem {
-    let pointer = match (source, problem.kind, &problem.pointer) {
+fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem {
+    let pointer = match (source, error.kind, &error.pointer) {
         (ContentSource::Inline(_), _, _) => "/content".into(),
         (ContentSource::Template { .. }, RenderErrorKind::MissingVariable | RenderErrorKind::Failed, Some(pointer)) => {
             format!("/data{pointer}")
@@ -107,8 +108,5 @@ fn to_field_problem(source: &ContentSource, problem: &RenderError) -> FieldProbl
         (ContentSource::Template { .. }, RenderErrorKind::MissingVariable, None) => "/data".into(),
         (ContentSource::Template { .. }, _, _) => "/template".into(),
     };
-    FieldProblem {
-        timed_out: problem.kind == RenderErrorKind::TimedOut,
-        ..FieldProblem::new(pointer, problem.to_string())
-    }
+    FieldProblem { timed_out: error.kind == RenderErrorKind::TimedOut, ..FieldProblem::new(pointer, error.to_string()) }
 }

@@ -60,9 +60,9 @@ pub(super) fn read_digest_key(
     key
 }
 
-/// Wraps the data of an item received at `at` as the template data of a one-item digest.
-pub(super) fn single_item_digest_data(data: &str, at: UnixMs) -> String {
-    build_digest_data(&[format!("{{\"at\":\"{}\",\"data\":{data}}}", rfc3339(at))])
+/// Wraps an item's data as the template data of a one-item digest.
+pub(super) fn single_item_digest_data(data: &str, received_at: UnixMs) -> String {
+    build_digest_data(&[format!("{{\"at\":\"{}\",\"data\":{data}}}", rfc3339(received_at))])
 }
 
 /// Builds a digest's template data from the JSON texts of its items, each in the format used by
@@ -74,7 +74,7 @@ pub(crate) fn build_digest_data<T: AsRef<str>>(items: &[T]) -> String {
 
 /// An item's stored template data: a digest of one item.
 #[derive(Deserialize)]
-struct WrappedItems<'a> {
+struct DigestData<'a> {
     #[serde(borrow)]
     items: Vec<&'a RawValue>,
 }
@@ -92,13 +92,13 @@ impl FrozenItem<'_> {
         self.json.len() + self.cells.map_or(0, |cells| cells.get().len())
     }
 
-    /// Returns the cells in the item's data.
+    /// Returns the typed table cells of the item's data, if the item is a row of a table.
     pub fn cells(&self) -> Option<Cells> {
         serde_json::from_str::<Cells>(self.cells?.get()).ok()?.items.pop().flatten()
     }
 }
 
-/// Extracts the item that [`single_item_digest_data`] wrapped from frozen inputs.
+/// Extracts the item from a notification's stored render inputs, undoing [`single_item_digest_data`].
 pub(crate) fn extract_item(inputs: &str) -> Option<FrozenItem<'_>> {
     #[derive(Deserialize)]
     struct FrozenInputs<'a> {
@@ -118,8 +118,8 @@ pub(crate) fn extract_item(inputs: &str) -> Option<FrozenItem<'_>> {
         cells: Option<&'a RawValue>,
     }
     let frozen: FrozenInputs<'_> = serde_json::from_str(inputs).ok()?;
-    let wrapped: WrappedItems<'_> = serde_json::from_str(frozen.source.template.data.get()).ok()?;
-    Some(FrozenItem { json: wrapped.items.first().copied()?.get(), cells: frozen.source.template.cells })
+    let digest_data: DigestData<'_> = serde_json::from_str(frozen.source.template.data.get()).ok()?;
+    Some(FrozenItem { json: digest_data.items.first().copied()?.get(), cells: frozen.source.template.cells })
 }
 
 /// Maps a problem in the one-item digest back to the corresponding field of the request.
@@ -136,7 +136,7 @@ pub(super) fn to_request_problem(problem: FieldProblem) -> FieldProblem {
 fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
     let or_empty = |name: &Option<String>| name.clone().unwrap_or_default();
     let template = notification.template.as_ref();
-    let [name, version, locale] = [
+    let [template_name, version, locale] = [
         template.map(|reference| &reference.name),
         template.map(|reference| &reference.version),
         template.map(|reference| &reference.locale),
@@ -161,7 +161,7 @@ fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
         &notification.environment,
         &notification.class,
         &digest_key,
-        name,
+        template_name,
         version,
         locale,
         channel,
@@ -182,7 +182,7 @@ impl Intake {
     /// [`StoreError`]: nothing is accepted. Retrying completes the operation.
     pub(super) async fn assign_digest_slots(&self, batch: &mut [NewNotification]) -> Result<(), StoreError> {
         let policy = (self.deps.policy)();
-        let mut positions = Vec::new();
+        let mut delivery_positions = Vec::new();
         let mut join_requests = Vec::new();
         for (batch_index, new_notification) in batch.iter().enumerate() {
             let notification = &new_notification.notification;
@@ -192,19 +192,19 @@ impl Intake {
                 continue;
             };
             for (delivery_index, delivery) in
-                new_notification.deliveries.iter().enumerate().filter(|(_, candidate)| candidate.state.is_waiting())
+                new_notification.deliveries.iter().enumerate().filter(|(_, delivery)| delivery.state.is_waiting())
             {
-                positions.push((batch_index, delivery_index, class));
+                delivery_positions.push((batch_index, delivery_index, class));
                 join_requests.push(join_request(notification, delivery, rules));
             }
         }
         if self.deps.deliveries.live_store().is_some() {
-            let ids = positions.iter().map(|(batch_index, ..)| batch[*batch_index].notification.id).collect();
-            let mut is_moved = self.have_tombstones(ids).await?.into_iter();
-            join_requests.retain(|_| is_moved.next() != Some(true));
+            let ids = delivery_positions.iter().map(|(batch_index, ..)| batch[*batch_index].notification.id).collect();
+            let mut has_tombstone = self.have_tombstones(ids).await?.into_iter();
+            join_requests.retain(|_| has_tombstone.next() != Some(true));
         }
         let slots = self.join_new_digest_items(join_requests).await?;
-        for (batch_index, delivery_index, class) in positions {
+        for (batch_index, delivery_index, class) in delivery_positions {
             let delivery = &mut batch[batch_index].deliveries[delivery_index];
             let step_context = StepContext {
                 now: delivery.created_at,

@@ -15,7 +15,9 @@ use crate::request::caller::Caller;
 
 /// What the store holds for a notification id.
 pub(super) enum StoredIntent {
+    /// The current call has just stored the intent.
     Created(IntentSummary),
+    /// An earlier request stored the intent, and its full record still exists.
     Record(Box<NotificationRecord>),
     /// A tombstone, with the current deduplication window of its class.
     Tombstone(Tombstone, Duration),
@@ -27,16 +29,16 @@ pub(super) struct IntentSummary {
     receipt: Receipt,
     fingerprint: Fingerprint,
     pub(super) created_at: UnixMs,
-    pub(super) remembered_until: UnixMs,
+    pub(super) dedup_until: UnixMs,
     /// Additional telemetry to emit once the intent is stored.
     pub(super) events: Vec<TelemetryEvent>,
 }
 
 impl IntentSummary {
-    pub(super) fn new(new: &NewNotification, mut events: Vec<TelemetryEvent>) -> Self {
-        let notification = &new.notification;
+    pub(super) fn new(new_notification: &NewNotification, mut events: Vec<TelemetryEvent>) -> Self {
+        let notification = &new_notification.notification;
         if let Some(template) = &notification.template {
-            let terminal_states = new
+            let terminal_states = new_notification
                 .deliveries
                 .iter()
                 .filter(|delivery| delivery.has_ended())
@@ -49,10 +51,10 @@ impl IntentSummary {
         }
         Self {
             id: notification.id,
-            receipt: Receipt::new(notification, &new.deliveries),
+            receipt: Receipt::new(notification, &new_notification.deliveries),
             fingerprint: notification.fingerprint.clone(),
             created_at: notification.created_at,
-            remembered_until: notification.dedup_until,
+            dedup_until: notification.dedup_until,
             events,
         }
     }
@@ -86,12 +88,12 @@ impl StoredIntent {
 
     /// Returns the time since the first request and the length of the deduplication window.
     fn age_and_window(&self, now: UnixMs) -> (Duration, Duration) {
-        let (created_at, remembered_until) = match self {
-            Self::Created(summary) => (summary.created_at, summary.remembered_until),
+        let (created_at, dedup_until) = match self {
+            Self::Created(summary) => (summary.created_at, summary.dedup_until),
             Self::Record(record) => (record.notification.created_at, record.notification.dedup_until),
             Self::Tombstone(tombstone, window) => (tombstone.dedup_until.minus(*window), tombstone.dedup_until),
         };
-        (now.since(created_at), remembered_until.since(created_at))
+        (now.since(created_at), dedup_until.since(created_at))
     }
 }
 
@@ -109,8 +111,8 @@ impl Intake {
             .map(|existing| self.build_accept_outcome(id, EntryPoint::Http, request_fingerprint, &existing, false)))
     }
 
-    /// Whether the candidate matches the request stored under its id; `None` if the id is new. Does not count as a
-    /// duplicate.
+    /// Whether the candidate matches the request stored under its id; `None` if the id is new. Unlike
+    /// [`Self::respond_if_duplicate`], records no duplicate in telemetry.
     pub(crate) async fn matches_stored_intent(
         &self,
         caller: &Caller,
@@ -122,6 +124,7 @@ impl Intake {
             .map(|existing| existing.matches_fingerprint(&candidate.fingerprint)))
     }
 
+    /// Returns the record stored under `id`, once it is durable, or else its tombstone.
     pub(super) async fn find_stored_intent(
         &self,
         caller: &Caller,
@@ -144,15 +147,17 @@ impl Intake {
         }
     }
 
+    /// Compares a request with the stored intent, and records a duplicate or mismatch in telemetry. `is_first_in_batch`
+    /// is false if an earlier request in the batch has the same id.
     pub(super) fn build_accept_outcome(
         &self,
         id: NotificationId,
         entry_point: EntryPoint,
         request_fingerprint: &Fingerprint,
         existing: &StoredIntent,
-        is_first: bool,
+        is_first_in_batch: bool,
     ) -> AcceptOutcome {
-        if let (true, StoredIntent::Created(summary)) = (is_first, existing) {
+        if let (true, StoredIntent::Created(summary)) = (is_first_in_batch, existing) {
             return AcceptOutcome::Created(summary.receipt.clone());
         }
         if !existing.matches_fingerprint(request_fingerprint) {

@@ -27,21 +27,23 @@ impl Intake {
     /// Records in each new delivery the generation of its endpoint, which identifies the URL. Rejects requests for an
     /// unregistered endpoint.
     pub(super) async fn bind_endpoints(&self, caller: &Caller, candidates: &mut [Candidate]) -> Result<(), StoreError> {
-        let planned_deliveries =
-            candidates.iter().flat_map(|entry| entry.plan.iter().flatten()).flat_map(|new| &new.deliveries);
-        let keys: BTreeSet<Key> = planned_deliveries
+        let planned_deliveries = candidates
+            .iter()
+            .flat_map(|candidate| candidate.plan.iter().flatten())
+            .flat_map(|planned| &planned.deliveries);
+        let endpoint_keys: BTreeSet<Key> = planned_deliveries
             .filter_map(Delivery::endpoint_name)
             .map(|name| endpoint_document_key(&caller.owner(), name).key)
             .collect();
-        if keys.is_empty() {
+        if endpoint_keys.is_empty() {
             return Ok(());
         }
-        let endpoints = self.deps.vault.get_all::<Endpoint>(keys.into_iter().collect()).await?;
+        let endpoints = self.deps.vault.get_all::<Endpoint>(endpoint_keys.into_iter().collect()).await?;
         let generations: BTreeMap<String, u64> =
             endpoints.into_iter().flatten().map(|endpoint| (endpoint.name, endpoint.generation)).collect();
         for candidate in candidates {
-            let mut deliveries = candidate.plan.iter_mut().flatten().flat_map(|new| &mut new.deliveries);
-            let Some(delivery) = deliveries.find(|entry| entry.endpoint_name().is_some()) else { continue };
+            let mut deliveries = candidate.plan.iter_mut().flatten().flat_map(|planned| &mut planned.deliveries);
+            let Some(delivery) = deliveries.find(|delivery| delivery.endpoint_name().is_some()) else { continue };
             delivery.endpoint_generation = delivery.endpoint_name().and_then(|name| generations.get(name)).copied();
             if delivery.endpoint_generation.is_none() {
                 let errors = vec![FieldProblem::new(

@@ -50,7 +50,7 @@ const MAX_BODY_CHARS: usize = 1024 * 1024;
 /// Maximum line length in an email (RFC 5322, 2.1.1).
 const MAX_LINE_CHARS: usize = 998;
 
-/// Parsed `content`, with the Cc and Bcc addresses that become slots of their own.
+/// Parsed `content`, with the Cc and Bcc addresses, each of which gets its own delivery.
 #[derive(Debug, Default)]
 pub struct ParsedContent {
     pub inline: InlineMessage,
@@ -84,8 +84,8 @@ pub fn read_content(node: &Node<'_>, problems: &mut Problems) -> ParsedContent {
     }
 }
 
-/// Parses the email envelope that a request may give alongside a template, with the Cc and Bcc addresses that become
-/// slots of their own. Fields of `inline` that the request omits stay empty.
+/// Parses the email envelope that a request may give alongside a template, including its Cc and Bcc addresses, each of
+/// which gets its own delivery. Fields of `inline` that the request omits stay empty.
 pub fn read_envelope(node: &Node<'_>, problems: &mut Problems) -> ParsedContent {
     let allowed_names = ENVELOPE_MEMBERS.join(", ");
     let disallowed_pointers =
@@ -102,9 +102,9 @@ pub fn read_envelope(node: &Node<'_>, problems: &mut Problems) -> ParsedContent 
         .retain(|problem| !disallowed_pointers.iter().any(|prefix| is_under(&problem.pointer, prefix)));
     problems.permanent.extend(content_problems.permanent);
     problems.transient.extend(content_problems.transient);
-    for prefix in disallowed_pointers {
+    for pointer in disallowed_pointers {
         problems.add(
-            prefix,
+            pointer,
             format!("is provided by the template; with a template, the allowed fields are {allowed_names}"),
         );
     }
@@ -246,6 +246,7 @@ fn read_attachments(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> V
     attachments
 }
 
+/// Returns the text if it is valid base64, and adds its decoded size to `total_bytes`.
 fn validate_base64(node: &Node<'_>, pointer: &str, total_bytes: &mut usize, problems: &mut Problems) -> Option<String> {
     let Some(text) = node.text() else {
         problems.add(pointer, "must be a string");

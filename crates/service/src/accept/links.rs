@@ -83,6 +83,7 @@ impl LinkSealer {
         (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
     }
 
+    /// Encrypts `link` with the first configured key, or with the default key if none is configured.
     fn seal(&self, policy: &Policy, link: &LinkPayload) -> String {
         policy.links.keys.first().map_or(&self.default_key, |key| key).seal(link)
     }

@@ -69,6 +69,7 @@ pub struct IntakeDeps {
     pub policy: PolicySource,
 }
 
+/// The entry point for new notifications: prepares requests, detects duplicates and stores the rest.
 pub struct Intake {
     pub(super) deps: IntakeDeps,
     secret: Secret,

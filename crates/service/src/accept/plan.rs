@@ -23,6 +23,7 @@ use crate::request::caller::Caller;
 pub struct Arrival {
     /// The Idempotency-Key, or the batch item's `key`.
     pub key: String,
+    /// The entry point through which the request arrived.
     pub via: EntryPoint,
     pub traceparent: Option<String>,
 }
@@ -57,7 +58,8 @@ pub struct PlanContext<'a> {
     pub now: UnixMs,
 }
 
-/// Derives the notification id from the business key if there is one, else from the idempotency key.
+/// Derives the notification id from the business key, `(class, unique)`, if there is one, else from the idempotency
+/// key.
 #[must_use]
 pub fn derive_notification_id(caller: &Caller, key: &str, business_key: Option<(&str, &str)>) -> NotificationId {
     match business_key {
@@ -147,12 +149,12 @@ fn plan_deliveries(
     let PlanContext { policy, caller, now, .. } = context;
     let (class, expires_at) = (&submission.class, submission.effective_expiry(now));
     let brand = submission.inputs.brand.as_ref().map(|brand| brand.id.as_str());
-    let subject = RouteSubject { class: &class.name, tenant: &caller.tenant, brand };
+    let route_subject = RouteSubject { class: &class.name, tenant: &caller.tenant, brand };
     let slots = submission.slots.iter().zip(address_hashes).zip(&submission.content_hashes);
     let deliveries = slots.map(|((slot, address_hash), content_hash)| {
         let device = submission.inputs.to.device(&slot.name).map(device_scope).unwrap_or_default();
         let destination = (slot.address.0.as_str(), device);
-        let provider = policy.select_provider(slot.channel, &caller.environment, destination, subject, id);
+        let provider = policy.select_provider(slot.channel, &caller.environment, destination, route_subject, id);
         Delivery::new(NewDelivery {
             notification: id,
             channel: slot.channel,

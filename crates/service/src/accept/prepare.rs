@@ -35,7 +35,8 @@ impl Intake {
     }
 
     /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
-    /// schedule's name and the slot. It is not accepted as new if the slot is older than the deduplication window.
+    /// schedule's name and the slot. A slot older than the deduplication window is refused, unless it is a known
+    /// duplicate.
     #[must_use]
     pub fn prepare_slot(
         &self,
@@ -49,7 +50,9 @@ impl Intake {
         let arrival = Arrival { key: String::new(), via: EntryPoint::Schedule, traceparent: None };
         let mut candidate = self.prepare_with_id((id, EntryPoint::Schedule), context, &arrival, node, None);
         let is_too_old = match &candidate.plan {
-            Ok(Some(new)) => slot < new.notification.created_at.minus(deduplication_window(&new.notification)),
+            Ok(Some(planned)) => {
+                slot < planned.notification.created_at.minus(deduplication_window(&planned.notification))
+            }
             Ok(None) | Err(_) => false,
         };
         if is_too_old {
@@ -74,8 +77,8 @@ impl Intake {
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
         let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None);
-        if let Ok(Some(new)) = &mut candidate.plan {
-            new.notification.workflow = Some(Box::new(origin.clone()));
+        if let Ok(Some(planned)) = &mut candidate.plan {
+            planned.notification.workflow = Some(Box::new(origin.clone()));
         }
         candidate
     }

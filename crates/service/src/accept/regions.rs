@@ -8,6 +8,7 @@ use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
 
+/// Returns a refusal if the request belongs to another region.
 pub(super) fn other_region_refusal(regions: &Regions, caller: &Caller, request: &Node<'_>) -> Option<Refusal> {
     if !regions.is_enabled() || caller.is_internal() {
         return None;
@@ -15,8 +16,8 @@ pub(super) fn other_region_refusal(regions: &Regions, caller: &Caller, request: 
     let recipient = request.member("to").and_then(|to| to.member("recipient")).and_then(Node::text);
     let home = regions.intent_home(&caller.tenant, recipient)?;
     let problem = FieldProblem::new("/to", format!("belongs to region {}", home.region));
-    // The refusal is transient: a request accepted before its home region changed must still be answered as a duplicate
-    // here, because the new region would send it again.
+    // The refusal is transient, so that a request accepted before its home region changed is still answered as a
+    // duplicate here. Otherwise the new region would send it again.
     Some(Refusal {
         too_old: false,
         transient: true,

@@ -78,9 +78,9 @@ mod tests {
     use crate::request::address::parse_stored_mailbox;
 
     /// The built-in templates, with a count of the renders.
-    struct CountingCheck(TemplateCatalog, AtomicUsize);
+    struct RenderCountingCheck(TemplateCatalog, AtomicUsize);
 
-    impl ContentCheck for CountingCheck {
+    impl ContentCheck for RenderCountingCheck {
         fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
             self.0.pin_template(template, locale)
         }
@@ -100,7 +100,7 @@ mod tests {
         }
     }
 
-    fn comment(template: &TemplateRef, recipient: &str, title: &str, time_zone: &str) -> Value {
+    fn comment_inputs(template: &TemplateRef, recipient: &str, title: &str, time_zone: &str) -> Value {
         let data = json!({"author": "Bob", "title": title, "text": "Looks good", "url": "https://app.example/7"});
         json!({
             "to": {"recipient": recipient, "phone": "+46701234567"},
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn only_requests_with_the_same_content_share_a_render() {
-        let check = CountingCheck(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
+        let check = RenderCountingCheck(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
         let (cache, template) = (RenderCache::default(), check.pin_template("comment", None).unwrap());
         for (recipient, title, time_zone, channel, render_count) in [
             ("ann", "Plan", "UTC", ChannelKind::Inbox, 1),
@@ -123,7 +123,7 @@ mod tests {
             ("ann", "Plan", "UTC", ChannelKind::Email, 5),
             ("bob", "Plan", "UTC", ChannelKind::Email, 6),
         ] {
-            let json = comment(&template, recipient, title, time_zone).to_string();
+            let json = comment_inputs(&template, recipient, title, time_zone).to_string();
             let mut inputs: RenderInputs = serde_json::from_str(&json).unwrap();
             inputs.to.email = Some(parse_stored_mailbox(&format!("{recipient}@example.com")).unwrap());
             let slots = [(channel, inputs.to.slots(channel).remove(0).0)];

@@ -100,6 +100,7 @@ impl Receipt {
     }
 }
 
+/// Reconstructs the delivery in the state that it had when the notification was accepted.
 fn delivery_at_accept_time(notification: &Notification, delivery: &Delivery) -> Delivery {
     let initial_delivery = Delivery::new(NewDelivery {
         notification: notification.id,

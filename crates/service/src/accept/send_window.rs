@@ -27,10 +27,10 @@ pub(super) fn read_send_window(
         problems.add_transient(FieldProblem::new(pointer, "must be within 90 days from now"));
     }
     match (send_at, expires_at) {
-        (Some(send), Some(expires)) if expires <= send => {
+        (Some(send_time), Some(expiry)) if expiry <= send_time => {
             problems.add("/expires_at", "must be after send_at");
         }
-        (_, Some(expires)) if expires <= now => {
+        (_, Some(expiry)) if expiry <= now => {
             problems.add_transient(FieldProblem::new("/expires_at", "is in the past"));
         }
         _ => {}
@@ -70,9 +70,9 @@ fn read_local_send_at(node: &Node<'_>, zone: Option<&str>, problems: &mut Proble
         }
         return None;
     };
-    let at = zone.to_instant(local_time);
-    if at.is_none() {
+    let send_at = zone.to_instant(local_time);
+    if send_at.is_none() {
         problems.add("/send_at/local", "must be within 90 days from now");
     }
-    at
+    send_at
 }

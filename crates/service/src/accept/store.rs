@@ -16,7 +16,8 @@ use crate::request::caller::Caller;
 struct BatchEntry {
     id: NotificationId,
     intent: StoredIntent,
-    is_answered: bool,
+    /// Whether a request in the batch has already been given an outcome based on this entry.
+    has_outcome: bool,
 }
 
 impl Intake {
@@ -44,7 +45,7 @@ impl Intake {
                     && let Some(intent) = Box::pin(self.find_stored_intent(caller, candidate.id)).await?
                 {
                     position = Some(stored_intents.len());
-                    stored_intents.push(BatchEntry { id: candidate.id, intent, is_answered: false });
+                    stored_intents.push(BatchEntry { id: candidate.id, intent, has_outcome: false });
                 }
                 if !position
                     .is_some_and(|index| stored_intents[index].intent.matches_fingerprint(&candidate.fingerprint))
@@ -55,7 +56,7 @@ impl Intake {
             }
             let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
             // The first request with a new id is the intent itself; the rest are duplicates of it.
-            let is_first = !std::mem::replace(&mut entry.is_answered, true);
+            let is_first_in_batch = !std::mem::replace(&mut entry.has_outcome, true);
             let existing = &entry.intent;
             let legacy_fingerprint = candidate
                 .legacy_fingerprint
@@ -65,7 +66,7 @@ impl Intake {
                 candidate.entry_point,
                 &legacy_fingerprint.unwrap_or(candidate.fingerprint),
                 existing,
-                is_first,
+                is_first_in_batch,
             ));
         }
         Ok(outcomes)
@@ -83,12 +84,12 @@ impl Intake {
         let events = self.apply_suppressions(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
         let summaries: Vec<IntentSummary> =
-            batch.iter().zip(events).map(|(new, events)| IntentSummary::new(new, events)).collect();
-        let tracing =
+            batch.iter().zip(events).map(|(planned, events)| IntentSummary::new(planned, events)).collect();
+        let tracer_and_traces =
             self.deps.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
         let store_results = self.store_batch(batch).await?;
-        if let Some((tracer, trace)) = tracing {
-            trace.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
+        if let Some((tracer, traces)) = tracer_and_traces {
+            traces.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
         }
         if store_results.len() != summaries.len() {
             return Err(incomplete_reply_error());
@@ -104,16 +105,16 @@ impl Intake {
                 }
                 AcceptResult::Duplicate(record) => StoredIntent::Record(record),
                 AcceptResult::Tombstoned(tombstone) => {
-                    StoredIntent::Tombstone(tombstone, summary.remembered_until.since(summary.created_at))
+                    StoredIntent::Tombstone(tombstone, summary.dedup_until.since(summary.created_at))
                 }
             };
-            BatchEntry { id, intent, is_answered: false }
+            BatchEntry { id, intent, has_outcome: false }
         });
         Ok(entries.collect())
     }
 
-    /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately, and
-    /// otherwise directly.
+    /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
+    /// the worker returns the batch as `Err`, and the batch is stored directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
         self.urgent_traffic.observe(&*self.deps.clock, &batch);
         let store = &self.deps.deliveries;

@@ -31,11 +31,11 @@ pub struct RequestContext<'a> {
 #[derive(Debug, Default)]
 pub struct StoredRecipients(BTreeMap<String, Recipient>);
 
-/// Whether a request could refer to a recipient. Most do not, and need not be parsed twice.
+/// Cheap pre-check of whether a request could name a stored recipient. Most do not, and need not be parsed twice.
 #[must_use]
 pub fn may_name_recipient(bytes: &[u8]) -> bool {
-    // The key could be written with escapes. Check only for `\u`, the one escape that can spell a letter, since nearly
-    // every text has escaped line breaks.
+    // The `recipient` key could be written with JSON escapes. Check only for `\u`, the one escape that can spell a
+    // letter, since nearly every text has escaped line breaks.
     std::str::from_utf8(bytes).is_ok_and(|text| text.contains("\"recipient\"") || text.contains("\\u"))
 }
 

@@ -73,7 +73,7 @@ pub struct ValidationContext<'a> {
 }
 
 impl ValidationContext<'_> {
-    /// Uses the tenant's published version of the template, if there is one.
+    /// Returns a context that checks content against the tenant's published version of the template, if there is one.
     fn for_template(self, name: Option<&str>) -> Self {
         Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
     }
@@ -108,6 +108,7 @@ pub struct Submission {
     pub reference: Option<String>,
     pub group: Option<String>,
     pub collapse: Option<Collapse>,
+    /// The request's digest key. Only items with the same key share a digest.
     pub digest: Option<String>,
     pub send_at: Option<UnixMs>,
     pub expires_at: Option<UnixMs>,
@@ -168,7 +169,7 @@ pub(super) fn validate_in_any_region(
     };
     let context = context.for_template(request.get("template").and_then(Node::text));
     let mut validator = RequestValidator { request, context, problems };
-    let class = validator.class();
+    let class = validator.read_class();
     let is_digest_class =
         class.as_ref().is_some_and(|class| context.policy.admission_rules(&class.name).digest.is_some());
     let mut parsed_to = recipient::read_to(validator.request.get("to"), &mut validator.problems);
@@ -186,7 +187,7 @@ pub(super) fn validate_in_any_region(
         &mut validator.problems,
     );
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
-    let slots = validator.slots(&selection.channels, &to, source.as_ref());
+    let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
     let brand = brands::read_brand(&validator.request, context, &slots, &mut validator.problems);
     let [scope, reference, group, _] = ["scope", "reference", "group", "unique"].map(|name| validator.read_name(name));
     let collapse = validator.read_collapse();
@@ -229,7 +230,8 @@ fn push_format(slots: &[AddressSlot]) -> PushFormat {
     if has_push { PushFormat::CURRENT } else { PushFormat::default() }
 }
 
-/// Builds the refusal. `names_recipient` means that the errors may be caused by a stored recipient's current data.
+/// Builds the refusal. If the request names a stored recipient, the refusal is transient, because the errors may be
+/// caused by that recipient's current data.
 fn to_refusal(problems: Problems, too_old: bool, names_recipient: bool) -> Refusal {
     let transient = problems.permanent.is_empty();
     let too_old = too_old && transient && problems.transient.len() == 1;
@@ -243,7 +245,7 @@ struct RequestValidator<'n, 'a> {
 }
 
 impl RequestValidator<'_, '_> {
-    fn class(&mut self) -> Option<Class> {
+    fn read_class(&mut self) -> Option<Class> {
         if !self.request.has("class") {
             self.problems.add("/class", "is required");
         }
@@ -266,10 +268,10 @@ impl RequestValidator<'_, '_> {
         is_digest_class: bool,
     ) -> Option<Vec<String>> {
         let render_slots: Vec<_> = slots.iter().map(|slot| (slot.channel, slot.name.clone())).collect();
-        let (context, mut unsupported) = (self.context, None::<FieldProblem>);
+        let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
         let mut inspect = |index: usize, message: &RenderedContent| {
-            if unsupported.is_none() {
-                unsupported =
+            if unsupported_problem.is_none() {
+                unsupported_problem =
                     provider_limits::unsupported_content(&context, &class.name, inputs, &slots[index], message);
             }
         };
@@ -277,7 +279,7 @@ impl RequestValidator<'_, '_> {
             Some(cache) => cache.render_and_hash(context.content_check, inputs, &render_slots, &mut inspect),
             None => context.content_check.render_and_hash(inputs, &render_slots, &mut inspect),
         };
-        match unsupported.map_or(rendered, |problem| Err(vec![problem])) {
+        match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
             Ok(hashes) => Some(hashes),
             Err(render_problems) => {
                 for problem in render_problems {
@@ -301,17 +303,17 @@ impl RequestValidator<'_, '_> {
         locale: Option<&str>,
         is_digest_class: bool,
     ) -> (Option<ContentSource>, (Vec<belfry_core::message::Mailbox>, Vec<belfry_core::message::Mailbox>)) {
-        let no_copies = (Vec::new(), Vec::new());
+        let no_cc_or_bcc = (Vec::new(), Vec::new());
         match (self.request.has("template"), self.request.get("content")) {
             (true, Some(node)) => {
                 let ParsedContent { inline, cc, bcc } = inline::read_envelope(node, &mut self.problems);
-                (self.template(locale, Some(Box::new(inline)), is_digest_class), (cc, bcc))
+                (self.read_template(locale, Some(Box::new(inline)), is_digest_class), (cc, bcc))
             }
             (false, None) => {
                 self.problems.add("", "must have template or content");
-                (None, no_copies)
+                (None, no_cc_or_bcc)
             }
-            (true, None) => (self.template(locale, None, is_digest_class), no_copies),
+            (true, None) => (self.read_template(locale, None, is_digest_class), no_cc_or_bcc),
             (false, Some(node)) => {
                 if self.request.has("data") {
                     self.problems.add("/data", "is allowed only with template, not with inline content");
@@ -322,7 +324,7 @@ impl RequestValidator<'_, '_> {
         }
     }
 
-    fn template(
+    fn read_template(
         &mut self,
         locale: Option<&str>,
         envelope: Option<Box<InlineMessage>>,
@@ -356,7 +358,8 @@ impl RequestValidator<'_, '_> {
         }
     }
 
-    fn slots(
+    /// Returns one slot per distinct address on `channels`, and reports missing content and unroutable devices.
+    fn build_slots(
         &mut self,
         channels: &[ChannelKind],
         to: &belfry_templates::inputs::Destinations,
@@ -386,13 +389,13 @@ impl RequestValidator<'_, '_> {
         self.deduplicate_slots(slots)
     }
 
-    /// Keeps one delivery per address. Stored devices with the same token are not an error, since the caller can
-    /// neither see nor fix that.
+    /// Keeps one slot per address, and reports duplicates. Stored devices with the same token are not reported, since
+    /// the caller can neither see nor fix them.
     fn deduplicate_slots(&mut self, slots: Vec<AddressSlot>) -> Vec<AddressSlot> {
-        let mut seen = HashSet::new();
+        let mut seen_addresses = HashSet::new();
         let mut unique_slots = Vec::with_capacity(slots.len());
         for slot in slots {
-            if seen.insert((slot.channel, address::normalize(slot.channel, &slot.address.0))) {
+            if seen_addresses.insert((slot.channel, address::normalize(slot.channel, &slot.address.0))) {
                 unique_slots.push(slot);
             } else if !slot.name.starts_with(DEVICE_SLOT_PREFIX) {
                 self.problems.add(slot_pointer(&slot), "duplicates another address in this notification");
@@ -444,7 +447,8 @@ impl RequestValidator<'_, '_> {
         Some(canonical_json)
     }
 
-    /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one.
+    /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one. Returns
+    /// whether it is too old.
     fn check_too_old(&mut self, class: Option<&Class>) -> bool {
         let intent_at = self.request.instant("intent_at", &mut self.problems);
         let is_too_old = match (intent_at, class) {

@@ -33,19 +33,19 @@ impl LoadedTemplates {
         Self { by_name: [(name.to_owned(), catalog)].into(), render_cache: None }
     }
 
-    /// Lets the requests share renders. This is for requests that send the same data to many recipients.
+    /// Enables a render cache shared by the requests. Useful when they send the same data to many recipients.
     #[must_use]
     pub fn with_render_cache(self) -> Self {
         Self { render_cache: Some(RenderCache::default()), ..self }
     }
 
-    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `folder` (the
+    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `fallback` (the
     /// templates folder and built-in templates).
     #[must_use]
-    pub fn content_check<'a>(&'a self, name: Option<&str>, folder: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
+    pub fn content_check<'a>(&'a self, name: Option<&str>, fallback: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
         match name.and_then(|name| self.by_name.get(name)) {
             Some(catalog) => &**catalog,
-            None => folder,
+            None => fallback,
         }
     }
 }
@@ -69,12 +69,14 @@ impl Intake {
     /// [`StoreError`].
     pub async fn load_templates(&self, owner: &Owner, names: BTreeSet<String>) -> Result<LoadedTemplates, StoreError> {
         let mut templates = LoadedTemplates::default();
-        let Some(stored) = self.stored_templates.as_deref().filter(|_| !names.is_empty()) else { return Ok(templates) };
-        if !stored.is_used_by(owner).await? {
+        let Some(stored_templates) = self.stored_templates.as_deref().filter(|_| !names.is_empty()) else {
+            return Ok(templates);
+        };
+        if !stored_templates.is_used_by(owner).await? {
             return Ok(templates);
         }
         let load = |name: String| async move {
-            let catalog = stored.live(owner, &name).await?;
+            let catalog = stored_templates.live(owner, &name).await?;
             Ok::<_, StoreError>(catalog.map(|catalog| (name, catalog)))
         };
         let mut loads = stream::iter(names).map(load).buffer_unordered(MAX_CONCURRENT_LOADS);

@@ -11,28 +11,28 @@ use belfry_domain::timeline::EntryPoint;
 
 #[derive(Default)]
 pub struct UrgentTraffic {
-    /// The monotonic time in microseconds, plus one. Zero if there has been no such message.
-    last_accepted: AtomicU64,
+    /// When the last urgent message was accepted, in monotonic microseconds plus one. Zero means never.
+    last_accepted_micros: AtomicU64,
 }
 
 impl UrgentTraffic {
     /// Records that an urgent message was accepted at `now`.
     pub fn record(&self, now: MonotonicTime) {
         let micros = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
-        self.last_accepted.fetch_max(micros.saturating_add(1), Ordering::Relaxed);
+        self.last_accepted_micros.fetch_max(micros.saturating_add(1), Ordering::Relaxed);
     }
 
     #[must_use]
     pub fn last_accepted_at(&self) -> Option<MonotonicTime> {
-        self.last_accepted.load(Ordering::Relaxed).checked_sub(1).map(Duration::from_micros)
+        self.last_accepted_micros.load(Ordering::Relaxed).checked_sub(1).map(Duration::from_micros)
     }
 
     /// Records the batch if it has a high-priority delivery that is due. Broadcasts and workflows do not count, so that
     /// they cannot slow themselves down. The workflow worker records the messages of small triggers itself.
     pub(super) fn observe(&self, clock: &dyn Clock, batch: &[NewNotification]) {
-        let is_urgent = |new: &NewNotification| {
-            !matches!(new.entry_point, EntryPoint::Broadcast | EntryPoint::Workflow)
-                && (new.deliveries.iter())
+        let is_urgent = |planned: &NewNotification| {
+            !matches!(planned.entry_point, EntryPoint::Broadcast | EntryPoint::Workflow)
+                && (planned.deliveries.iter())
                     .any(|delivery| delivery.lane.priority == Priority::High && delivery.due_at <= clock.now())
         };
         if batch.iter().any(is_urgent) {

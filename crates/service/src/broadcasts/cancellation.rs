@@ -10,8 +10,8 @@ use super::row::NOTIFICATION_MEMBER;
 use crate::request::json::{Node, parse};
 
 impl BroadcastService {
-    /// Pauses the broadcasts whose remaining rows would all match `query`, and returns their ids. With `dry_run`, only
-    /// returns them. A repeated request returns them again.
+    /// Pauses the broadcasts whose remaining rows would all match `query`, and returns their ids. With `dry_run`,
+    /// nothing is paused. Broadcasts that an earlier cancellation paused are included.
     ///
     /// # Errors
     /// [`StoreError`]; the call is safe to retry.

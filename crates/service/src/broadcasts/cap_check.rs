@@ -39,12 +39,12 @@ pub(crate) async fn check_caps_full(
     let requests: Vec<_> =
         calls.into_iter().enumerate().filter_map(|(index, call)| Some((index, to_request(call)?))).collect();
     for batch in requests.chunks(MAX_BATCH_ITEMS) {
-        let result = caps.reserve_caps(batch.iter().map(|(_, request)| request.clone()).collect()).await?;
-        for ((index, request), result) in batch.iter().zip(result) {
+        let results = caps.reserve_caps(batch.iter().map(|(_, request)| request.clone()).collect()).await?;
+        for ((index, request), result) in batch.iter().zip(results) {
             is_full_by_call[*index] = matches!(result, ReserveResult::Full { .. });
-            let ledgers = request.limits.iter().map(|limit| limit.ledger_key).collect();
+            let ledger_keys = request.limits.iter().map(|limit| limit.ledger_key).collect();
             releases.extend((result == ReserveResult::Reserved).then_some(EndReservationRequest {
-                ledger_keys: ledgers,
+                ledger_keys,
                 reservation_key: request.reservation_key,
                 outcome: ReservationOutcome::Released,
             }));

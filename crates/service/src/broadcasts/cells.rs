@@ -19,7 +19,7 @@ pub(super) fn interpret_cells(row: &AudienceRow, formats: &CellFormats, content:
         Some((name.to_string(), interpret_cell(cell.text()?, column_index, formats)?))
     });
     let shared_names =
-        content.shared_names().filter(|shared_names| members.iter().all(|(name, _)| name != *shared_names));
+        content.shared_names().filter(|shared_name| members.iter().all(|(name, _)| name != *shared_name));
     Cells { values: values.collect(), shared: shared_names.map(str::to_owned).collect(), items: Vec::new() }
 }
 
@@ -36,9 +36,11 @@ fn interpret_cell(text: &str, column_index: usize, formats: &CellFormats) -> Opt
             if formats.decimal_comma.contains(&column_index) { DecimalMark::Comma } else { DecimalMark::Point };
         return parsed_number.resolve(Some(decimal_mark)).map(CellValue::Number);
     }
-    let date_order = [(&formats.day_first, DateOrder::DayFirst), (&formats.month_first, DateOrder::MonthFirst)];
-    let date_order =
-        date_order.into_iter().find(|(columns, _)| columns.contains(&column_index)).map(|(_, date_order)| date_order);
+    let columns_by_order = [(&formats.day_first, DateOrder::DayFirst), (&formats.month_first, DateOrder::MonthFirst)];
+    let date_order = columns_by_order
+        .into_iter()
+        .find(|(columns, _)| columns.contains(&column_index))
+        .map(|(_, date_order)| date_order);
     let datetime = time::read(text)?.resolve(date_order);
     Some(datetime.map_or(CellValue::AmbiguousDate, |datetime| CellValue::Time(datetime.to_string())))
 }

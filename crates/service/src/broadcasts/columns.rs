@@ -1,4 +1,4 @@
-//! Describes how each column of an audience was understood.
+//! Describes which field or template variable each column of an audience file fills.
 
 use belfry_core::text::column_name;
 use belfry_domain::broadcast::AudienceLayout;

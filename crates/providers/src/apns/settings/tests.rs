@@ -18,7 +18,7 @@ fn valid_config() -> ApnsConfig {
     ApnsConfig { key: generate_key(&rcgen::PKCS_ECDSA_P256_SHA256), ..parse_config(minimal) }
 }
 
-fn invalid_keys(config: &ApnsConfig) -> Vec<&'static str> {
+fn invalid_config_keys(config: &ApnsConfig) -> Vec<&'static str> {
     ApnsSettings::config_errors(config).into_iter().map(|error| error.key).collect()
 }
 
@@ -27,12 +27,12 @@ fn environment_selects_the_url() {
     let url_and_target = |config: &ApnsConfig| {
         ApnsSettings::from_config(config).map(|settings| (settings.url, settings.display_target)).ok()
     };
-    let expected = |host: &str| Some((format!("https://{host}"), host.to_owned()));
-    assert_eq!(url_and_target(&valid_config()), expected("api.push.apple.com"));
+    let expected_for_host = |host: &str| Some((format!("https://{host}"), host.to_owned()));
+    assert_eq!(url_and_target(&valid_config()), expected_for_host("api.push.apple.com"));
     let sandbox = ApnsConfig { environment: ApnsEnvironment::Sandbox, ..valid_config() };
-    assert_eq!(url_and_target(&sandbox), expected("api.sandbox.push.apple.com"));
+    assert_eq!(url_and_target(&sandbox), expected_for_host("api.sandbox.push.apple.com"));
     let gateway = ApnsConfig { url: Some("https://gateway.example.com:2197/".into()), ..valid_config() };
-    assert_eq!(url_and_target(&gateway), expected("gateway.example.com:2197"));
+    assert_eq!(url_and_target(&gateway), expected_for_host("gateway.example.com:2197"));
 }
 
 #[test]
@@ -47,10 +47,10 @@ fn defaults_match_the_documentation() {
 }
 
 #[test]
-fn every_invalid_key_is_reported() {
-    assert_eq!(invalid_keys(&valid_config()), [""; 0]);
+fn every_invalid_config_key_is_reported() {
+    assert_eq!(invalid_config_keys(&valid_config()), [""; 0]);
     for topic in ["", "com..shop", ".shop", "com.shop.", "com.sh op", "com.é", &"a".repeat(156)] {
-        assert_eq!(invalid_keys(&ApnsConfig { topic: topic.into(), ..valid_config() }), ["topic"], "{topic}");
+        assert_eq!(invalid_config_keys(&ApnsConfig { topic: topic.into(), ..valid_config() }), ["topic"], "{topic}");
     }
     for url in [
         "http://127.0.0.1",
@@ -61,11 +61,15 @@ fn every_invalid_key_is_reported() {
         "https://x:0",
         "https://x:65536",
     ] {
-        assert_eq!(invalid_keys(&ApnsConfig { url: Some(url.into()), ..valid_config() }), ["url"], "{url}");
+        assert_eq!(invalid_config_keys(&ApnsConfig { url: Some(url.into()), ..valid_config() }), ["url"], "{url}");
     }
     for id in ["", "TEAM00001", "TEAM0000012", "team000001", "TEAM-00001", "TEAM00000É"] {
-        assert_eq!(invalid_keys(&ApnsConfig { team_id: Some(id.into()), ..valid_config() }), ["team_id"], "{id}");
-        assert_eq!(invalid_keys(&ApnsConfig { key_id: Some(id.into()), ..valid_config() }), ["key_id"], "{id}");
+        assert_eq!(
+            invalid_config_keys(&ApnsConfig { team_id: Some(id.into()), ..valid_config() }),
+            ["team_id"],
+            "{id}"
+        );
+        assert_eq!(invalid_config_keys(&ApnsConfig { key_id: Some(id.into()), ..valid_config() }), ["key_id"], "{id}");
     }
     let zero = ConfigDuration::from_secs(0);
     let timeouts = ApnsTimeouts { connect: zero, response: zero, body: zero };
@@ -80,7 +84,7 @@ fn every_invalid_key_is_reported() {
         topic: "-.".into(),
         ..valid_config()
     };
-    let reported_keys = invalid_keys(&all_invalid_config);
+    let reported_keys = invalid_config_keys(&all_invalid_config);
     let expected = [
         "connections",
         "streams",
@@ -93,7 +97,7 @@ fn every_invalid_key_is_reported() {
         "topic",
     ];
     assert_eq!(reported_keys, expected, "certificates are validated only after the other settings are valid");
-    assert_eq!(invalid_keys(&ApnsConfig { ca: Some("x".into()), ..valid_config() }), ["ca"]);
+    assert_eq!(invalid_config_keys(&ApnsConfig { ca: Some("x".into()), ..valid_config() }), ["ca"]);
 }
 
 #[test]
@@ -102,23 +106,23 @@ fn exactly_one_authentication_method_is_required() {
     let certificate = Some(generated.cert.pem());
     let private_key: Option<SecretString> = Some(generated.signing_key.serialize_pem().into());
     let with_certificate = ApnsConfig { certificate, key: private_key, team_id: None, key_id: None, ..valid_config() };
-    assert_eq!(invalid_keys(&with_certificate), [""; 0]);
+    assert_eq!(invalid_config_keys(&with_certificate), [""; 0]);
     let with_both_methods = ApnsConfig {
         team_id: Some("TEAM000001".into()),
         key_id: Some("KEY0000001".into()),
         ..with_certificate.clone()
     };
-    assert_eq!(invalid_keys(&with_both_methods), ["team_id", "key_id"]);
-    assert_eq!(invalid_keys(&ApnsConfig { key: None, ..with_certificate.clone() }), ["key_file"]);
-    assert_eq!(invalid_keys(&ApnsConfig { key: valid_config().key, ..with_certificate }), ["certificate"]);
+    assert_eq!(invalid_config_keys(&with_both_methods), ["team_id", "key_id"]);
+    assert_eq!(invalid_config_keys(&ApnsConfig { key: None, ..with_certificate.clone() }), ["key_file"]);
+    assert_eq!(invalid_config_keys(&ApnsConfig { key: valid_config().key, ..with_certificate }), ["certificate"]);
     let no_credentials = ApnsConfig { team_id: None, key_id: None, key: None, ..valid_config() };
-    assert_eq!(invalid_keys(&no_credentials), ["key_file", "team_id", "key_id"]);
+    assert_eq!(invalid_config_keys(&no_credentials), ["key_file", "team_id", "key_id"]);
     for invalid_key in [Some("".into()), Some("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n".into())]
     {
-        assert_eq!(invalid_keys(&ApnsConfig { key: invalid_key, ..valid_config() }), ["key"]);
+        assert_eq!(invalid_config_keys(&ApnsConfig { key: invalid_key, ..valid_config() }), ["key"]);
     }
     for alg in [&rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ED25519] {
-        assert_eq!(invalid_keys(&ApnsConfig { key: generate_key(alg), ..valid_config() }), ["key"]);
+        assert_eq!(invalid_config_keys(&ApnsConfig { key: generate_key(alg), ..valid_config() }), ["key"]);
     }
 }
 
@@ -127,12 +131,15 @@ fn files_are_read_when_no_inline_value_is_set() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("key.p8");
     let with_key_file = ApnsConfig { key: None, key_file: Some(path.clone()), ..valid_config() };
-    assert_eq!(invalid_keys(&with_key_file), ["key_file"]);
+    assert_eq!(invalid_config_keys(&with_key_file), ["key_file"]);
     std::fs::write(&path, valid_config().key.unwrap().expose_secret()).unwrap();
-    assert_eq!(invalid_keys(&with_key_file), [""; 0]);
+    assert_eq!(invalid_config_keys(&with_key_file), [""; 0]);
     let missing_path = Some(folder.path().join("missing"));
-    assert_eq!(invalid_keys(&ApnsConfig { ca_file: missing_path.clone(), ..valid_config() }), ["ca_file"]);
-    assert_eq!(invalid_keys(&ApnsConfig { certificate_file: missing_path, ..valid_config() }), ["certificate_file"]);
+    assert_eq!(invalid_config_keys(&ApnsConfig { ca_file: missing_path.clone(), ..valid_config() }), ["ca_file"]);
+    assert_eq!(
+        invalid_config_keys(&ApnsConfig { certificate_file: missing_path, ..valid_config() }),
+        ["certificate_file"]
+    );
 }
 
 #[test]
@@ -177,7 +184,7 @@ fn certificate_for_another_app_is_rejected_but_an_expired_one_is_not() {
          or this app's certificate";
     assert_eq!(only_error(&mismatched_config), expected);
     let gateway_config = ApnsConfig { url: Some("https://gateway.example.com".into()), ..mismatched_config };
-    assert_eq!(invalid_keys(&gateway_config), [""; 0], "a gateway decides which certificates it accepts");
+    assert_eq!(invalid_config_keys(&gateway_config), [""; 0], "a gateway decides which certificates it accepts");
 }
 
 #[test]
@@ -247,26 +254,29 @@ fn every_error_explains_the_fix() {
 #[test]
 fn error_names_the_file_setting_when_a_file_is_configured() {
     let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str, text: &str| {
+    let write_file = |name: &str, text: &str| {
         let path = folder.path().join(name);
         std::fs::write(&path, text).unwrap();
         Some(path)
     };
-    let (not_pem, file) = ("no PEM at all", path("odd", "no PEM at all"));
+    let (not_pem, file) = ("no PEM at all", write_file("odd", "no PEM at all"));
     let key_configs = [
         ApnsConfig { key: None, key_file: file.clone(), ..valid_config() },
         ApnsConfig { key: Some(not_pem.into()), key_file: file.clone(), ..valid_config() },
     ];
-    assert_eq!(key_configs.map(|config| invalid_keys(&config)), [["key_file"], ["key_file"]]);
+    assert_eq!(key_configs.map(|config| invalid_config_keys(&config)), [["key_file"], ["key_file"]]);
     let base_config = certificate_config(generate_certificate("com.example.shop"));
     let certificate_configs = [
         ApnsConfig { certificate: None, certificate_file: file.clone(), ..base_config.clone() },
         ApnsConfig { certificate: Some(not_pem.into()), certificate_file: file.clone(), ..base_config.clone() },
     ];
-    assert_eq!(certificate_configs.map(|config| invalid_keys(&config)), [["certificate_file"], ["certificate_file"]]);
+    assert_eq!(
+        certificate_configs.map(|config| invalid_config_keys(&config)),
+        [["certificate_file"], ["certificate_file"]]
+    );
     let ca_configs = [
         ApnsConfig { ca: None, ca_file: file.clone(), ..valid_config() },
         ApnsConfig { ca: Some(not_pem.into()), ca_file: file, ..valid_config() },
     ];
-    assert_eq!(ca_configs.map(|config| invalid_keys(&config)), [["ca_file"], ["ca_file"]]);
+    assert_eq!(ca_configs.map(|config| invalid_config_keys(&config)), [["ca_file"], ["ca_file"]]);
 }

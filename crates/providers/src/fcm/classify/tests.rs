@@ -60,7 +60,7 @@ fn every_fcm_error_code_is_classified() {
 }
 
 #[test]
-fn status_decides_without_an_fcm_error_code() {
+fn a_response_without_an_fcm_error_code_is_classified_by_status() {
     for (status, status_name, kind, reason_code) in [
         (400, "INVALID_ARGUMENT", Kind::Refused, Code::ContentRefused),
         (400, "FAILED_PRECONDITION", Kind::NotAccepted, Code::Unrecognised),
@@ -105,7 +105,7 @@ fn non_fcm_bodies_are_classified_by_status() {
 }
 
 #[test]
-fn truncated_response_blames_neither_token_nor_credentials() {
+fn a_truncated_response_is_not_a_token_or_credential_error() {
     for (status, kind, reason_code) in [
         (200, Kind::Unknown, Code::CutAfter),
         (400, Kind::NotAccepted, Code::Unrecognised),
@@ -261,8 +261,8 @@ fn an_invalid_argument_never_drops_a_token() {
             outcome,
             Outcome::Refused { reason: Reason::with_detail(code, format!("400 INVALID_ARGUMENT {expected_term}")) }
         );
-        let token_status = TokenRejection::from_outcome(&outcome)
-            .map(|token_error| DeviceStatus::from_rejection(token_error, UnixMs(7)));
+        let token_status =
+            TokenRejection::from_outcome(&outcome).map(|rejection| DeviceStatus::from_rejection(rejection, UnixMs(7)));
         assert!(!matches!(token_status, Some(DeviceStatus::Dead { .. })), "{outcome:?}");
     }
 }

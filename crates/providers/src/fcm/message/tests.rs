@@ -96,8 +96,8 @@ fn values_set_by_the_caller_are_preserved() {
 }
 
 #[test]
-fn apns_headers_follow_what_an_apple_device_displays() {
-    let with_type = |name: &str| format!(r#"{{"apns":{{"headers":{{"apns-push-type":"{name}"}}}}}}"#);
+fn apns_push_type_and_priority_depend_on_whether_the_message_is_visible() {
+    let with_push_type = |name: &str| format!(r#"{{"apns":{{"headers":{{"apns-push-type":"{name}"}}}}}}"#);
     let notification = r#"{"notification":{"title":"T"}}"#;
     for (payload, urgency, expected) in [
         (notification, Urgency::High, ["alert", "10", "HIGH"]),
@@ -106,8 +106,8 @@ fn apns_headers_follow_what_an_apple_device_displays() {
         (r#"{"apns":{"payload":{"aps":{"badge":1}}}}"#, Urgency::High, ["alert", "10", "HIGH"]),
         (r#"{"data":{"a":"1"}}"#, Urgency::High, ["background", "5", "HIGH"]),
         (r#"{"android":{"notification":{"title":"T"}}}"#, Urgency::High, ["background", "5", "HIGH"]),
-        (with_type("liveactivity").as_str(), Urgency::High, ["liveactivity", "10", "HIGH"]),
-        (with_type("alert").as_str(), Urgency::High, ["alert", "5", "HIGH"]),
+        (with_push_type("liveactivity").as_str(), Urgency::High, ["liveactivity", "10", "HIGH"]),
+        (with_push_type("alert").as_str(), Urgency::High, ["alert", "5", "HIGH"]),
     ] {
         let body: serde_json::Value = serde_json::from_str(&body_text(payload, urgency)).unwrap();
         let paths = ["apns/headers/apns-push-type", "apns/headers/apns-priority", "android/priority"];
@@ -155,7 +155,7 @@ fn text_and_numbers_keep_their_bytes() {
 }
 
 #[test]
-fn the_limit_counts_keys_and_values_in_utf8() {
+fn the_size_limit_counts_keys_and_values_in_utf8() {
     // The size of the "title" key and the delivery fields.
     let overhead =
         5 + "belfry_id".len() + sample_outgoing("a").delivery.to_string().len() + "belfry_seen".len() + "seen1".len();

@@ -72,8 +72,8 @@ impl HttpSmsProvider {
         let retry_after = parse_retry_after(&response.headers, self.clock.now());
         // After a 5xx the message may have been sent, whatever the body says.
         let is_refusal = if response.status.is_success() { failed_condition.is_some() } else { status < 500 };
-        let errors = self.config.errors.as_ref().filter(|_| is_refusal);
-        if let Some(outcome) = errors.and_then(|errors| errors.outcome(&body, retry_after)) {
+        let error_codes = self.config.errors.as_ref().filter(|_| is_refusal);
+        if let Some(outcome) = error_codes.and_then(|error_codes| error_codes.outcome(&body, retry_after)) {
             return outcome;
         }
         match (status, failed_condition) {

@@ -25,8 +25,8 @@ const TIMESTAMP_PLACEHOLDER: &str = "{timestamp}";
 pub(super) struct Verifier {
     header: HeaderName,
     timestamp_header: Option<HeaderName>,
-    /// The signed text before and after the body.
-    signed_affixes: (String, String),
+    /// The parts of the signed text that precede and follow the body.
+    signed_prefix_and_suffix: (String, String),
     key: VerificationKey,
 }
 
@@ -49,7 +49,9 @@ impl Verifier {
                 VerificationKey::Token(hmac_key(token), hmac::sign(&hmac_key(token), token))
             }
             ReceiptAuth::HmacSha256 => VerificationKey::Hmac(hmac_key(require_secret(config)?)),
-            ReceiptAuth::Ed25519 => VerificationKey::Ed25519(UnparsedPublicKey::new(&ED25519, public_key(config)?)),
+            ReceiptAuth::Ed25519 => {
+                VerificationKey::Ed25519(UnparsedPublicKey::new(&ED25519, parse_public_key(config)?))
+            }
         };
         let header = parse_header_name("receipts.header", config.header.as_deref().unwrap_or_default())?;
         let timestamp_header = config.timestamp_header.as_deref();
@@ -57,21 +59,23 @@ impl Verifier {
         Ok(Some(Self {
             header,
             timestamp_header: timestamp_header.transpose()?,
-            signed_affixes: signed_affixes(config)?,
+            signed_prefix_and_suffix: signed_prefix_and_suffix(config)?,
             key,
         }))
     }
 
     pub fn is_authentic(&self, callback: &Callback<'_>, now: UnixMs) -> bool {
-        let header = callback.headers.get(&self.header).and_then(|value| value.to_str().ok());
-        let (Some(header), Some(signed)) = (header, self.signed_bytes(callback, now)) else { return false };
+        let header_value = callback.headers.get(&self.header).and_then(|value| value.to_str().ok());
+        let (Some(header_value), Some(signed_bytes)) = (header_value, self.signed_bytes(callback, now)) else {
+            return false;
+        };
         match &self.key {
-            VerificationKey::Token(key, tag) => hmac::verify(key, header.as_bytes(), tag.as_ref()).is_ok(),
+            VerificationKey::Token(key, tag) => hmac::verify(key, header_value.as_bytes(), tag.as_ref()).is_ok(),
             VerificationKey::Hmac(key) => {
-                decode_signature(header).is_some_and(|tag| hmac::verify(key, &signed, &tag).is_ok())
+                decode_signature(header_value).is_some_and(|tag| hmac::verify(key, &signed_bytes, &tag).is_ok())
             }
             VerificationKey::Ed25519(key) => {
-                decode_signature(header).is_some_and(|signature| key.verify(&signed, &signature).is_ok())
+                decode_signature(header_value).is_some_and(|signature| key.verify(&signed_bytes, &signature).is_ok())
             }
         }
     }
@@ -86,7 +90,7 @@ impl Verifier {
                 return None;
             }
         }
-        let (before, after) = &self.signed_affixes;
+        let (before, after) = &self.signed_prefix_and_suffix;
         let [before, after] = [before, after].map(|text| text.replace(TIMESTAMP_PLACEHOLDER, timestamp));
         Some([before.as_bytes(), callback.body, after.as_bytes()].concat())
     }
@@ -104,7 +108,7 @@ fn decode_signature(text: &str) -> Option<Vec<u8>> {
 /// Rejects settings that the chosen `auth` method ignores, so that nobody relies on a check that never runs.
 fn reject_unused_keys(config: &ReceiptsConfig) -> Result<(), ConfigError> {
     let is_signed = matches!(config.auth, ReceiptAuth::HmacSha256 | ReceiptAuth::Ed25519);
-    let keys = [
+    let settings = [
         ("receipts.header", config.header.is_some(), config.auth != ReceiptAuth::Reference),
         ("receipts.timestamp_header", config.timestamp_header.is_some(), is_signed),
         ("receipts.signed", config.signed.is_some(), is_signed),
@@ -115,7 +119,7 @@ fn reject_unused_keys(config: &ReceiptsConfig) -> Result<(), ConfigError> {
             matches!(config.auth, ReceiptAuth::Token | ReceiptAuth::HmacSha256),
         ),
     ];
-    match keys.into_iter().find(|(_, is_set, is_used)| *is_set && !*is_used) {
+    match settings.into_iter().find(|(_, is_set, is_used)| *is_set && !*is_used) {
         Some((key, ..)) => Err(config_error(key, "is not used with this value of receipts.auth; remove it")),
         None => Ok(()),
     }
@@ -131,7 +135,7 @@ fn require_secret(config: &ReceiptsConfig) -> Result<&[u8], ConfigError> {
     })
 }
 
-fn public_key(config: &ReceiptsConfig) -> Result<Vec<u8>, ConfigError> {
+fn parse_public_key(config: &ReceiptsConfig) -> Result<Vec<u8>, ConfigError> {
     let key = config.public_key.as_ref().and_then(|text| STANDARD.decode(text.trim()).ok());
     key.filter(|key| key.len() == ED25519_KEY_LEN).ok_or_else(|| {
         config_error("receipts.public_key", "must be the provider's Ed25519 public key: 32 bytes in base64")
@@ -142,7 +146,7 @@ fn parse_header_name(key: &'static str, name: &str) -> Result<HeaderName, Config
     name.parse().map_err(|_| config_error(key, "must be the name of a header of the provider's receipts"))
 }
 
-fn signed_affixes(config: &ReceiptsConfig) -> Result<(String, String), ConfigError> {
+fn signed_prefix_and_suffix(config: &ReceiptsConfig) -> Result<(String, String), ConfigError> {
     let signed = config.signed.as_deref().unwrap_or(BODY_PLACEHOLDER);
     let is_literal = |text: &str| !text.replace(TIMESTAMP_PLACEHOLDER, "").contains('{');
     let affixes = signed.split_once(BODY_PLACEHOLDER).filter(|(before, after)| is_literal(before) && is_literal(after));
@@ -168,9 +172,10 @@ mod tests {
 
     const SECRET: &str = "0123456789abcdef";
 
-    fn verifier(keys: &str) -> Result<Option<Verifier>, ConfigError> {
+    /// Builds a verifier from TOML settings separated by `; `.
+    fn build_verifier(settings: &str) -> Result<Option<Verifier>, ConfigError> {
         let required_settings = "id_pointer = '/id'\nstatus_pointer = '/status'\ndelivered = []\nfailed = []";
-        Verifier::new(&toml::from_str(&format!("{required_settings}\n{}", keys.replace("; ", "\n"))).unwrap())
+        Verifier::new(&toml::from_str(&format!("{required_settings}\n{}", settings.replace("; ", "\n"))).unwrap())
     }
 
     fn is_authentic(verifier: &Verifier, value: &str, now_secs: i64) -> bool {
@@ -183,9 +188,9 @@ mod tests {
 
     #[test]
     fn an_hmac_is_accepted_in_hex_or_base64_while_it_is_recent() {
-        let keys =
+        let settings =
             "auth = 'hmac_sha256'; header = 'X-Auth'; timestamp_header = 'X-Time'; signed = '{timestamp}.{body}'";
-        let verifier = verifier(&format!("{keys}; secret = '{SECRET}'")).unwrap().unwrap();
+        let verifier = build_verifier(&format!("{settings}; secret = '{SECRET}'")).unwrap().unwrap();
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()), b"1000.{timestamp}");
         let hex_tag = hex(tag.as_ref());
         for signature in [hex_tag.clone(), format!("sha256={hex_tag}"), STANDARD.encode(tag)] {
@@ -199,22 +204,23 @@ mod tests {
 
     #[test]
     fn a_token_must_match_exactly() {
-        let verifier = verifier(&format!("auth = 'token'; header = 'X-Auth'; secret = '{SECRET}'")).unwrap().unwrap();
+        let verifier =
+            build_verifier(&format!("auth = 'token'; header = 'X-Auth'; secret = '{SECRET}'")).unwrap().unwrap();
         assert_eq!([SECRET, &SECRET[1..], ""].map(|token| is_authentic(&verifier, token, 0)), [true, false, false]);
     }
 
     #[test]
-    fn incomplete_or_ineffective_settings_name_their_key() {
-        let hmac_keys = format!("auth = 'hmac_sha256'; secret = '{SECRET}'");
-        for (keys, expected_key) in [
+    fn incomplete_or_ineffective_settings_are_reported_by_config_key() {
+        let hmac_settings = format!("auth = 'hmac_sha256'; secret = '{SECRET}'");
+        for (settings, expected_key) in [
             ("auth = 'token'; header = 'X-Auth'; secret = 'short'", "receipts.secret_file"),
             ("auth = 'ed25519'; header = 'X-Auth'; public_key = 'AAAA'", "receipts.public_key"),
             ("auth = 'reference'; header = 'X-Auth'", "receipts.header"),
-            (hmac_keys.as_str(), "receipts.header"),
-            (format!("{hmac_keys}; header = 'a'; timestamp_header = 'b'").as_str(), "receipts.signed"),
-            (format!("{hmac_keys}; header = 'a'; signed = '{{url}}{{body}}'").as_str(), "receipts.signed"),
+            (hmac_settings.as_str(), "receipts.header"),
+            (format!("{hmac_settings}; header = 'a'; timestamp_header = 'b'").as_str(), "receipts.signed"),
+            (format!("{hmac_settings}; header = 'a'; signed = '{{url}}{{body}}'").as_str(), "receipts.signed"),
         ] {
-            assert_eq!(verifier(keys).err().map(|error| error.key), Some(expected_key), "{keys}");
+            assert_eq!(build_verifier(settings).err().map(|error| error.key), Some(expected_key), "{settings}");
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::sms::rules::is_valid_message_id;
 
 const REFERENCE_PARAMETER: &str = "reference";
 
-/// The values of `{reference}` and `{callback_url}` for one message.
+/// What routes a message's receipts back to it: the values of the `{reference}` and `{callback_url}` placeholders.
 #[derive(Default)]
 pub(super) struct ReceiptAddress {
     pub reference: String,
@@ -49,8 +49,8 @@ impl ReceiptEndpoint {
 
     pub fn address_for(&self, outgoing: &OutgoingMessage) -> ReceiptAddress {
         let reference = self.mark_key.sign(outgoing.delivery, outgoing.send).to_string();
-        // Some providers limit the URL's length, so the reference goes in the URL only if the receipt has no field for
-        // it.
+        // Some providers limit the URL's length, so the reference goes in the URL only if their receipts have no field
+        // that echoes the reference.
         let callback_url = match self.config.reference_pointer {
             Some(_) => self.url.clone(),
             None => format!("{}?{REFERENCE_PARAMETER}={reference}", self.url),
@@ -67,7 +67,7 @@ impl ReceiptEndpoint {
             return Err(UnverifiedCallbackError);
         }
         let body = serde_json::from_slice(callback.body).unwrap_or_else(|_| parse_form(callback.body));
-        let Some(mark) = self.find_mark(callback, &body) else {
+        let Some(mark) = self.find_verified_reference(callback, &body) else {
             // No valid reference. Ignore the callback if it was authenticated: it may be an inbound message.
             return self.verifier.as_ref().map(|_| CallbackEvent::Ignored).ok_or(UnverifiedCallbackError);
         };
@@ -84,7 +84,8 @@ impl ReceiptEndpoint {
         }))
     }
 
-    fn find_mark(&self, callback: &Callback<'_>, body: &Value) -> Option<DeliveryMark> {
+    /// Returns the delivery and send that the receipt's reference identifies, if the reference's signature is valid.
+    fn find_verified_reference(&self, callback: &Callback<'_>, body: &Value) -> Option<DeliveryMark> {
         let reference = match &self.config.reference_pointer {
             Some(pointer) => text_at(body, pointer)?,
             None => parse_form(callback.query?.as_bytes())[REFERENCE_PARAMETER].as_str()?.to_owned(),

@@ -87,7 +87,7 @@ impl CallbackEndpoint {
         let matches_signature = |url: &String| {
             hmac::verify(&self.signature_key, format!("{url}{signed_suffix}").as_bytes(), &signature).is_ok()
         };
-        if matches_signature(&self.url) || self.alternate_url().as_ref().is_some_and(matches_signature) {
+        if matches_signature(&self.url) || self.url_with_port_toggled().as_ref().is_some_and(matches_signature) {
             Ok(())
         } else {
             Err(UnverifiedCallbackError)
@@ -95,7 +95,7 @@ impl CallbackEndpoint {
     }
 
     /// Returns the URL with its port added or removed. Twilio signs either form, and its own libraries accept both.
-    fn alternate_url(&self) -> Option<String> {
+    fn url_with_port_toggled(&self) -> Option<String> {
         let uri: Uri = self.url.parse().ok()?;
         let scheme = uri.scheme_str()?;
         let port = match (uri.port(), scheme) {
@@ -129,9 +129,9 @@ fn parse_status_report(query: &SortedForm, form: &SortedForm, rules: &SmsRules) 
 /// Parses an inbound STOP or START reply. `OptOutType` is present if the account has custom keywords.
 fn parse_inbound_reply(form: &SortedForm, rules: &SmsRules) -> Option<CallbackEvent> {
     let keyword = form.get("OptOutType").or_else(|| form.get("Body"))?.trim().to_ascii_uppercase();
-    let (number, senders) = (Address(form.get("From")?.to_owned()), form.matching_senders("To", rules));
+    let (phone_number, senders) = (Address(form.get("From")?.to_owned()), form.matching_senders("To", rules));
     if STOP_KEYWORDS.contains(&keyword.as_str()) {
-        return Some(CallbackEvent::Stop { phone_number: number, senders });
+        return Some(CallbackEvent::Stop { phone_number, senders });
     }
-    START_KEYWORDS.contains(&keyword.as_str()).then_some(CallbackEvent::Start { phone_number: number, senders })
+    START_KEYWORDS.contains(&keyword.as_str()).then_some(CallbackEvent::Start { phone_number, senders })
 }

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn possibly_accepted_responses_are_unknown() {
+    fn a_response_after_which_the_message_may_have_been_sent_is_unknown() {
         for (status, code) in [(201, None), (500, Some(30008)), (502, None), (503, None)] {
             assert_eq!(classify_failure(status, code, None).kind(), Kind::Unknown, "{status}");
         }

@@ -1,5 +1,5 @@
-//! Searches the account's message list for the message that an earlier call created. The list contains no Belfry ids.
-//! No I/O.
+//! Searches the account's message list for the message that an earlier call created. The list contains no Belfry ids,
+//! so messages are matched by sender, text and time. No I/O.
 
 use std::time::Duration;
 

@@ -64,7 +64,7 @@ fn classifies_every_status() {
 }
 
 #[test]
-fn a_201_is_only_accepted_and_its_location_is_not_stored() {
+fn a_201_is_accepted_and_its_location_is_not_stored() {
     let created_response = response(201, &[("location", "https://push.example.com/m/secret")], "");
     let expected = Outcome::Accepted { provider_ref: None, reason: Reason::with_detail(Code::Ok, "201") };
     assert_eq!(classify(&created_response, PushServiceKind::Known, NOW), expected);

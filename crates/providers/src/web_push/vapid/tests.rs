@@ -71,41 +71,41 @@ fn a_generated_key_round_trips() {
 
 #[test]
 fn a_token_is_scoped_to_one_origin_and_expires_in_12_hours() {
-    let (_, tokens) = clock_and_cache();
-    let header = tokens.authorization("https://push.example.com");
+    let (_, cache) = clock_and_cache();
+    let header = cache.authorization("https://push.example.com");
     assert!(header.is_sensitive());
     assert_eq!(
-        verify_and_decode_claims(&header, tokens.public_key()),
+        verify_and_decode_claims(&header, cache.public_key()),
         json!({"aud": "https://push.example.com", "exp": 1_700_000_000 + 12 * 3600, "sub": "mailto:push@example.com"})
     );
-    let other_origin_header = tokens.authorization("https://push.example.com:8443");
+    let other_origin_header = cache.authorization("https://push.example.com:8443");
     assert_eq!(
-        verify_and_decode_claims(&other_origin_header, tokens.public_key())["aud"],
+        verify_and_decode_claims(&other_origin_header, cache.public_key())["aud"],
         "https://push.example.com:8443"
     );
 }
 
 #[test]
 fn a_token_is_cached_and_renewed_at_half_its_lifetime() {
-    let (clock, tokens) = clock_and_cache();
-    let first_header = tokens.authorization("https://a.example");
+    let (clock, cache) = clock_and_cache();
+    let first_header = cache.authorization("https://a.example");
     clock.advance(6 * HOUR - Duration::from_millis(1));
-    assert_eq!(tokens.authorization("https://a.example"), first_header);
+    assert_eq!(cache.authorization("https://a.example"), first_header);
     clock.advance(Duration::from_millis(1));
-    let renewed_header = tokens.authorization("https://a.example");
-    assert_eq!(verify_and_decode_claims(&renewed_header, tokens.public_key())["exp"], 1_700_000_000 + (12 + 6) * 3600);
-    assert_eq!(tokens.authorization("https://a.example"), renewed_header);
+    let renewed_header = cache.authorization("https://a.example");
+    assert_eq!(verify_and_decode_claims(&renewed_header, cache.public_key())["exp"], 1_700_000_000 + (12 + 6) * 3600);
+    assert_eq!(cache.authorization("https://a.example"), renewed_header);
 }
 
 #[test]
 fn wall_clock_steps_do_not_renew_tokens() {
-    let (clock, tokens) = clock_and_cache();
-    let first_header = tokens.authorization("https://a.example");
+    let (clock, cache) = clock_and_cache();
+    let first_header = cache.authorization("https://a.example");
     for step in [2 * HOUR, Duration::ZERO].repeat(10) {
         clock.set_wall_time(START.plus(step));
-        assert_eq!(tokens.authorization("https://a.example"), first_header);
+        assert_eq!(cache.authorization("https://a.example"), first_header);
         clock.set_wall_time(START.minus(step));
-        assert_eq!(tokens.authorization("https://a.example"), first_header);
+        assert_eq!(cache.authorization("https://a.example"), first_header);
     }
 }
 
@@ -114,10 +114,10 @@ fn a_token_is_renewed_after_a_large_clock_correction() {
     for corrected_time in
         [START.plus(12 * HOUR), START.plus(11 * HOUR + Duration::from_millis(1)), START.minus(12 * HOUR)]
     {
-        let (clock, tokens) = clock_and_cache();
-        tokens.authorization("https://a.example");
+        let (clock, cache) = clock_and_cache();
+        cache.authorization("https://a.example");
         clock.set_wall_time(corrected_time);
-        let exp = verify_and_decode_claims(&tokens.authorization("https://a.example"), tokens.public_key())["exp"]
+        let exp = verify_and_decode_claims(&cache.authorization("https://a.example"), cache.public_key())["exp"]
             .as_i64()
             .unwrap();
         assert_eq!(exp, corrected_time.plus(12 * HOUR).0.div_euclid(1000));
@@ -126,17 +126,17 @@ fn a_token_is_renewed_after_a_large_clock_correction() {
 
 #[test]
 fn a_full_cache_evicts_the_least_recently_used_origin() {
-    let (clock, tokens) = clock_and_cache();
+    let (clock, cache) = clock_and_cache();
     let origin = |index: usize| format!("https://push-{index}.example");
     let mut initial_headers = Vec::new();
     for index in 0..MAX_ORIGINS {
-        initial_headers.push(tokens.authorization(&origin(index)));
+        initial_headers.push(cache.authorization(&origin(index)));
         clock.advance(Duration::from_millis(1));
     }
-    assert_eq!(tokens.authorization(&origin(0)), initial_headers[0]);
+    assert_eq!(cache.authorization(&origin(0)), initial_headers[0]);
     clock.advance(Duration::from_millis(1));
-    tokens.authorization(&origin(MAX_ORIGINS));
-    assert_eq!(tokens.tokens_by_origin.lock().unwrap().len(), MAX_ORIGINS);
-    assert_eq!(tokens.authorization(&origin(0)), initial_headers[0]);
-    assert_ne!(tokens.authorization(&origin(1)), initial_headers[1]);
+    cache.authorization(&origin(MAX_ORIGINS));
+    assert_eq!(cache.tokens_by_origin.lock().unwrap().len(), MAX_ORIGINS);
+    assert_eq!(cache.authorization(&origin(0)), initial_headers[0]);
+    assert_ne!(cache.authorization(&origin(1)), initial_headers[1]);
 }

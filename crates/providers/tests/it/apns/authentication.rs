@@ -9,7 +9,7 @@ use super::*;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-async fn send_two_hundred(provider: &ApnsProvider, key_prefix: &str) -> usize {
+async fn send_200_and_count_accepted(provider: &ApnsProvider, key_prefix: &str) -> usize {
     let messages: Vec<OutgoingMessage> =
         (0..200).map(|index| push_to(&format!("{key_prefix}-{index}"), &device_token(index))).collect();
     let outcomes = futures::future::join_all(messages.iter().map(|message| send(provider, message))).await;
@@ -17,14 +17,14 @@ async fn send_two_hundred(provider: &ApnsProvider, key_prefix: &str) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_tasks_share_one_token_and_one_renews_it() {
+async fn all_tasks_share_one_token_and_only_one_task_renews_it() {
     let fixture = ApnsFixture::new().await;
     let provider = fixture.provider();
-    assert_eq!((send_two_hundred(&provider, "first").await, fixture.sim.provider_token_count()), (200, 1));
+    assert_eq!((send_200_and_count_accepted(&provider, "first").await, fixture.sim.provider_token_count()), (200, 1));
     fixture.advance_clocks(39 * MINUTE);
-    assert_eq!((send_two_hundred(&provider, "young").await, fixture.sim.provider_token_count()), (200, 1));
+    assert_eq!((send_200_and_count_accepted(&provider, "young").await, fixture.sim.provider_token_count()), (200, 1));
     fixture.advance_clocks(MINUTE);
-    assert_eq!((send_two_hundred(&provider, "due").await, fixture.sim.provider_token_count()), (200, 2));
+    assert_eq!((send_200_and_count_accepted(&provider, "due").await, fixture.sim.provider_token_count()), (200, 2));
     assert_eq!(fixture.sim.rejections(), []);
 }
 
@@ -37,7 +37,7 @@ async fn a_token_that_apple_rejects_as_expired_is_renewed_once_for_all_tasks() {
     fixture.advance_clocks(25 * MINUTE);
     fixture.clock.shift_wall_clock(3_600_000);
     fixture.sim.advance_clock(60 * MINUTE);
-    assert_eq!((send_two_hundred(&provider, "due").await, fixture.sim.provider_token_count()), (200, 2));
+    assert_eq!((send_200_and_count_accepted(&provider, "due").await, fixture.sim.provider_token_count()), (200, 2));
     let rejections = fixture.sim.rejections();
     assert!(
         !rejections.is_empty() && rejections.iter().all(|rejection| *rejection == (403, "ExpiredProviderToken")),
@@ -56,7 +56,7 @@ async fn a_token_that_expired_while_the_machine_was_paused_is_renewed_once() {
     fixture.sim.advance_clock(120 * MINUTE);
     assert_eq!(reason_code(&send(&provider, &push_to("behind", &device_token(1))).await), ReasonCode::ClockSkew);
     fixture.clock.shift_wall_clock(7_200_000);
-    assert_eq!((send_two_hundred(&provider, "resumed").await, fixture.sim.provider_token_count()), (200, 2));
+    assert_eq!((send_200_and_count_accepted(&provider, "resumed").await, fixture.sim.provider_token_count()), (200, 2));
 }
 
 #[tokio::test]

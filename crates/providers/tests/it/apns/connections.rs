@@ -26,7 +26,7 @@ fn config_with_short_timeouts(fixture: &ApnsFixture) -> ApnsConfig {
 }
 
 #[tokio::test]
-async fn a_refused_stream_is_sent_again() {
+async fn a_push_on_a_refused_http2_stream_is_retried() {
     let fixture = ApnsFixture::new().await;
     let provider = fixture.provider();
     fixture.sim.script_next(1, &ApnsAction::RefuseStream);
@@ -203,7 +203,7 @@ async fn calls_beyond_the_stream_limit_are_queued() {
 }
 
 #[tokio::test]
-async fn a_call_that_finds_no_free_stream_was_not_sent() {
+async fn a_call_that_times_out_waiting_for_a_stream_is_not_accepted() {
     let fixture = ApnsFixture::with_options(|options| ApnsSimOptions { max_streams: 0, ..options }).await;
     let provider = fixture.provider_with(&config_with_short_timeouts(&fixture));
     assert_eq!(
@@ -255,7 +255,7 @@ async fn a_stream_that_times_out_frees_its_slot() {
 }
 
 #[tokio::test]
-async fn a_server_without_http_2_fails_the_check() {
+async fn a_server_without_http_2_fails_the_connection_check() {
     let fixture = ApnsFixture::new().await;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = Some(format!("https://{}", listener.local_addr().unwrap()));

@@ -59,6 +59,7 @@ impl Clock for ManualClock {
     }
 }
 
+/// A lease that is always valid (`true`) or always lost (`false`).
 struct FixedLease(bool);
 
 impl LeaseGate for FixedLease {

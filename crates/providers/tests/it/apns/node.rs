@@ -31,10 +31,11 @@ fn find_node_modules() -> Option<String> {
 /// Runs node-apn and returns its result for each push: the devices it was sent to and those that failed.
 async fn run_node_apn(modules_dir: &str, fixture: &ApnsFixture, key: &SimKey, pushes: &[Value]) -> Vec<Value> {
     let token = json!({"key": key.pem, "keyId": key.id, "teamId": key.team_id});
-    let plan = json!({"url": fixture.sim.url(), "ca": fixture.sim.tls().ca_pem, "token": token, "pushes": pushes});
+    let script_input =
+        json!({"url": fixture.sim.url(), "ca": fixture.sim.tls().ca_pem, "token": token, "pushes": pushes});
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("plan.json");
-    std::fs::write(&file, plan.to_string()).unwrap();
+    std::fs::write(&file, script_input.to_string()).unwrap();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/apns/node.cjs");
     let mut node = Command::new("node");
     node.arg(script).arg(&file).env("NODE_PATH", modules_dir);
@@ -55,19 +56,19 @@ fn apns_id(index: usize) -> String {
     format!("00000000-0000-4000-8000-{index:012x}")
 }
 
-fn alert() -> Value {
+fn alert_json() -> Value {
     json!({"title": "您的订单已发货 🎉", "body": "It is on its way."})
 }
 
 /// Returns a push that uses every option.
-fn full_push(index: usize, tokens: &[String]) -> Value {
+fn push_with_every_option(index: usize, tokens: &[String]) -> Value {
     let notification = json!({"topic": TOPIC, "pushType": "alert", "priority": 5, "expiry": 1_900_000_000_u32,
         "id": apns_id(index), "collapseId": format!("order-{index}"), "payload": {"order": index},
-        "alert": alert(), "badge": 3, "sound": "default"});
+        "alert": alert_json(), "badge": 3, "sound": "default"});
     json!({"notification": notification, "tokens": tokens})
 }
 
-/// Returns the headers that the simulator should receive for a [`full_push`].
+/// Returns the headers that the simulator should receive for a [`push_with_every_option`].
 fn expected_headers(index: usize) -> HashMap<String, String> {
     let (id, collapse_id) = (apns_id(index), format!("order-{index}"));
     [
@@ -92,7 +93,7 @@ async fn the_simulator_accepts_requests_from_an_independent_client() {
     let Some(modules_dir) = find_node_modules() else { return };
     let fixture = fixture_at_system_time().await;
     let tokens = [1, 2, 3].map(device_token);
-    let pushes: Vec<Value> = (0..20).map(|index| full_push(index, &tokens)).collect();
+    let pushes: Vec<Value> = (0..20).map(|index| push_with_every_option(index, &tokens)).collect();
     let results = run_node_apn(&modules_dir, &fixture, &fixture.key, &pushes).await;
     for (index, result) in results.iter().enumerate() {
         let sent = tokens.each_ref().map(|token| json!({"device": token, "apns-id": apns_id(index)}));
@@ -109,7 +110,7 @@ async fn the_simulator_accepts_requests_from_an_independent_client() {
     for (request, (index, token)) in accepted_pushes.iter_mut().zip(expected) {
         assert!(request.headers.remove("authorization").unwrap().starts_with("bearer "));
         assert_eq!((&request.token, &request.headers), (token, &expected_headers(index)));
-        let aps = json!({"alert": alert(), "badge": 3, "sound": "default"});
+        let aps = json!({"alert": alert_json(), "badge": 3, "sound": "default"});
         assert_eq!(serde_json::from_slice::<Value>(&request.body).unwrap(), json!({"order": index, "aps": aps}));
     }
     // Belfry sends every header that node-apn sends. Advance the clocks first: Apple allows a team a new provider token
@@ -129,7 +130,7 @@ async fn an_independent_client_understands_the_simulators_rejections() {
     fixture.sim.script_token(&tokens[0], ApnsAction::rejection(400, "BadDeviceToken"));
     fixture.sim.script_token(&tokens[1], ApnsAction::gone("Unregistered", gone_at));
     fixture.sim.script_token(&tokens[2], ApnsAction::throttled("TooManyRequests", "7"));
-    let pushes = [full_push(0, &tokens)];
+    let pushes = [push_with_every_option(0, &tokens)];
     let expected = json!({
         "sent": [{"device": tokens[3], "apns-id": apns_id(0)}],
         "failed": [

@@ -176,7 +176,7 @@ async fn doctor_verifies_credentials_and_topic() {
 }
 
 #[tokio::test]
-async fn a_200_from_apple_means_accepted_and_promises_no_receipt() {
+async fn a_200_from_apple_yields_accepted_and_no_receipt_is_expected() {
     let fixture = ApnsFixture::new().await;
     let provider = fixture.provider();
     // Apple keeps returning 200 for days for the tokens of uninstalled apps.

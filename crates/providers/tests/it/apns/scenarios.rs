@@ -83,7 +83,7 @@ async fn goaway_neither_loses_nor_duplicates_a_push() {
 }
 
 #[tokio::test]
-async fn an_invalid_token_is_reported_with_its_timestamp() {
+async fn a_410_yields_recipient_gone_with_apples_timestamp() {
     let fixture = ApnsFixture::new().await;
     let provider = fixture.provider();
     for (reason, timestamp) in [("Unregistered", 1_699_999_999_123), ("ExpiredToken", 1_700_000_000_456)] {
@@ -128,7 +128,7 @@ async fn long_collapse_keys_fit_and_stay_distinct() {
 }
 
 #[tokio::test]
-async fn two_intents_do_not_collapse_and_a_retry_does() {
+async fn only_retries_of_the_same_message_share_a_collapse_id() {
     let fixture = ApnsFixture::new().await;
     let provider = fixture.provider();
     let (first_push, second_push) = (push_to("one", &device_token(1)), push_to("other", &device_token(1)));

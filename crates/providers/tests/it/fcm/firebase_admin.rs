@@ -51,9 +51,9 @@ fn find_python() -> Option<String> {
     probe.status.success().then_some(python)
 }
 
-fn run_script(python: &str, plan: &Value, ca_path: &std::path::Path) -> Value {
+fn run_script(python: &str, script_input: &Value, ca_path: &std::path::Path) -> Value {
     let stdin = tempfile::tempfile().unwrap();
-    std::io::Write::write_all(&mut &stdin, plan.to_string().as_bytes()).unwrap();
+    std::io::Write::write_all(&mut &stdin, script_input.to_string().as_bytes()).unwrap();
     std::io::Seek::rewind(&mut &stdin).unwrap();
     let output =
         Command::new(python).args(["-c", SCRIPT]).env("REQUESTS_CA_BUNDLE", ca_path).stdin(stdin).output().unwrap();
@@ -87,8 +87,8 @@ async fn googles_own_client_interprets_the_simulator_as_belfry_does() {
     let ca_path = folder.path().join("ca.pem");
     std::fs::write(&ca_path, &fixture.sim.ca_pem).unwrap();
     let tokens: Vec<&str> = rows.iter().map(|row| row.0).chain(["good"]).collect();
-    let plan = json!({"url": fixture.sim.url(), "key": fixture.sim.key_file(), "tokens": tokens});
-    let results = tokio::task::spawn_blocking(move || run_script(&python, &plan, &ca_path)).await.unwrap();
+    let script_input = json!({"url": fixture.sim.url(), "key": fixture.sim.key_file(), "tokens": tokens});
+    let results = tokio::task::spawn_blocking(move || run_script(&python, &script_input, &ca_path)).await.unwrap();
     for (token, .., error) in rows {
         assert_eq!(results[token], error);
     }

@@ -72,7 +72,7 @@ async fn stalled_and_endless_responses_are_unknown_unless_the_status_is_a_reject
     join_all(cases.map(async |((action, kind, expected_code), alpn)| {
         let fixture = FcmFixture::with_sim(FcmSim::start_with_alpn(&[alpn]).await, shorten_timeouts);
         // Fetch the access token first, so that the timeout applies to the message.
-        assert_eq!(with_timeout(fixture.provider.check_connection()).await.map_err(|problem| problem.reason), Ok(()));
+        assert_eq!(with_timeout(fixture.provider.check_connection()).await.map_err(|error| error.reason), Ok(()));
         fixture.sim.script_sends(DEVICE_TOKEN, [action.clone()]);
         let outcome = fixture.send_push("a").await;
         assert_eq!((outcome.kind(), reason_code(&outcome)), (*kind, *expected_code), "{action:?} {alpn}: {outcome:?}");
@@ -159,9 +159,9 @@ async fn unreachable_fcm_yields_not_accepted_and_doctor_shows_the_network_error(
         FcmFixture::with_sim(FcmSim::start().await, |config| config.url = format!("http://{}", closed_address()));
     let outcome = fixture.send_push("a").await;
     assert_eq!(outcome, Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::Unreachable) });
-    let problem = with_timeout(fixture.provider.check_connection()).await.unwrap_err();
-    assert_eq!(problem.reason.code, ReasonCode::Unreachable);
-    assert!(problem.detail.is_some(), "{problem}");
+    let error = with_timeout(fixture.provider.check_connection()).await.unwrap_err();
+    assert_eq!(error.reason.code, ReasonCode::Unreachable);
+    assert!(error.detail.is_some(), "{error}");
     assert_eq!(fixture.sim.with_log(|log| log.token_request_count), 1);
 }
 
@@ -175,15 +175,15 @@ async fn an_untrusted_server_receives_no_credentials_or_message() {
 }
 
 #[tokio::test]
-async fn doctor_checks_without_sending() {
+async fn the_connection_check_verifies_credentials_and_project_without_sending() {
     let fixture = FcmFixture::new().await;
-    assert_eq!(with_timeout(fixture.provider.check_connection()).await.map_err(|problem| problem.reason), Ok(()));
+    assert_eq!(with_timeout(fixture.provider.check_connection()).await.map_err(|error| error.reason), Ok(()));
     assert_eq!(
         fixture.sim.with_log(|log| (log.token_request_count, log.send_count, log.accepted_messages.len())),
         (1, 1, 0)
     );
-    let check_error = async |config: &dyn Fn(&mut FcmConfig), token_response: Option<FcmAction>| {
-        let fixture = FcmFixture::with_sim(FcmSim::start().await, config);
+    let check_error = async |customize: &dyn Fn(&mut FcmConfig), token_response: Option<FcmAction>| {
+        let fixture = FcmFixture::with_sim(FcmSim::start().await, customize);
         fixture.sim.script_token_requests(token_response);
         with_timeout(fixture.provider.check_connection()).await.unwrap_err().to_string()
     };

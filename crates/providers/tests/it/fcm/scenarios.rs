@@ -93,14 +93,14 @@ async fn a_429_is_retried_after_the_requested_delay() {
     ] {
         for (subject, scope) in [("device:x", ThrottleScope::Recipient), ("project:shop-1", ThrottleScope::Provider)] {
             let headers = retry_after.iter().map(|value| ("retry-after", value.clone())).collect();
-            let code = Some("QUOTA_EXCEEDED");
+            let fcm_error_code = Some("QUOTA_EXCEEDED");
             fixture.sim.script_sends(
                 DEVICE_TOKEN,
                 [FcmAction::error_with_headers(
                     429,
                     headers,
                     "RESOURCE_EXHAUSTED",
-                    code,
+                    fcm_error_code,
                     vec![quota_failure_detail(subject)],
                 )],
             );
@@ -153,9 +153,9 @@ async fn a_malformed_token_is_refused_locally_without_affecting_others() {
     // A token that FCM itself rejects as malformed is quarantined, not dropped.
     let second_fixture = FcmFixture::with_sim(FcmSim::start().await, |_| {});
     let refused_outcome = second_fixture.send(&push_to("unknown", "a")).await;
-    let token_error = TokenRejection::from_outcome(&refused_outcome).unwrap();
+    let token_rejection = TokenRejection::from_outcome(&refused_outcome).unwrap();
     assert_eq!(
-        DeviceStatus::from_rejection(token_error, UnixMs(1)),
+        DeviceStatus::from_rejection(token_rejection, UnixMs(1)),
         DeviceStatus::Quarantined { rejection: TokenRejection::BadToken, at: UnixMs(1) }
     );
 }
@@ -164,8 +164,8 @@ async fn a_malformed_token_is_refused_locally_without_affecting_others() {
 async fn a_200_is_accepted_by_the_provider() {
     let fixture = FcmFixture::new().await;
     let outcome = fixture.send_push("a").await;
-    let id = "0:1%31bd1c96".to_owned();
-    assert_eq!(outcome, Outcome::Accepted { provider_ref: Some(id), reason: Reason::new(ReasonCode::Ok) });
+    let message_id = "0:1%31bd1c96".to_owned();
+    assert_eq!(outcome, Outcome::Accepted { provider_ref: Some(message_id), reason: Reason::new(ReasonCode::Ok) });
     // A 200 from a page that answers everything, such as a captive portal, does not show that FCM has the message.
     fixture
         .sim

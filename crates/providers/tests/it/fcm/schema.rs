@@ -23,7 +23,8 @@ fn load_discovery_document() -> Option<Value> {
     Some(serde_json::from_slice(&text).unwrap())
 }
 
-fn schema_kind(property: &Value) -> String {
+/// Describes a property's type in the simulator's notation: `@Ref`, `A|B` (enum), `{map}`, `[list]` or `type/format`.
+fn describe_type(property: &Value) -> String {
     let string_field = |name: &str| property[name].as_str();
     if let Some(referenced_type) = string_field("$ref") {
         return format!("@{referenced_type}");
@@ -32,8 +33,8 @@ fn schema_kind(property: &Value) -> String {
         return names.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("|");
     }
     match (string_field("type").unwrap(), string_field("format")) {
-        ("object", _) => format!("{{{}}}", schema_kind(&property["additionalProperties"])),
-        ("array", _) => format!("[{}]", schema_kind(&property["items"])),
+        ("object", _) => format!("{{{}}}", describe_type(&property["additionalProperties"])),
+        ("array", _) => format!("[{}]", describe_type(&property["items"])),
         (type_name, Some(format)) => format!("{type_name}/{format}"),
         (type_name, None) => type_name.to_owned(),
     }
@@ -43,19 +44,20 @@ fn schema_kind(property: &Value) -> String {
 fn the_simulator_schema_matches_googles_exactly() {
     let Some(document) = load_discovery_document() else { return };
     let mut visited_types = BTreeSet::new();
-    let mut pending = vec!["SendMessageRequest".to_owned()];
-    while let Some(name) = pending.pop() {
+    let mut pending_types = vec!["SendMessageRequest".to_owned()];
+    while let Some(name) = pending_types.pop() {
         if !visited_types.insert(name.clone()) {
             continue;
         }
         let properties = document["schemas"][&name]["properties"].as_object().cloned().unwrap_or_default();
         let google_fields: BTreeSet<(String, String)> =
-            properties.iter().map(|(field, property)| (field.clone(), schema_kind(property))).collect();
+            properties.iter().map(|(field, property)| (field.clone(), describe_type(property))).collect();
         let simulator_fields = fields(&name).unwrap_or_else(|| panic!("{name} is missing"));
         let simulator_fields: BTreeSet<(String, String)> =
             simulator_fields.into_iter().map(|(field, kind)| (field.to_owned(), kind.to_owned())).collect();
         assert_eq!(simulator_fields, google_fields, "{name}");
-        pending.extend(google_fields.into_iter().filter_map(|(_, kind)| kind.strip_prefix('@').map(str::to_owned)));
+        pending_types
+            .extend(google_fields.into_iter().filter_map(|(_, kind)| kind.strip_prefix('@').map(str::to_owned)));
     }
     assert_eq!(types().map(str::to_owned).collect::<BTreeSet<_>>(), visited_types);
     let path = &document["resources"]["projects"]["resources"]["messages"]["methods"]["send"]["flatPath"];

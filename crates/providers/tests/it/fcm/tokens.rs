@@ -15,7 +15,7 @@ use super::{DEVICE_TOKEN, FcmFixture, call_context, push_to, reason_code, shorte
 const TOKEN_LIFETIME: Duration = Duration::from_secs(3599);
 const MINUTE: Duration = Duration::from_secs(60);
 
-async fn send_fifty(fixture: &FcmFixture) -> Vec<Outcome> {
+async fn send_fifty_concurrently(fixture: &FcmFixture) -> Vec<Outcome> {
     let messages: Vec<_> = (0..50).map(|index| push_to(DEVICE_TOKEN, &format!("intent {index}"))).collect();
     join_all(messages.iter().map(|message| fixture.send(message))).await
 }
@@ -27,7 +27,7 @@ fn token_request_count(fixture: &FcmFixture) -> usize {
 #[tokio::test]
 async fn fifty_concurrent_sends_fetch_one_token() {
     let fixture = FcmFixture::new().await;
-    assert!(send_fifty(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
+    assert!(send_fifty_concurrently(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
     assert_eq!(fixture.sim.with_log(|log| (log.token_request_count, log.accepted_messages.len())), (1, 50));
 }
 
@@ -37,7 +37,7 @@ async fn fifty_concurrent_sends_share_one_failed_fetch_which_is_retried_after_a_
     fixture.sim.script_token_requests([FcmAction::Respond(503, vec![("retry-after", "7".to_owned())], String::new())]);
     let expected_reason = Reason::with_detail(ReasonCode::TryLater, "token endpoint: 503");
     let failed_outcome = Outcome::NotAccepted { retry_after: Some(Duration::from_secs(7)), reason: expected_reason };
-    assert_eq!(send_fifty(&fixture).await, vec![failed_outcome.clone(); 50]);
+    assert_eq!(send_fifty_concurrently(&fixture).await, vec![failed_outcome.clone(); 50]);
     assert_eq!(fixture.send_push("right after").await, failed_outcome);
     assert_eq!(fixture.sim.with_log(|log| (log.token_request_count, log.send_count)), (1, 0));
     fixture.advance_clocks(Duration::from_secs(1));
@@ -93,7 +93,7 @@ async fn the_token_is_renewed_once_five_minutes_before_expiry_by_the_monotonic_c
     fixture.advance_clocks(TOKEN_LIFETIME - 5 * MINUTE - Duration::from_secs(1));
     assert_eq!((reason_code(&fixture.send_push("c").await), token_request_count(&fixture)), (ReasonCode::Ok, 1));
     fixture.advance_clocks(Duration::from_secs(1));
-    assert!(send_fifty(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
+    assert!(send_fifty_concurrently(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
     assert_eq!((reason_code(&fixture.send_push("d").await), token_request_count(&fixture)), (ReasonCode::Ok, 2));
 }
 
@@ -125,7 +125,7 @@ async fn while_the_token_endpoint_is_down_the_old_token_is_used_until_it_expires
     assert_eq!(reason_code(&fixture.send_push("a").await), ReasonCode::Ok);
     fixture.advance_clocks(TOKEN_LIFETIME - 5 * MINUTE);
     fixture.sim.script_token_requests(std::iter::repeat_n(FcmAction::Respond(503, Vec::new(), String::new()), 3));
-    assert!(send_fifty(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
+    assert!(send_fifty_concurrently(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
     // The fetch is retried after half a minute, not by every send.
     assert_eq!((reason_code(&fixture.send_push("b").await), token_request_count(&fixture)), (ReasonCode::Ok, 2));
     fixture.advance_clocks(MINUTE);
@@ -150,7 +150,7 @@ async fn a_rejected_token_is_refreshed_once_and_the_message_is_retried() {
     );
     // Fifty sends see the rejection at once and still fetch only one token.
     fixture.sim.revoke_tokens();
-    assert!(send_fifty(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
+    assert!(send_fifty_concurrently(&fixture).await.iter().all(|outcome| reason_code(outcome) == ReasonCode::Ok));
     assert_eq!(fixture.sim.with_log(|log| (log.token_request_count, log.accepted_messages.len())), (3, 52));
 }
 
@@ -175,7 +175,7 @@ async fn a_second_401_does_not_cause_a_retry_loop() {
 async fn nothing_is_sent_when_the_token_fetch_fails() {
     let respond = |status, body: &str| FcmAction::Respond(status, Vec::new(), body.to_owned());
     let invalid_token_body = r#"{"access_token":"line\nbreak","token_type":"Bearer"}"#;
-    let actions = [
+    let cases = [
         (respond(400, r#"{"error":"invalid_grant"}"#), OutcomeKind::Throttled, ReasonCode::CredentialRefused),
         (respond(401, r#"{"error":"invalid_client"}"#), OutcomeKind::Throttled, ReasonCode::CredentialRefused),
         (respond(429, ""), OutcomeKind::NotAccepted, ReasonCode::TryLater),
@@ -186,7 +186,7 @@ async fn nothing_is_sent_when_the_token_fetch_fails() {
         (FcmAction::StallBody(200), OutcomeKind::NotAccepted, ReasonCode::TryLater),
         (FcmAction::EndlessBody(200), OutcomeKind::NotAccepted, ReasonCode::TryLater),
     ];
-    join_all(actions.iter().map(async |(action, kind, expected_code)| {
+    join_all(cases.iter().map(async |(action, kind, expected_code)| {
         let fixture = FcmFixture::with_sim(FcmSim::start().await, shorten_timeouts);
         fixture.sim.script_token_requests([action.clone()]);
         let call = call_context();
@@ -199,7 +199,7 @@ async fn nothing_is_sent_when_the_token_fetch_fails() {
 }
 
 #[tokio::test]
-async fn an_unreachable_token_endpoint_is_not_accepted() {
+async fn an_unreachable_token_endpoint_yields_not_accepted() {
     let fixture = FcmFixture::with_sim(FcmSim::start().await, |config| {
         let (_, key) = with_unreachable_token_uri(config.service_account.as_ref().unwrap());
         config.service_account = Some(key.into());

@@ -62,6 +62,7 @@ impl ManualClock {
     }
 }
 
+/// A lease that is always valid (`true`) or always lost (`false`).
 struct FixedLease(bool);
 
 impl LeaseGate for FixedLease {

@@ -36,7 +36,7 @@ async fn a_message_arrives_with_the_expected_payload_and_headers() {
 }
 
 #[tokio::test]
-async fn a_success_response_means_accepted_and_promises_no_receipt() {
+async fn a_success_response_yields_accepted_with_no_provider_ref_or_receipt() {
     let fixture = WebPushFixture::new().await;
     let Outcome::Accepted { provider_ref, .. } =
         fixture.send(&push_with_payload("a", &fixture.subscribe(), "{}")).await

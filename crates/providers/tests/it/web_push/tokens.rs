@@ -37,12 +37,12 @@ async fn each_service_gets_a_separate_token() {
             OutcomeKind::Accepted
         );
     }
-    let tokens = [&fixture.service, &other_service].map(|service| {
+    let tokens_by_service = [&fixture.service, &other_service].map(|service| {
         service.accepted_pushes().iter().map(|received| received.header("authorization").to_owned()).collect::<Vec<_>>()
     });
-    assert_eq!(tokens[0][0], tokens[0][1]);
-    assert_eq!(tokens[1][0], tokens[1][1]);
-    assert_ne!(tokens[0][0], tokens[1][0]);
+    assert_eq!(tokens_by_service[0][0], tokens_by_service[0][1]);
+    assert_eq!(tokens_by_service[1][0], tokens_by_service[1][1]);
+    assert_ne!(tokens_by_service[0][0], tokens_by_service[1][0]);
 }
 
 #[tokio::test]

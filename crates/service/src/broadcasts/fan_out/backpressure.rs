@@ -15,10 +15,10 @@ use crate::background::with_store_timeout;
 
 /// Maximum number of due deliveries in a lane, from all broadcasts and other sources, before rows must wait.
 pub const MAX_LANE_BACKLOG: u64 = 20_000;
-/// The rows allowed between two samples of the lane depths are spread over steps of this length.
+/// Length of one pacing step. The rows allowed between two samples of the lane depths are spread over such steps.
 const STEP_INTERVAL: Duration = Duration::from_millis(10);
-/// Number of rows allowed per step however few deliveries were sent. Without it, a backlog that is blocked by something
-/// unrelated would stall the audience.
+/// Rows allowed per step on top of the lane's drain rate. Without them, a backlog that is blocked by something
+/// unrelated would stall the broadcast.
 const EXTRA_ROWS_PER_STEP: u64 = 2;
 /// A lane with at most this many due deliveries is nearly empty, however slowly it drains.
 const SMALL_BACKLOG: u64 = 100;
@@ -26,10 +26,10 @@ const SMALL_BACKLOG: u64 = 100;
 /// How much work is kept queued in a lane.
 #[derive(Clone, Copy, Default)]
 pub enum BacklogGoal {
-    /// At least half a second's worth, so that workers are never idle.
+    /// At least half a second of sending, so that workers are never idle.
     #[default]
     Long,
-    /// Less than a tenth of a second's worth, so that workers are free soon after the rows stop.
+    /// Less than a tenth of a second of sending, so that workers are free soon after the last row is added.
     Short,
 }
 
@@ -74,6 +74,7 @@ struct LaneBacklog {
 }
 
 impl LaneBacklog {
+    /// Starts a new sampling period from the measured `due_count`, and derives how many deliveries left the lane.
     fn with_sample(self, due_count: u64) -> Self {
         Self { due_count, drained_count: (self.due_count + self.added_count).saturating_sub(due_count), added_count: 0 }
     }
@@ -108,8 +109,8 @@ impl Backpressure {
         lanes: &BTreeSet<Lane>,
     ) -> Result<Result<u64, MonotonicTime>, StoreError> {
         let now = clock.monotonic();
-        let fresh_sample = self.sampled_at.filter(|sample_time| now < *sample_time + self.goal.sample_interval());
-        let sample_time = match fresh_sample {
+        let fresh_sample_time = self.sampled_at.filter(|sample_time| now < *sample_time + self.goal.sample_interval());
+        let sample_time = match fresh_sample_time {
             Some(sample_time) => sample_time,
             None => {
                 self.sample_depths(clock, deliveries).await?;
@@ -194,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn the_backlog_of_other_senders_does_not_slow_a_short_goal_down() {
+    fn a_backlog_from_other_senders_does_not_throttle_the_short_goal() {
         assert_eq!(Short.rows_per_sample(LaneBacklog { due_count: 5_000, drained_count: 100, added_count: 0 }), 120);
     }
 }

@@ -10,8 +10,8 @@ use super::{FanOutDeps, with_timeout};
 /// Maximum number of delete calls per poll.
 const MAX_DELETES_PER_POLL: usize = 8;
 
-/// Deletes some of a broadcast's leftover rows. Returns its new state, or the last known one if another writer changed
-/// it.
+/// Deletes some of a broadcast's leftover rows. Returns the updated broadcast, or its last known version if another
+/// writer changed it.
 ///
 /// # Errors
 /// [`StoreError`]: the next poll continues.

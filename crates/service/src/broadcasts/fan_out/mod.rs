@@ -189,6 +189,8 @@ impl FanOutLoop<'_> {
         }
     }
 
+    /// Aborts an abandoned broadcast, pauses one that predates a restore, or cleans up one that is not due. Otherwise
+    /// claims its fan-out or renews this node's ownership, if there is capacity.
     async fn maintain_broadcast(
         &mut self,
         broadcast: Broadcast,

@@ -44,8 +44,8 @@ struct LoadedChunk {
 
 pub(super) struct FanOut {
     broadcast: Broadcast,
-    /// When the broadcast's current `rev` was first seen.
-    rev_seen_at: MonotonicTime,
+    /// When this node first saw the broadcast's current revision (`rev`). The ownership timeout starts then.
+    revision_seen_at: MonotonicTime,
     is_owner: bool,
     content: Option<BroadcastContent>,
     chunk: Option<LoadedChunk>,
@@ -62,7 +62,7 @@ impl FanOut {
     pub(super) const fn new(broadcast: Broadcast, now: MonotonicTime) -> Self {
         Self {
             broadcast,
-            rev_seen_at: now,
+            revision_seen_at: now,
             is_owner: false,
             content: None,
             chunk: None,
@@ -84,7 +84,7 @@ impl FanOut {
     /// Updates the cached broadcast to its current stored state.
     pub(super) fn refresh(&mut self, broadcast: Broadcast, now: MonotonicTime) {
         if broadcast.rev != self.broadcast.rev {
-            self.rev_seen_at = now;
+            self.revision_seen_at = now;
         }
         self.broadcast = broadcast;
     }
@@ -95,8 +95,8 @@ impl FanOut {
         if self.is_owner {
             return Some(self.broadcast.renew_ownership());
         }
-        let is_unowned = self.broadcast.fan_out_owner.is_none() || now >= self.rev_seen_at + OWNERSHIP_TIMEOUT;
-        if is_unowned {
+        let can_take_over = self.broadcast.fan_out_owner.is_none() || now >= self.revision_seen_at + OWNERSHIP_TIMEOUT;
+        if can_take_over {
             self.is_owner = true;
             self.rate_limiter = None;
             return Some(self.broadcast.take_over(node));
@@ -150,7 +150,8 @@ impl FanOut {
             .rows
             .prepare(&self.broadcast, (content, &stored, &brands, &templates), rows, Some(now + PREPARE_TIME_BUDGET))
             .await;
-        // A row whose template has timed out for too long is rejected; the rows after it get their own retry period.
+        // Stop before the first row whose render timed out, so that it is retried. If the first row has used up its
+        // retry period, keep it so that it is rejected; the rows after it get their own retry period.
         let expired_row_count =
             usize::from(self.timing_out_since.is_some_and(|since| now >= since + SLOW_TEMPLATE_RETRY_PERIOD));
         let first_timeout_index = prepared_rows.iter().skip(expired_row_count).position(PreparedRow::is_render_timeout);
@@ -186,8 +187,8 @@ impl FanOut {
         let progress =
             FanOutProgress { counts: accepted_rows.counts, refused_rows: accepted_rows.refused, next_cursor: cursor };
         let outcome = self.write_broadcast(deps, self.broadcast.apply_step(progress, deps.clock.now())).await?;
-        // The broadcast was stopped between the check above and this write, so the cancellation of its group may have
-        // missed these rows.
+        // If the broadcast was stopped between the check above and this write, the cancellation of its group may have
+        // missed these rows, so cancel them here.
         if matches!(outcome, FanOutStep::Finished)
             && self.broadcast.state == BroadcastState::Running
             && self.load_broadcast(deps).await?.is_some_and(|stored| stored.cancels_in_flight_rows())
@@ -209,7 +210,7 @@ impl FanOut {
             // The broadcast was paused or taken over; the next poll reads its current state.
             return Ok(FanOutStep::Finished);
         }
-        self.rev_seen_at = deps.clock.monotonic();
+        self.revision_seen_at = deps.clock.monotonic();
         self.broadcast = broadcast;
         if self.broadcast.state == BroadcastState::Running {
             return Ok(FanOutStep::Progressed);

@@ -19,8 +19,8 @@ const FORMULA_ERROR_WARNING: &str = "holds the error of a spreadsheet formula, w
 const ROUNDED_NUMBER_WARNING: &str = "has a number in scientific notation, which would be printed as it is; if Excel has rounded an \
                        id or a phone number, format the column as text and export it again";
 const GARBLED_TEXT_WARNING: &str = "has garbled letters; the file was once opened with the wrong encoding";
-/// Words in the names of columns where `NO`, `F` or `Y` is a code or an initial.
-const CODE_WORDS: &[&str] =
+/// Words in the names of columns where `NO`, `F` or `Y` is a code or an initial, not a boolean.
+const NON_BOOLEAN_COLUMN_WORDS: &[&str] =
     &["country", "cc", "land", "language", "lang", "locale", "gender", "sex", "name", "initial", "size", "grade"];
 
 /// `(first line number, line count)` of the cells that have a given problem.
@@ -39,7 +39,8 @@ pub(super) struct ColumnProfile {
 
 impl ColumnProfile {
     pub fn new(name: &str) -> Self {
-        let holds_codes = column_name::to_snake_case(name).split('_').any(|word| CODE_WORDS.contains(&word));
+        let holds_codes =
+            column_name::to_snake_case(name).split('_').any(|word| NON_BOOLEAN_COLUMN_WORDS.contains(&word));
         Self {
             name: name.to_owned(),
             decimal_mark: ConventionEvidence::default(),
@@ -51,19 +52,20 @@ impl ColumnProfile {
         }
     }
 
+    /// Updates the profile with one cell of the column.
     pub fn observe(&mut self, line: u64, cell: &str) {
         if cell.is_empty() {
             return;
         }
         if self.may_reveal_decimal_mark(cell)
-            && let Some(reading) = number::read(cell)
+            && let Some(parsed_cell) = number::read(cell)
         {
-            self.decimal_mark.observe(line, &reading);
+            self.decimal_mark.observe(line, &parsed_cell);
         }
         if time::may_be_ambiguous(cell)
-            && let Some(reading) = time::read(cell)
+            && let Some(parsed_cell) = time::read(cell)
         {
-            self.date_order.observe(line, &reading);
+            self.date_order.observe(line, &parsed_cell);
         }
         self.is_yes_no = self.is_yes_no
             && (words::parse_yes_or_no(cell).or_else(|| words::parse_boolean(cell)).is_some()

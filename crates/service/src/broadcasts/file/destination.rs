@@ -66,8 +66,8 @@ impl RowBuilder {
         }
     }
 
-    /// Returns the row's id and its `to` object. An invalid cell is left out with a warning, unless the row depends on
-    /// it.
+    /// Returns the row's id and its `to` object as JSON. An invalid cell is left out with a warning, unless the row's
+    /// id or destination depends on that cell.
     pub fn build(&mut self, cells: &RowCells<'_>) -> Result<(String, String), RowProblem> {
         let line = cells.line;
         let row_problem =
@@ -84,17 +84,17 @@ impl RowBuilder {
         let mut addresses =
             self.row_ids.fields.iter().filter_map(|field| members.iter().find(|(cell, _)| cell.field == *field));
         let preferred_address = addresses.clone().next();
-        let identity = addresses
+        let id_address = addresses
             .find_map(|(cell, member)| Some((cell.field, member.as_ref().ok()?.normalized_address.as_deref()?)));
         if let Some((cell, Err(detail))) = preferred_address {
             // Reject the row if it depends on the invalid cell. Without its recipient id, it would bypass that person's
             // preferences. If its id were derived from another address instead, the id would change once the cell is
             // corrected, and the row would be sent again.
-            if cell.field == "recipient" || cells.id.is_none() || (identity.is_none() && !cells.has_devices) {
+            if cell.field == "recipient" || cells.id.is_none() || (id_address.is_none() && !cells.has_devices) {
                 return Err(row_problem(cell.column, detail));
             }
         }
-        let id = match (cells.id, identity) {
+        let id = match (cells.id, id_address) {
             (Some((column, id)), Some((_, address))) => {
                 self.shared_id_detector.check((column, line), id, address, &mut self.warnings);
                 id.to_owned()
@@ -104,22 +104,24 @@ impl RowBuilder {
             (Some((_, id)), None) => id.to_owned(),
             (None, None) => return Err(row_problem("id", "is required for a row that has only devices")),
         };
-        let mut to = String::from("{");
+        let mut to_json = String::from("{");
         for (cell, member) in &members {
             if cell.field == "recipient" && number::is_scientific(cell.text) {
                 self.warnings.add(cell.column, line, ROUNDED_ID_WARNING);
             }
             match member {
-                Ok(member) => write!(to, "\"{}\":\"{}\",", cell.field, JsonEscaped(&member.text)).unwrap_or_default(),
+                Ok(member) => {
+                    write!(to_json, "\"{}\":\"{}\",", cell.field, JsonEscaped(&member.text)).unwrap_or_default()
+                }
                 Err(detail) => self.warnings.add(cell.column, line, &format!("{detail}; the row is sent without it")),
             }
         }
         match cells.devices {
-            Some(devices) => write!(to, "\"devices\":{devices}").unwrap_or_default(),
-            None => to.truncate(to.len() - ",".len()),
+            Some(devices) => write!(to_json, "\"devices\":{devices}").unwrap_or_default(),
+            None => to_json.truncate(to_json.len() - ",".len()),
         }
-        to.push('}');
-        Ok((id, to))
+        to_json.push('}');
+        Ok((id, to_json))
     }
 }
 

@@ -94,6 +94,7 @@ impl JsonRows {
     }
 }
 
+/// Whether a record's members are columns, as opposed to the structured form with `id`, `to` and `data`.
 fn is_flat(members: Members<'_, '_>) -> bool {
     members.iter().all(|(name, _)| name != "to") && members.iter().any(|(name, _)| !ROW_MEMBERS.contains(&&**name))
 }
@@ -110,6 +111,7 @@ fn scalar_text<'n>(node: &'n Node<'_>) -> Option<&'n str> {
     }
 }
 
+/// Parses a record of the form `{"id": …, "to": …, "data": …}`.
 fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> RowResult {
     let mut problems = Problems::default();
     ObjectReader::open(node, "", ROW_MEMBERS, &mut problems);
@@ -123,7 +125,7 @@ fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> Row
     let id = node.member("id").map(|id| ("id", scalar_text(id).unwrap_or_default()));
     let mut cells = RowCells { line, id, ..RowCells::default() };
     match node.member("to").map(|to| &to.value) {
-        Some(Value::Object(members)) => add_to_members(members, &mut cells)?,
+        Some(Value::Object(members)) => collect_destination_cells(members, &mut cells)?,
         Some(_) => return Err(row_problem(line, "/to", "must be an object")),
         None => {}
     }
@@ -131,7 +133,8 @@ fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> Row
     Ok(AudienceRow { line, id, to, template_data: template_data.to_owned() })
 }
 
-fn add_to_members<'n>(members: Members<'n, '_>, cells: &mut RowCells<'n>) -> Result<(), RowProblem> {
+/// Adds the members of a record's `to` object to `cells`.
+fn collect_destination_cells<'n>(members: Members<'n, '_>, cells: &mut RowCells<'n>) -> Result<(), RowProblem> {
     for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
         let name: &str = name;
         if let Some(text) = scalar_text(value).filter(|_| name != "devices" && TO_MEMBERS.contains(&name)) {

@@ -165,9 +165,10 @@ impl AudienceReader {
         Ok(None)
     }
 
-    fn record_problem(&mut self, LineProblem { line, message, is_corruption: is_damage }: LineProblem) -> RowProblem {
+    /// Converts a line's problem into a row problem, and records it in `damage` if it is the first sign of corruption.
+    fn record_problem(&mut self, LineProblem { line, message, is_corruption }: LineProblem) -> RowProblem {
         let problem = RowProblem { line, field: String::new(), problem: message };
-        if is_damage {
+        if is_corruption {
             self.damage.get_or_insert_with(|| problem.clone());
         }
         problem

@@ -14,8 +14,8 @@ const IDENTIFYING_FIELDS: [(&str, &str); 5] =
     [("recipient", ""), ("email", "email"), ("phone", "sms"), ("webhook", "webhook"), ("chat", "chat")];
 /// Maximum number of recent ids remembered for detecting shared ids. The limit keeps memory use constant.
 const MAX_REMEMBERED_IDS: usize = 50_000;
-/// Maximum number of rows with a shared id that are reported one by one.
-const MAX_REPORTED_PAIRS: usize = 20;
+/// Maximum number of id conflicts whose warning names the line of the earlier row.
+const MAX_DETAILED_CONFLICTS: usize = 20;
 pub(super) const ROUNDED_ID_WARNING: &str = "is in scientific notation, so Excel has rounded it and different rows may share one id; format \
                        the column as text and export the ids again";
 
@@ -28,9 +28,9 @@ pub struct RowIdDeriver {
 }
 
 impl RowIdDeriver {
-    /// `secret` is the installation's, which all nodes share and which rotating the encryption keys does not change.
-    /// The addresses of the broadcast's `channels` come first, so that two people who share an email address both get
-    /// an SMS.
+    /// `secret` is the installation's secret, which all nodes share and which rotating the encryption keys does not
+    /// change. Addresses on the broadcast's `channels` take precedence, so that in an SMS broadcast two people who
+    /// share an email address both get a message.
     #[must_use]
     pub fn new(secret: &Secret, broadcast: BroadcastId, channels: &[String]) -> Self {
         let mut fields = IDENTIFYING_FIELDS;
@@ -69,13 +69,14 @@ impl SharedIdDetector {
         if self.recent_ids.len() == MAX_REMEMBERED_IDS {
             self.recent_ids.clear();
         }
-        let (id, address) = (self.recent_ids.hasher().hash_one(id), self.recent_ids.hasher().hash_one(address));
-        let (first_line, first_address) = *self.recent_ids.entry(id).or_insert((line, address));
-        if first_address == address {
+        let (id_hash, address_hash) =
+            (self.recent_ids.hasher().hash_one(id), self.recent_ids.hasher().hash_one(address));
+        let (first_line, first_address_hash) = *self.recent_ids.entry(id_hash).or_insert((line, address_hash));
+        if first_address_hash == address_hash {
             return;
         }
         self.conflict_count += 1;
-        let earlier_line = if self.conflict_count <= MAX_REPORTED_PAIRS {
+        let earlier_line = if self.conflict_count <= MAX_DETAILED_CONFLICTS {
             format!("line {first_line}")
         } else {
             "an earlier line".into()

@@ -25,7 +25,7 @@ pub(super) struct TableRows {
 
 struct DataColumn {
     index: usize,
-    /// The name as a JSON member, up to the quote that opens its value.
+    /// The JSON text that precedes the cell's value: `"name":"`.
     json_prefix: String,
     profile: ColumnProfile,
 }

@@ -10,7 +10,7 @@ use crate::broadcasts::row::BroadcastContent;
 
 const MIA_TO_JSON: &str = r#"{"email":"mia@example.org"}"#;
 
-fn row_ids(secret_byte: u8, broadcast_key: &str, channels: &[String]) -> RowIdDeriver {
+fn row_id_deriver(secret_byte: u8, broadcast_key: &str, channels: &[String]) -> RowIdDeriver {
     RowIdDeriver::new(
         &Secret::new(&[secret_byte; 32]),
         BroadcastId::from_idempotency_key("acme", "live", "", broadcast_key),
@@ -33,7 +33,7 @@ fn read_file_with(
 }
 
 fn read_file(file: &str) -> (Vec<RowResult>, AudienceReport) {
-    read_file_with(Options::default(), row_ids(1, "sale", &[]), file).unwrap()
+    read_file_with(Options::default(), row_id_deriver(1, "sale", &[]), file).unwrap()
 }
 
 fn valid_row(line: u64, id: &str, to: &str, template_data: &str) -> RowResult {
@@ -44,6 +44,7 @@ fn bad_row(line: u64, field: &str, message: &str) -> RowResult {
     Err(RowProblem { line, field: field.into(), problem: message.into() })
 }
 
+/// Formats each warning as `LINE+ROW_COUNT COLUMN DETAIL`.
 fn format_warnings(report: &AudienceReport) -> Vec<String> {
     let describe = |warning: &AudienceWarning| {
         format!("{}+{} {} {}", warning.line, warning.row_count, warning.column, warning.detail)
@@ -53,7 +54,7 @@ fn format_warnings(report: &AudienceReport) -> Vec<String> {
 
 /// Returns the interpreted value of each row's only data cell, and the warnings.
 fn interpret_data_cells(options: Options, file: &str) -> (Vec<Option<CellValue>>, Vec<String>) {
-    let (rows, report) = read_file_with(options, row_ids(1, "sale", &[]), file).unwrap();
+    let (rows, report) = read_file_with(options, row_id_deriver(1, "sale", &[]), file).unwrap();
     let content = BroadcastContent::from_stored(r#"{"notification":{"template":"t"}}"#, "group").unwrap();
     let formats = report.layout.cells.as_ref().unwrap();
     let interpret_row = |row: RowResult| interpret_cells(&row.unwrap(), formats, &content).values.into_values().next();
@@ -84,7 +85,7 @@ fn exactly_named_columns_keep_their_values() {
 }
 
 #[test]
-fn synonyms_fill_their_field_and_the_template() {
+fn a_column_named_by_a_synonym_fills_its_field_and_stays_in_the_template_data() {
     let file = "Record ID,E-mail Address,Phone Number,Language,TIMEZONE\n\
                 12,mailto:mia@example.org,+1 (415) 555-0123,sv_SE.UTF-8,Tokyo Standard Time\n";
     let (rows, report) = read_file(file);
@@ -99,18 +100,18 @@ fn synonyms_fill_their_field_and_the_template() {
 fn a_row_without_an_id_is_identified_by_its_address() {
     let id_with =
         |ids: RowIdDeriver, file: &str| read_file_with(Options::default(), ids, file).unwrap().0.remove(0).unwrap().id;
-    let id = id_with(row_ids(1, "sale", &[]), "email,phone\nmia@example.org,+46701234567\n");
+    let id = id_with(row_id_deriver(1, "sale", &[]), "email,phone\nmia@example.org,+46701234567\n");
     // If this value changed, re-uploading a file would send its rows a second time.
     let broadcast = BroadcastId::from_idempotency_key("acme", "live", "", "sale").to_string();
     let parts = ["audience row", broadcast.as_str(), "email", "mia@example.org"].map(str::as_bytes);
     assert_eq!(id, belfry_domain::hex(&Secret::new(&[1; 32]).hash(&parts)[..16]));
     for file in ["MIA@example.org\n", "CONTACT_ID,Email\n,Mia <mia@EXAMPLE.org>\n", r#"[{"Email":"'mia@example.org"}]"#]
     {
-        assert_eq!(id_with(row_ids(1, "sale", &[]), file), id, "{file}");
+        assert_eq!(id_with(row_id_deriver(1, "sale", &[]), file), id, "{file}");
     }
-    assert_ne!(id_with(row_ids(2, "sale", &[]), "mia@example.org"), id);
-    assert_ne!(id_with(row_ids(1, "other", &[]), "mia@example.org"), id);
-    let by_sms = || row_ids(1, "sale", &["sms".to_owned()]);
+    assert_ne!(id_with(row_id_deriver(2, "sale", &[]), "mia@example.org"), id);
+    assert_ne!(id_with(row_id_deriver(1, "other", &[]), "mia@example.org"), id);
+    let by_sms = || row_id_deriver(1, "sale", &["sms".to_owned()]);
     assert_eq!(id_with(by_sms(), "email,phone\nmia@example.org,+46701234567\n"), id_with(by_sms(), "+46 70 123 45 67"));
 }
 
@@ -122,10 +123,10 @@ fn an_invalid_optional_cell_is_a_warning() {
     assert_eq!(rows.into_iter().map(|row| row.unwrap().to).collect::<Vec<_>>(), [MIA_TO_JSON, MIA_TO_JSON]);
     let expected =
         ["2+2 Mobile has no country code", "2+1 locale is not a known language", "2+1 time_zone is not a known time"];
-    let actual = format_warnings(&report);
+    let warnings = format_warnings(&report);
     assert!(
-        actual.len() == 3 && actual.iter().zip(expected).all(|(actual, prefix)| actual.starts_with(prefix)),
-        "{actual:?}"
+        warnings.len() == 3 && warnings.iter().zip(expected).all(|(warning, prefix)| warning.starts_with(prefix)),
+        "{warnings:?}"
     );
 }
 
@@ -140,7 +141,7 @@ fn a_row_with_an_invalid_required_cell_is_refused() {
     assert_eq!(rows[4], valid_row(6, "5", MIA_TO_JSON, "{}"));
     let (rows, _) = read_file("email,phone\nnobody,+46701234567\n");
     assert_eq!(rows[0].as_ref().unwrap_err().field, "email", "its id would change when the address is corrected");
-    let header_errors = read_file_with(Options::default(), row_ids(1, "sale", &[]), "id,emial\n").unwrap_err();
+    let header_errors = read_file_with(Options::default(), row_id_deriver(1, "sale", &[]), "id,emial\n").unwrap_err();
     assert!(
         header_errors[0].pointer == "/header" && header_errors[0].detail.ends_with("is `emial` meant to be email?")
     );
@@ -149,22 +150,22 @@ fn a_row_with_an_invalid_required_cell_is_refused() {
 #[test]
 fn different_people_with_one_id_are_reported_by_line() {
     let file = "id,email\n9.87654E+17,mia@example.org\n9.87654E+17,ole@example.org\n7,uma@example.org\n7,UMA@example.org\n7,eli@example.org";
-    let actual = format_warnings(&read_file(file).1);
-    assert!(actual[0].starts_with("2+2 id is in scientific notation, so Excel has rounded it"), "{actual:?}");
+    let warnings = format_warnings(&read_file(file).1);
+    assert!(warnings[0].starts_with("2+2 id is in scientific notation, so Excel has rounded it"), "{warnings:?}");
     let expected = [
         "3+1 id is the same as on line 2, because Excel has rounded both, but the address differs; this row is not sent",
         "6+1 id is the same as on line 4, but the address differs; this row is not sent",
     ];
-    assert_eq!(actual[1..], expected);
+    assert_eq!(warnings[1..], expected);
 }
 
 #[test]
 fn scientific_notation_in_recipient_or_data_columns_is_a_warning() {
-    let actual = format_warnings(&read_file("recipient,Order No\n9.87654E+17,\"1,23457E+15\"\n").1);
+    let warnings = format_warnings(&read_file("recipient,Order No\n9.87654E+17,\"1,23457E+15\"\n").1);
     let expected = ["2+1 recipient is in scientific notation", "2+1 Order No has a number in scientific notation"];
     assert!(
-        actual.len() == 2 && actual.iter().zip(expected).all(|(actual, prefix)| actual.starts_with(prefix)),
-        "{actual:?}"
+        warnings.len() == 2 && warnings.iter().zip(expected).all(|(warning, prefix)| warning.starts_with(prefix)),
+        "{warnings:?}"
     );
 }
 
@@ -269,7 +270,7 @@ fn opted_out_rows_are_counted_and_kept() {
 {"email":"uma@example.org","Unsubscribed from all email":"yes"}
 "#;
     for (file, first_line) in [(csv, 3), (json, 2)] {
-        let mut reader = AudienceReader::new(Options::default(), row_ids(1, "sale", &[]));
+        let mut reader = AudienceReader::new(Options::default(), row_id_deriver(1, "sale", &[]));
         reader.push(file.as_bytes()).unwrap();
         reader.finish().unwrap();
         assert_eq!(std::iter::from_fn(|| reader.next_row().unwrap()).filter(Result::is_ok).count(), 3);
