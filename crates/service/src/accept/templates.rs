@@ -39,8 +39,8 @@ impl LoadedTemplates {
         Self { render_cache: Some(RenderCache::default()), ..self }
     }
 
-    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `fallback` (the
-    /// templates folder and built-in templates).
+    /// Returns the [`ContentCheck`] for a template: that of its stored version if one was loaded, or else `fallback`
+    /// (the templates folder and built-in templates).
     #[must_use]
     pub fn content_check<'a>(&'a self, name: Option<&str>, fallback: &'a dyn ContentCheck) -> &'a dyn ContentCheck {
         match name.and_then(|name| self.by_name.get(name)) {
