@@ -1,6 +1,6 @@
-//! Claims new deliveries while they are accepted. An *offer* lists those that this worker can send at once. Capacity is
-//! reserved before the store call, and the claims that the store grants start their attempts from the objects that the
-//! accept path already has in memory.
+//! Claims new deliveries in the write that stores them. An *offer* lists the deliveries that this worker can send
+//! immediately. Capacity is reserved before the store call. Granted claims start their attempts from the objects that
+//! the accept path already has in memory.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -94,7 +94,7 @@ impl EngineState {
     /// Reserves capacity for every delivery that this worker could send now. Returns `None` if there is none.
     fn make_offer(&self, batch: &[NewNotification], now: MonotonicTime) -> Option<(ClaimOffer, Vec<Reservation>)> {
         let worker = self.accept_offers.worker.as_ref()?;
-        if self.permits.is_backed_up() || self.unanswered_offers.is_full() {
+        if self.permits.has_too_many_pending_settles() || self.unanswered_offers.is_full() {
             return None;
         }
         let (pauses, policy, wall_now) = (self.deps.pauses.snapshot()?, self.policy(), self.deps.clock.now());
@@ -134,7 +134,7 @@ impl EngineState {
             return Some((None, self.permits.try_acquire_for_offer(lane, claim_limit, accept_limit)?));
         };
         // The rate limit is shared with the claimer. Reserve rate capacity first, then take a permit from the claimer's
-        // pool. The latter fails if a claim request in flight may have counted on the same capacity.
+        // pool. Taking the permit fails if a claim request in flight may have counted on the same capacity.
         let rate_permit = self.rate_limiter.try_reserve(lane, plan, now)?;
         Some((Some(rate_permit), self.permits.try_acquire_for_offer(lane, claim_limit, 0)?))
     }

@@ -30,7 +30,7 @@ use crate::leases::{HeldLease, LeaseGuard};
 use crate::permits::ClaimPermit;
 use crate::rate_limiter::RatePermit;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult, SharedState};
-use crate::{EngineState, SoloAttemptGuard, services, suppressions};
+use crate::{EngineState, IsolatedAttemptGuard, services, suppressions};
 
 /// How long to defer a delivery whose class or provider is not, or no longer, configured.
 const UNCONFIGURED_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(30);
@@ -46,17 +46,17 @@ pub(super) fn spawn(
     claim: (Box<Claim>, ConsentLookup),
     lease_guard: LeaseGuard,
     permits: (ClaimPermit, Option<RatePermit>),
-    solo_guard: Option<SoloAttemptGuard>,
+    isolated_guard: Option<IsolatedAttemptGuard>,
 ) {
     let telemetry = engine.deps.telemetry.clone();
     // Not an async block, which would reserve space for the attempt's future twice.
     let task = AssertUnwindSafe(run(engine.clone(), claim, lease_guard, permits)).catch_unwind().map(move |result| {
-        // After a panic outside the provider call, the lease expires, so a sent message does not go unrecorded. A
-        // message that panics every time is parked as a poison message.
+        // After a panic outside the provider call, the lease expires and the sweeper records that, so a sent message
+        // does not go unrecorded. A message that panics every time is parked as a poison message.
         if result.is_err() {
             telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
         }
-        drop(solo_guard);
+        drop(isolated_guard);
     });
     engine.deps.tasks.spawn("attempt", Box::pin(task));
 }
@@ -114,7 +114,7 @@ async fn run(
     drop((lease_guard, settle_guard));
 }
 
-/// Adjusts the class to a provider that has its own retry schedule or is polled for receipts.
+/// Overrides the class's settings for a provider that has its own retry schedule or is polled for receipts.
 fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredProvider>) -> Cow<'a, Class> {
     let Some(ConfiguredProvider { adapter, .. }) = provider else { return class };
     match (adapter.endpoint_rules(), adapter.receipt_poller()) {
@@ -137,7 +137,7 @@ fn reroute_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_r
     let device = DeviceScope { app: app.as_deref(), environment: environment.as_deref() };
     let subject = RouteSubject::from_notification(&claim.notification);
     let new_provider = policy.provider_in_route(delivery.channel, device, subject, delivery.notification);
-    match (still_wanted_verdict(claim, engine.deps.clock.now()), new_provider) {
+    match (expiry_and_stop_verdict(claim, engine.deps.clock.now()), new_provider) {
         (AdmissionVerdict::Call, Some(new_provider)) if must_reroute => {
             DeliveryEvent::Rerouted(Lane::new(new_provider, delivery.lane.priority))
         }
@@ -146,7 +146,8 @@ fn reroute_or_defer(engine: &EngineState, policy: &Policy, claim: &Claim, must_r
     }
 }
 
-/// Settles the claim and performs the follow-up actions. Returns the resulting delivery if it was written.
+/// Settles the claim, updates statistics and suppresses a bounced address. Returns the updated delivery if it was
+/// written.
 async fn record_outcome(
     engine: &EngineState,
     claim: &Claim,
@@ -168,7 +169,7 @@ async fn record_outcome(
     Some(settled_delivery)
 }
 
-fn still_wanted_verdict(claim: &Claim, now: UnixMs) -> AdmissionVerdict {
+fn expiry_and_stop_verdict(claim: &Claim, now: UnixMs) -> AdmissionVerdict {
     let (version, newest_version) = claim.collapse_versions();
     check_expiry_and_stop_requests(&claim.delivery, version, newest_version, now)
 }
@@ -188,6 +189,7 @@ impl EngineState {
     }
 }
 
+/// The context of one attempt to send a claimed delivery.
 pub(super) struct Attempt<'a> {
     pub(super) engine: &'a EngineState,
     pub(super) claim: &'a Claim,
@@ -223,12 +225,13 @@ impl<'a> Attempt<'a> {
             Err(event) => return Some((claimed, event)),
         };
         let slot = self.acquire_slot().await;
-        let (claimed, event) = Box::pin(self.execute(claimed, &consents, (slot, rate_permit))).await?;
+        let (claimed, event) = Box::pin(self.admit_and_call(claimed, &consents, (slot, rate_permit))).await?;
         let event = self.failover_after_call(event, &claimed.delivery, &consents);
         Some((claimed, event))
     }
 
-    async fn execute(
+    /// Runs the steps from admission to the provider call.
+    async fn admit_and_call(
         &self,
         mut claimed: ClaimedDelivery<'a>,
         consents: &BatchConsent,
@@ -240,7 +243,7 @@ impl<'a> Attempt<'a> {
             return Some((claimed, DeliveryEvent::Released));
         }
         let admitted_at = self.engine.deps.clock.monotonic();
-        if let Some(event) = self.event_instead_of_call(&claimed.delivery, consents).await {
+        if let Some(event) = self.check_admission_and_digest(&claimed.delivery, consents).await {
             return Some((claimed, event));
         }
         if self.should_look_up(&claimed.delivery) {
@@ -328,7 +331,7 @@ impl<'a> Attempt<'a> {
 
     /// Returns the event to settle if no call should be made now: admission failed, or the delivery is a digest item
     /// and its digest is sent instead.
-    async fn event_instead_of_call(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
+    async fn check_admission_and_digest(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
         let blocking_event =
             if delivery.merging_into().is_none() { self.check_admission(delivery, consents) } else { None };
         match (blocking_event, delivery.pending_digest()) {
@@ -466,6 +469,7 @@ impl<'a> Attempt<'a> {
         configured_adapter.is_some_and(|instance| Arc::ptr_eq(&instance, &self.provider.adapter))
     }
 
+    /// Records the outcome in the circuit breaker of the provider, or of the upstream service that was called.
     fn record_health(&self, provider: &str, service: Option<&UpstreamService>, outcome: &Outcome) {
         let (engine, now) = (self.engine, self.engine.deps.clock.monotonic());
         if let Some(service) = service {

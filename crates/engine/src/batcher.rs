@@ -17,7 +17,7 @@ use tokio::sync::{Mutex, Notify, mpsc, oneshot};
 const QUEUE_CAPACITY: usize = 4 * MAX_BATCH_ITEMS;
 /// Delay between retries while the store is unavailable.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// Maximum time that a batch with no urgent item waits for more. Larger batches are cheaper, because even a small
+/// Maximum time that a batch with no urgent item waits for more items. Larger batches are cheaper, because even a small
 /// transaction rewrites the same few database pages.
 pub(super) const BATCH_LINGER: Duration = Duration::from_millis(2);
 
@@ -100,12 +100,12 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
     pub(super) async fn run(&self) {
         tokio::select! {
             biased;
-            () = self.write_new() => {}
-            () = self.retry_failed() => {}
+            () = self.write_new_batches() => {}
+            () = self.retry_failed_writes() => {}
         }
     }
 
-    async fn write_new(&self) {
+    async fn write_new_batches(&self) {
         let mut receiver = self.receiver.lock().await;
         let mut batch = Vec::with_capacity(MAX_BATCH_ITEMS);
         while receiver.recv_many(&mut batch, MAX_BATCH_ITEMS).await > 0 {
@@ -115,7 +115,7 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
     }
 
     /// Retries failed writes in separate batches, so that writes to healthy parts of the store do not wait for them.
-    async fn retry_failed(&self) {
+    async fn retry_failed_writes(&self) {
         let mut still_unavailable = true;
         loop {
             if self.lock_retry_queue().is_empty() {
@@ -169,10 +169,10 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
     async fn fill_batch(&self, receiver: &mut mpsc::Receiver<PendingWrite<T, R>>, batch: &mut Vec<PendingWrite<T, R>>) {
         let mut linger = self.clock.sleep_until(self.clock.monotonic() + BATCH_LINGER);
         while batch.len() < MAX_BATCH_ITEMS && batch.iter().all(|pending| !pending.is_urgent) {
-            let capacity = MAX_BATCH_ITEMS - batch.len();
+            let remaining_capacity = MAX_BATCH_ITEMS - batch.len();
             tokio::select! {
                 biased;
-                received = receiver.recv_many(batch, capacity) => if received == 0 { return },
+                received_count = receiver.recv_many(batch, remaining_capacity) => if received_count == 0 { return },
                 () = &mut linger => return,
             }
         }

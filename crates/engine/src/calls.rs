@@ -111,7 +111,7 @@ impl CallLimiter {
         }
     }
 
-    /// Takes a slot only if no other is in use or awaited.
+    /// Takes a slot only if the provider has no slot in use and no waiter.
     pub(super) fn try_acquire_exclusive(&self, lane: &Lane) -> Option<CallSlot> {
         let mut semaphores = self.lock();
         let semaphore = semaphores.entry(lane.provider.clone()).or_default();
@@ -184,7 +184,7 @@ impl CallLimiter {
     }
 
     /// Returns how many claims to hold for a provider: its `concurrency`, plus the calls it will finish within
-    /// [`PREFETCH_WINDOW`]. A prefetched claim waits no longer than that, so prefetching barely shortens the time in
+    /// [`PREFETCH_WINDOW`]. A prefetched claim waits at most that window, so prefetching barely shortens the time in
     /// which a delivery can be cancelled.
     pub(super) fn claim_limit(&self, provider: &str, concurrency: u16) -> u16 {
         self.claim_and_accept_limits(provider, concurrency).0
@@ -195,9 +195,9 @@ impl CallLimiter {
     pub(super) fn claim_and_accept_limits(&self, provider: &str, concurrency: u16) -> (u16, u16) {
         let average_us = self.lock().get(provider).map_or(0, |semaphore| semaphore.average_call_us);
         let calls_within = |window: Duration| {
-            let window_us = u64::from(concurrency) * u64::try_from(window.as_micros()).unwrap_or(0);
+            let total_slot_time_us = u64::from(concurrency) * u64::try_from(window.as_micros()).unwrap_or(0);
             // No average exists until the provider has answered once.
-            u16::try_from(window_us.checked_div(average_us).unwrap_or(0)).unwrap_or(u16::MAX).min(MAX_PREFETCH)
+            u16::try_from(total_slot_time_us.checked_div(average_us).unwrap_or(0)).unwrap_or(u16::MAX).min(MAX_PREFETCH)
         };
         (concurrency.saturating_add(calls_within(PREFETCH_WINDOW).max(1)), calls_within(ACCEPT_WINDOW))
     }

@@ -23,8 +23,8 @@ use crate::{EngineDeps, EngineState};
 /// Maximum time from taking the reservations to the end of the call, after which the call is aborted. Long, because RFC
 /// 5321 gives an SMTP server ten minutes just to acknowledge the message data.
 const MAX_RESERVATION_DURATION: Duration = Duration::from_secs(20 * 60);
-/// A call that has not started this long after its reservations were taken is skipped, because too little time would
-/// remain.
+/// A call that has not started this long after its reservations were taken is skipped, because too little of
+/// [`MAX_RESERVATION_DURATION`] would remain.
 const MAX_START_DELAY: Duration = Duration::from_secs(5 * 60);
 
 impl BatchItemResult for ReserveResult {
@@ -141,7 +141,7 @@ impl<'a> Attempt<'a> {
     /// Takes a reservation under every cap that applies to the call. Returns `None` if none applies.
     ///
     /// # Errors
-    /// The event to settle instead, or `None` if the node is shutting down.
+    /// The event to settle the claim with instead of calling the provider, or `None` if the node is shutting down.
     pub(super) async fn reserve_caps(
         &self,
         delivery: &Delivery,
@@ -178,8 +178,7 @@ impl<'a> Attempt<'a> {
             // The batcher retries until the store answers, so this does not occur.
             ReserveResult::Unavailable => return Err(None),
         };
-        // Convert to this node's clock. With a skewed store clock, the delivery could be retried immediately, over and
-        // over.
+        // Convert to this node's clock. Otherwise a skewed store clock could make the delivery retry in a tight loop.
         let now = engine.deps.clock.now();
         let to_local_time = |time: belfry_domain::UnixMs| now.plus(time.since(store_now));
         let cap_full = CapFull {
@@ -196,8 +195,8 @@ impl<'a> Attempt<'a> {
         Err(Some(DeliveryEvent::Admitted(verdict)))
     }
 
-    /// Releases the reservations of earlier claims that expired before their call. Runs first, because they may be what
-    /// fills the cap.
+    /// Releases the reservations of earlier claims that expired before their call. Runs before reserving, because those
+    /// reservations may be what fills the cap.
     async fn release_abandoned_reservations(&self, delivery: &Delivery, ledger_keys: &[Key]) {
         for reservation in orphaned_reservations(delivery) {
             let request = EndReservationRequest {

@@ -12,7 +12,7 @@ use crate::attempt::Attempt;
 
 /// Delay between checks of whether a claim is durable.
 const RECHECK_DELAY: Duration = Duration::from_millis(200);
-/// Minimum duration of a store failover. Sooner after the claim request, the primary cannot have changed.
+/// Minimum duration of a store failover. Within this time of the claim request, the primary cannot have changed.
 const MIN_FAILOVER_TIME: Duration = Duration::from_millis(250);
 
 impl Attempt<'_> {

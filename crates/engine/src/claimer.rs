@@ -14,7 +14,7 @@ use futures::future::OptionFuture;
 use crate::batcher::BATCH_LINGER;
 use crate::health::CallAllowance;
 use crate::settle::SharedState;
-use crate::{SoloAttemptGuard, attempt, consent, pauses, provider_lanes};
+use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
 
 /// Number of deliveries claimed at once to reroute them from a provider that is removed or failing. No call is made to
 /// that provider for them.
@@ -23,7 +23,7 @@ const STORE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 pub(super) async fn run(engine: SharedState) {
     let mut store_unavailable = false;
-    let mut got_claims = false;
+    let mut last_request_claimed_work = false;
     loop {
         let claim_guard = engine.permits.begin_claim();
         if engine.is_draining() {
@@ -37,21 +37,21 @@ pub(super) async fn run(engine: SharedState) {
             wait_for_work(&engine, Some(permit_freed), recheck_at, false).await;
             continue;
         }
-        let is_solo = !got_claims
-            && !engine.solo_running.load(Ordering::SeqCst)
-            && engine.solo_may_be_due.swap(false, Ordering::Relaxed);
-        let result = claim_and_start(&engine, &lanes, is_solo).await;
+        let is_isolated = !last_request_claimed_work
+            && !engine.is_isolated_running.load(Ordering::SeqCst)
+            && engine.isolated_may_be_due.swap(false, Ordering::Relaxed);
+        let result = claim_and_start(&engine, &lanes, is_isolated).await;
         drop(claim_guard);
         match result {
             Ok((started_count, next_due)) => {
                 if std::mem::take(&mut store_unavailable) {
                     engine.deps.telemetry.record(&TelemetryEvent::StoreRecovered);
                 }
-                got_claims = started_count > 0 && !is_solo;
-                if got_claims {
-                    linger(&engine).await;
+                last_request_claimed_work = started_count > 0 && !is_isolated;
+                if last_request_claimed_work {
+                    wait_for_batch_to_fill(&engine).await;
                 }
-                if started_count == 0 && !is_solo {
+                if started_count == 0 && !is_isolated {
                     let wake_at = next_due.map_or(recheck_at, |wake_at| wake_at.min(recheck_at));
                     // Wake on a freed permit only if a lane is waiting for one. Otherwise every delivery that was
                     // claimed at accept would be followed by an empty claim request.
@@ -69,7 +69,7 @@ pub(super) async fn run(engine: SharedState) {
 
 /// Waits briefly for several permits to become free, so that they are not claimed one by one. High-priority deliveries,
 /// such as login codes, are claimed without waiting.
-async fn linger(engine: &SharedState) {
+async fn wait_for_batch_to_fill(engine: &SharedState) {
     let deadline = engine.deps.clock.monotonic() + BATCH_LINGER;
     loop {
         tokio::select! {
@@ -90,7 +90,7 @@ async fn linger(engine: &SharedState) {
 struct ClaimableLanes {
     /// The lanes that have free permits and a closed circuit, with their claim limits.
     lanes: Vec<(Lane, u16)>,
-    /// The latest time to check again.
+    /// The deadline for recomputing the claimable lanes.
     recheck_at: MonotonicTime,
     /// Whether an omitted lane may become claimable when a permit is freed.
     awaits_permit: bool,
@@ -139,7 +139,7 @@ fn claimable_lanes(engine: &SharedState) -> ClaimableLanes {
     for lane in engine.orphaned_lanes.borrow().iter() {
         lanes.push((lane.clone(), engine.permits.available(lane, REROUTE_CONCURRENCY)));
     }
-    if engine.permits.is_backed_up() {
+    if engine.permits.has_too_many_pending_settles() {
         lanes.clear();
     }
     without_blocked_lanes(engine, pauses.rules(), ClaimableLanes { lanes, recheck_at, awaits_permit })
@@ -176,11 +176,11 @@ fn record_backlogs(engine: &SharedState, lanes: &[(Lane, u16)], claims: &[Claim]
 }
 
 /// Claims deliveries and starts their attempts. Returns the number started and the next due time on the monotonic
-/// clock. With `is_solo`, claims a suspected poison message, which must run alone.
+/// clock. With `is_isolated`, claims a suspected poison message, which must run alone.
 async fn claim_and_start(
     engine: &SharedState,
     lanes: &[(Lane, u16)],
-    is_solo: bool,
+    is_isolated: bool,
 ) -> Result<(usize, Option<MonotonicTime>), belfry_core::ports::StoreError> {
     // Read the clock before the store request: this worker's lease must end no later than the store's.
     let requested_at = engine.deps.clock.monotonic();
@@ -188,7 +188,7 @@ async fn claim_and_start(
         worker: engine.settings.worker_name.clone(),
         nonce: engine.deps.rng.next_u64(),
         lanes: lanes.to_vec(),
-        claim_alone: is_solo,
+        claim_alone: is_isolated,
     };
     let response = match engine.deps.deliveries.claim(request.clone()).await {
         Ok(response) => response,
@@ -197,7 +197,7 @@ async fn claim_and_start(
     };
     let ClaimBatch { claims, next_due } = response;
     let started_count = claims.len();
-    if !is_solo {
+    if !is_isolated {
         record_backlogs(engine, lanes, &claims);
     }
     let consent_lookup = consent::load_for_claims(engine, claims.iter());
@@ -205,16 +205,16 @@ async fn claim_and_start(
         let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
         let permit = engine.permits.acquire(&claim.delivery.lane);
         let rate_permit = engine.rate_limiter.reserve(&claim.delivery.lane.provider);
-        let solo_guard = is_solo.then(|| {
-            engine.solo_running.store(true, Ordering::SeqCst);
-            SoloAttemptGuard(engine.clone())
+        let isolated_guard = is_isolated.then(|| {
+            engine.is_isolated_running.store(true, Ordering::SeqCst);
+            IsolatedAttemptGuard(engine.clone())
         });
         attempt::spawn(
             engine,
             (Box::new(claim), consent_lookup.clone()),
             lease_guard,
             (permit, rate_permit),
-            solo_guard,
+            isolated_guard,
         );
     }
     let now = engine.deps.clock.now();
@@ -226,10 +226,10 @@ async fn wait_for_work(
     engine: &SharedState,
     permit_freed: Option<tokio::sync::futures::OwnedNotified>,
     deadline: MonotonicTime,
-    watch_store: bool,
+    wake_on_store_change: bool,
 ) {
-    let due_changed = async {
-        if watch_store {
+    let due_work_changed = async {
+        if wake_on_store_change {
             engine.deps.deliveries.wait_for_due().await;
         } else {
             std::future::pending::<()>().await;
@@ -239,7 +239,7 @@ async fn wait_for_work(
         biased;
         () = engine.wake_claimer.notified() => {}
         Some(()) = OptionFuture::from(permit_freed) => {}
-        () = due_changed => {}
-        () = engine.deps.clock.sleep_until(deadline) => engine.solo_may_be_due.store(true, Ordering::Relaxed),
+        () = due_work_changed => {}
+        () = engine.deps.clock.sleep_until(deadline) => engine.isolated_may_be_due.store(true, Ordering::Relaxed),
     }
 }

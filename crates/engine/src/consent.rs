@@ -15,7 +15,7 @@ use crate::settle::SharedState;
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
 
-/// Consent by delivery. Only has entries for deliveries with non-default consent (`Some`) or whose lookup failed
+/// Consent by delivery. Has entries only for deliveries with non-default consent (`Some`) or whose lookup failed
 /// (`None`).
 #[derive(Default)]
 pub(super) struct BatchConsent(BTreeMap<DeliveryId, Option<Consent>>);

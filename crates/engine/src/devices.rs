@@ -39,7 +39,7 @@ impl<'a> Attempt<'a> {
     /// Selects the stored device's token for the next call. Returns `None` if the address came with the request.
     ///
     /// # Errors
-    /// The event to settle instead.
+    /// The event to settle the claim with instead of calling the provider.
     pub(super) async fn resolve_device(&self, delivery: &Delivery) -> Result<Option<ResolvedDevice>, DeliveryEvent> {
         let deps = &self.engine.deps;
         let planned_device =
@@ -53,12 +53,12 @@ impl<'a> Attempt<'a> {
             }
         };
         let Some(device) = device else { return Err(DeliveryEvent::Undeliverable(UndeliverableReason::Removed)) };
-        let differs = |current: &Option<String>, original: &Option<String>| {
+        let has_changed = |current: &Option<String>, original: &Option<String>| {
             current.is_some() && original.is_some() && current != original
         };
         if device.kind != delivery.channel
-            || differs(&device.app, &planned_device.app)
-            || differs(&device.environment, &planned_device.environment)
+            || has_changed(&device.app, &planned_device.app)
+            || has_changed(&device.environment, &planned_device.environment)
         {
             return Err(DeliveryEvent::Undeliverable(UndeliverableReason::Moved));
         }
@@ -125,7 +125,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Reinterprets an outcome in light of the token that was called. A rejection that predates the token's
-    /// registration is ignored, and one that affects all tokens becomes a credential failure.
+    /// registration is ignored, and a rejection that affects all tokens becomes a credential failure.
     pub(super) async fn interpret_outcome(
         &self,
         outcome: Outcome,
@@ -135,7 +135,7 @@ impl<'a> Attempt<'a> {
         let engine = self.engine;
         let now = engine.deps.clock.now();
         let outcome = match device {
-            // The device's latest registration says nothing about one of its earlier tokens.
+            // `registered_at` applies only to the device's current token, not to its earlier ones.
             Some(device) if device.is_current => ignore_stale_rejection(outcome, device.registered_at, now),
             Some(_) | None => outcome,
         };
@@ -152,8 +152,9 @@ impl<'a> Attempt<'a> {
         }
         let rejection = TokenRejection::from_outcome(&outcome);
         // A malformed token was never sent to the provider, so it says nothing about other tokens.
-        let reached_provider = outcome.reason().code != ReasonCode::TokenMalformed;
-        let may_be_misconfigured = reached_provider && rejection.is_some_and(TokenRejection::may_be_misconfiguration);
+        let was_sent_to_provider = outcome.reason().code != ReasonCode::TokenMalformed;
+        let may_be_misconfigured =
+            was_sent_to_provider && rejection.is_some_and(TokenRejection::may_be_misconfiguration);
         if self.detect_rejection_spike(&outcome, may_be_misconfigured, (delivery, address)).await {
             return Self::credential_failure(&outcome);
         }

@@ -43,7 +43,7 @@ impl Attempt<'_> {
     /// Sets the address and signing keys of `outgoing` from the delivery's registered endpoint, if it has one.
     ///
     /// # Errors
-    /// The event to settle instead.
+    /// The event to settle the claim with instead of calling the provider.
     pub(super) async fn resolve_endpoint(
         &self,
         delivery: &Delivery,
@@ -58,7 +58,7 @@ impl Attempt<'_> {
         let endpoint = stored_endpoint.ok_or(Endpoint::removed_event())?;
         let now = deps.clock.now();
         match endpoint.blocking_event(delivery, now) {
-            // Back off. Otherwise a receiver that always asks for a one-second delay would have its whole backlog
+            // Add backoff. Otherwise a receiver that always requests a one-second delay would have its whole backlog
             // rewritten every second.
             Some(DeliveryEvent::Deferred { until, reason }) => {
                 return Err(self.defer_with_backoff(delivery, until.since(now), reason));

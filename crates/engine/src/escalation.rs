@@ -1,5 +1,5 @@
-//! Decides whether a later escalation stage may be sent. The earlier stages are checked at every claim, until one of
-//! the later stage's own calls may have arrived.
+//! Decides whether a later escalation stage may be sent. The earlier stages are checked at every claim, until a call
+//! for the later stage may have reached the provider.
 
 use std::time::Duration;
 

@@ -19,10 +19,10 @@ use crate::calls::{CallLimiter, CallSlot};
 use crate::consent::BatchConsent;
 use crate::health::CallAllowance;
 
-/// Failover state of the providers that have peers.
+/// Failover state of the providers that have peers (other providers in the same route).
 #[derive(Default)]
 pub(super) struct FailoverState {
-    by_provider: Mutex<BTreeMap<String, LatencyStatus>>,
+    latency_by_provider: Mutex<BTreeMap<String, LatencyStatus>>,
     /// Allows one trial call to a provider whose circuit is open, while other deliveries fail over.
     trial_slots: CallLimiter,
     /// Providers for which an operator requested a trial call. A standby or diverted provider has no deliveries of its
@@ -39,7 +39,7 @@ struct LatencyStatus {
 
 impl EngineState {
     fn latency_statuses(&self) -> MutexGuard<'_, BTreeMap<String, LatencyStatus>> {
-        self.failover.by_provider.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failover.latency_by_provider.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn requested_trials(&self) -> MutexGuard<'_, BTreeSet<String>> {
@@ -72,8 +72,8 @@ impl EngineState {
     /// Whether the provider is slow while a peer is not. If all are slow, the cause is the network or this machine, and
     /// failing over gains nothing.
     fn is_deprioritized(&self, provider: &str, peers: &[Route]) -> bool {
-        let is_better = |peer: &Route| self.is_healthy(&peer.provider) && !self.is_slow(&peer.provider);
-        let deprioritized = self.is_slow(provider) && peers.iter().any(is_better);
+        let is_healthy_and_fast = |peer: &Route| self.is_healthy(&peer.provider) && !self.is_slow(&peer.provider);
+        let deprioritized = self.is_slow(provider) && peers.iter().any(is_healthy_and_fast);
         let was_deprioritized = self
             .latency_statuses()
             .get_mut(provider)
@@ -91,7 +91,7 @@ impl Attempt<'_> {
     /// for the trial call.
     ///
     /// # Errors
-    /// The event to settle instead.
+    /// The event to settle the claim with instead of calling the provider.
     pub(super) fn check_failover(
         &self,
         delivery: &Delivery,
@@ -140,7 +140,7 @@ impl Attempt<'_> {
         if delivery.maybe_sent || delivery.is_reported_accepted() {
             return None;
         }
-        let untried_peer = |cause, only_provider| {
+        let choose_untried_peer = |cause, only_provider| {
             self.choose_peer(only_provider, cause, delivery, consents)
                 .filter(|target| !delivery.has_failed_over_from(&target.provider))
         };
@@ -151,7 +151,7 @@ impl Attempt<'_> {
         }
         let mut candidates = self.peers.iter().filter(|peer| requested_trials.contains(&peer.provider));
         if let Some(target) =
-            candidates.find_map(|peer| untried_peer(FailoverCause::Trial, Some(peer.provider.as_str())))
+            candidates.find_map(|peer| choose_untried_peer(FailoverCause::Trial, Some(peer.provider.as_str())))
         {
             requested_trials.remove(&target.provider);
             return Some(target);
@@ -160,7 +160,7 @@ impl Attempt<'_> {
         self.peers
             .iter()
             .any(|peer| peer.diverted && peer.provider == *current_provider)
-            .then(|| untried_peer(FailoverCause::Diverted, None))?
+            .then(|| choose_untried_peer(FailoverCause::Diverted, None))?
     }
 
     /// Adds a failover target to a call's result if the failure was the provider's.
@@ -193,6 +193,7 @@ impl Attempt<'_> {
         }
     }
 
+    /// Wraps `event` in a failover if a peer can take the delivery. Otherwise returns it unchanged.
     pub(super) fn with_failover(
         &self,
         event: DeliveryEvent,
@@ -215,7 +216,7 @@ impl Attempt<'_> {
         self.choose_peer(None, cause, delivery, consents)
     }
 
-    /// Chooses a peer: the one named by `only_provider`, or else any that is not diverted.
+    /// Chooses a peer: the one named by `only_provider`, or else any that an operator has not diverted traffic from.
     fn choose_peer(
         &self,
         only_provider: Option<&str>,
@@ -223,8 +224,8 @@ impl Attempt<'_> {
         delivery: &Delivery,
         consents: &BatchConsent,
     ) -> Option<FailoverTarget> {
-        // A recipient who sent STOP to one sender number must not get the message from another just because the first
-        // is failing.
+        // A recipient who sent STOP to one sender number must not get the message from another number just because
+        // the first provider is failing.
         if self.peers.is_empty()
             || consents.get(delivery.id)?.suppressions.iter().any(|suppression| suppression.sender.is_some())
         {

@@ -74,7 +74,7 @@ impl ProviderCircuits {
             evicted_services.extend(if self.service_breakers.len() < MAX_TRACKED_SERVICES {
                 None
             } else {
-                self.evict_one()
+                self.evict_oldest()
             });
             self.service_breakers.insert(service.clone(), breaker);
         }
@@ -90,7 +90,7 @@ impl ProviderCircuits {
     }
 
     /// Evicts one service, and returns it if its circuit was open.
-    fn evict_one(&mut self) -> Option<UpstreamService> {
+    fn evict_oldest(&mut self) -> Option<UpstreamService> {
         let trial_due_at = |breaker: &CircuitBreaker| breaker.open_until().map(|(until, _)| until);
         let oldest_service = self
             .service_breakers
@@ -101,7 +101,8 @@ impl ProviderCircuits {
         removed_breaker.is_tripped().then_some(oldest_service)
     }
 
-    /// Closes the circuits whose cause a reload may have fixed, and returns them. `None` is the provider's own circuit.
+    /// Closes the circuits whose cause a reload may have fixed, and returns their services. `None` stands for the
+    /// provider's own circuit.
     fn reset(&mut self, now: MonotonicTime) -> impl Iterator<Item = Option<UpstreamService>> {
         let try_close = move |breaker: &mut CircuitBreaker| {
             let was_open = breaker.is_tripped();
@@ -168,7 +169,7 @@ impl ProviderHealthTracker {
             .record_failure(CircuitOpenReason::Failing, now)
     }
 
-    /// Closes the circuits whose cause a reload may have fixed, and returns them.
+    /// Closes the circuits whose cause a reload may have fixed, and returns them as (provider, service) pairs.
     pub(super) fn reset_after_reload(&self, now: MonotonicTime) -> Vec<(String, Option<UpstreamService>)> {
         let mut closed_circuits = Vec::new();
         for (provider, provider_circuits) in self.circuits().iter_mut() {

@@ -113,7 +113,7 @@ pub trait MessageRenderer: Send + Sync + 'static {
         None
     }
 
-    /// Returns the address hash of every spelling of the recipient's phone number.
+    /// Returns the address hash of every format of the recipient's phone number.
     fn phone_hashes(&self, _inputs: &str) -> Vec<String> {
         Vec::new()
     }
@@ -197,11 +197,11 @@ pub(crate) struct EngineState {
     draining: watch::Sender<bool>,
     /// When true, in-flight provider calls are aborted.
     abort_calls: watch::Sender<bool>,
-    /// Whether a suspected poison message, which must run solo, may be due.
-    solo_may_be_due: AtomicBool,
-    /// Whether a solo attempt is running. Suspected poison messages run one at a time, so that a crash is attributed to
-    /// the right one.
-    solo_running: AtomicBool,
+    /// Whether a suspected poison message, which must run in isolation, may be due.
+    isolated_may_be_due: AtomicBool,
+    /// Whether an isolated attempt is running. Suspected poison messages run one at a time, so that a crash is
+    /// attributed to the right message.
+    is_isolated_running: AtomicBool,
     /// Whether the receipt polling task is running.
     is_polling_receipts: AtomicBool,
     /// Lanes with waiting deliveries whose provider is no longer configured.
@@ -253,8 +253,8 @@ impl Engine {
             cap_writer,
             draining: watch::channel(false).0,
             abort_calls: watch::channel(false).0,
-            solo_may_be_due: AtomicBool::new(true),
-            solo_running: AtomicBool::new(false),
+            isolated_may_be_due: AtomicBool::new(true),
+            is_isolated_running: AtomicBool::new(false),
             is_polling_receipts: AtomicBool::new(false),
             orphaned_lanes: watch::channel(Vec::new()).0,
             wake_claimer: Notify::new(),
@@ -303,7 +303,7 @@ impl Engine {
         // Claims that cannot be released in time expire with their leases.
         tokio::select! {
             biased;
-            _ = unanswered_offers::release_stored(state) => {}
+            _ = unanswered_offers::release_unused_claims(state) => {}
             () = clock.sleep_until((clock.monotonic() + settle_grace).min(deadline + settle_grace)) => {}
         }
         rate_limiter::release_shares(state).await;
@@ -387,6 +387,7 @@ impl EngineState {
         self.deps.clock.sleep_until(self.deps.clock.monotonic() + duration).await;
     }
 
+    /// Returns whether the engine became idle by `deadline`.
     async fn wait_until_idle(&self, deadline: MonotonicTime) -> bool {
         loop {
             let work_ended = self.permits.work_ended();
@@ -424,24 +425,24 @@ impl EngineState {
         self.policy().classes.values().map(|class| class.lease).min().unwrap_or(Duration::from_secs(30))
     }
 
-    fn request_solo_claim(&self) {
-        self.solo_may_be_due.store(true, Ordering::Relaxed);
+    fn request_isolated_claim(&self) {
+        self.isolated_may_be_due.store(true, Ordering::Relaxed);
         self.wake_claimer.notify_one();
     }
 }
 
-/// Held by the attempt that runs solo. Dropping it allows the next solo claim, however the attempt ends.
-pub(crate) struct SoloAttemptGuard(Arc<EngineState>);
+/// Held by the attempt that runs in isolation. Dropping it allows the next isolated claim, however the attempt ends.
+pub(crate) struct IsolatedAttemptGuard(Arc<EngineState>);
 
-impl Drop for SoloAttemptGuard {
+impl Drop for IsolatedAttemptGuard {
     fn drop(&mut self) {
-        self.0.solo_running.store(false, Ordering::SeqCst);
-        self.0.request_solo_claim();
+        self.0.is_isolated_running.store(false, Ordering::SeqCst);
+        self.0.request_isolated_claim();
     }
 }
 
-/// Like `entry(name).or_default()`, but does not allocate the key if it already exists. Every provider call uses this
-/// several times.
+/// Like `entry(name).or_default()`, but does not allocate the key if it already exists. That matters because it runs
+/// several times per provider call.
 fn with_entry<V: Default, T>(map: &mut BTreeMap<String, V>, name: &str, action: impl FnOnce(&mut V) -> T) -> T {
     match map.get_mut(name) {
         Some(value) => action(value),

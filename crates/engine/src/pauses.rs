@@ -24,12 +24,12 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(engine: SharedState) {
-    let mut changes = engine.deps.pauses.subscribe();
-    changes.mark_changed();
-    let (mut reported_count, mut is_unavailable) = (None, false);
+    let mut pause_changes = engine.deps.pauses.subscribe();
+    pause_changes.mark_changed();
+    let (mut reported_count, mut is_store_unavailable) = (None, false);
     loop {
-        let was_unavailable = std::mem::replace(&mut is_unavailable, !refresh(&engine).await);
-        if was_unavailable && !is_unavailable {
+        let was_unavailable = std::mem::replace(&mut is_store_unavailable, !refresh(&engine).await);
+        if was_unavailable && !is_store_unavailable {
             // Report recovery here, because nothing else calls the store while everything is paused.
             engine.deps.telemetry.record(&TelemetryEvent::StoreRecovered);
         }
@@ -37,7 +37,7 @@ pub(super) async fn run(engine: SharedState) {
         loop {
             tokio::select! {
                 biased;
-                changed = changes.changed() => {
+                changed = pause_changes.changed() => {
                     // The pause cache outlives the engine.
                     if changed.is_err() {
                         return;
@@ -45,7 +45,7 @@ pub(super) async fn run(engine: SharedState) {
                 }
                 () = engine.deps.clock.sleep_until(next_refresh) => break,
             }
-            let snapshot = changes.borrow_and_update().1.clone();
+            let snapshot = pause_changes.borrow_and_update().1.clone();
             if let Some(snapshot) = snapshot {
                 report_pause_count(&engine, &snapshot, &mut reported_count);
                 engine.wake_claimer.notify_one();
@@ -102,9 +102,9 @@ pub fn is_lane_paused(policy: &Policy, pauses: &[Pause], lane: &Lane, now: UnixM
     if !pauses.iter().any(|pause| pause.tenant.is_none() && !pause.is_expired(now)) {
         return false;
     }
-    let is_served =
+    let is_served_by_provider =
         |channel: &ChannelKind| policy.channel_providers(*channel).any(|route| route.provider == lane.provider);
-    let served_channels: Vec<ChannelKind> = ChannelKind::ALL.iter().copied().filter(is_served).collect();
+    let served_channels: Vec<ChannelKind> = ChannelKind::ALL.iter().copied().filter(is_served_by_provider).collect();
     // The outbox receives messages of every channel from environments that may not send.
     let channels = if served_channels.is_empty() || lane.provider == OUTBOX_PROVIDER {
         ChannelKind::ALL

@@ -117,11 +117,11 @@ fn reserved_above(priority: Priority, concurrency: u16) -> u16 {
 
 /// Returns how many more of the `concurrency` permits a priority may take, given each priority's usage. Permits
 /// withheld from one priority are also withheld from all lower ones, so long-running work that arrives first cannot use
-/// them. High priority may take its reserve even if the others exceed their share, which happens when one claim request
-/// covers several of their lanes.
+/// them. High priority may take its reserve even if lower priorities exceed their share, which happens when one claim
+/// request covers several of their lanes.
 pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: impl Fn(Priority) -> u16) -> u16 {
     let concurrency = concurrency.max(MIN_POOL_SIZE);
-    let remaining_at = |level: Priority| {
+    let remaining_at_level = |level: Priority| {
         let in_use_at_or_below: u16 = Priority::ALL
             .iter()
             .filter(|other_priority| **other_priority >= level)
@@ -129,8 +129,12 @@ pub(super) fn available_permits(priority: Priority, concurrency: u16, in_use: im
             .sum();
         (concurrency - reserved_above(level, concurrency)).saturating_sub(in_use_at_or_below)
     };
-    let remaining =
-        Priority::ALL.iter().filter(|level| **level <= priority).map(|level| remaining_at(*level)).min().unwrap_or(0);
+    let remaining = Priority::ALL
+        .iter()
+        .filter(|level| **level <= priority)
+        .map(|level| remaining_at_level(*level))
+        .min()
+        .unwrap_or(0);
     match priority {
         Priority::High => remaining.max(reserved_above(Priority::Normal, concurrency).saturating_sub(in_use(priority))),
         Priority::Normal | Priority::Low => remaining,
@@ -163,13 +167,13 @@ impl Permits {
     }
 
     /// Whether so many outcomes are waiting to be written that claiming must stop.
-    pub(super) fn is_backed_up(&self) -> bool {
+    pub(super) fn has_too_many_pending_settles(&self) -> bool {
         self.0.pending_settle_count.load(Ordering::SeqCst) >= MAX_PENDING_SETTLES
     }
 
     /// Takes a permit for a claim that the claimer has made.
     pub(super) fn acquire(&self, lane: &Lane) -> ClaimPermit {
-        self.take(self.provider(&lane.provider), Pool::Claimer, lane.priority)
+        self.take_permit(self.provider(&lane.provider), Pool::Claimer, lane.priority)
     }
 
     /// Takes a permit for a claim at accept, unless queued deliveries of the same or a higher priority are waiting for
@@ -180,8 +184,7 @@ impl Permits {
         claim_limit: u16,
         accept_limit: u16,
     ) -> Option<ClaimPermit> {
-        // The permit is taken under the lock, so that other offers, and a claim request that begins now, see this
-        // permit as taken.
+        // Take the permit under the lock, so that concurrent offers and claim requests see it as taken.
         crate::with_entry(&mut self.lock_providers(), &lane.provider, |permits| {
             let has_room = |pool, pool_size| permits.available(pool, lane.priority, pool_size) > 0;
             let pool = if permits.has_backlog_at_or_above(lane.priority) {
@@ -193,11 +196,11 @@ impl Permits {
             } else {
                 return None;
             };
-            Some(self.take(permits.clone(), pool, lane.priority))
+            Some(self.take_permit(permits.clone(), pool, lane.priority))
         })
     }
 
-    fn take(&self, provider: Arc<ProviderPermits>, pool: Pool, priority: Priority) -> ClaimPermit {
+    fn take_permit(&self, provider: Arc<ProviderPermits>, pool: Pool, priority: Priority) -> ClaimPermit {
         provider.counter(pool, priority).fetch_add(1, Ordering::SeqCst);
         ClaimPermit { provider, pool, priority, state: self.0.clone() }
     }
@@ -285,7 +288,7 @@ mod tests {
         assert_eq!(permits.available(&high_lane, 8), 0);
     }
 
-    fn take_all_offers(permits: &Permits, lane: &Lane, accept_limit: u16) -> Vec<ClaimPermit> {
+    fn acquire_all_offer_permits(permits: &Permits, lane: &Lane, accept_limit: u16) -> Vec<ClaimPermit> {
         std::iter::from_fn(|| permits.try_acquire_for_offer(lane, 8, accept_limit)).collect()
     }
 
@@ -295,7 +298,7 @@ mod tests {
         let permits = Permits::default();
         let _first_offer = permits.try_acquire_for_offer(&normal_lane, 8, 16).unwrap();
         assert_eq!(permits.available(&normal_lane, 8), 6);
-        let _other_offers = take_all_offers(&permits, &normal_lane, 16);
+        let _other_offers = acquire_all_offer_permits(&permits, &normal_lane, 16);
         assert_eq!((permits.in_flight(), permits.held_in_lane(&normal_lane)), (12 + 6, 12 + 6));
         assert_eq!([&high_lane, &normal_lane].map(|lane| permits.available(lane, 8)), [2, 0]);
     }
@@ -304,10 +307,10 @@ mod tests {
     fn offers_do_not_borrow_permits_that_a_claim_request_may_need() {
         let (permits, lane) = (Permits::default(), Lane::new("main", Priority::Normal));
         let claim_request = permits.begin_claim();
-        assert_eq!(take_all_offers(&permits, &lane, 16).len(), 12);
-        assert_eq!(take_all_offers(&permits, &lane, 0).len(), 0);
+        assert_eq!(acquire_all_offer_permits(&permits, &lane, 16).len(), 12);
+        assert_eq!(acquire_all_offer_permits(&permits, &lane, 0).len(), 0);
         drop(claim_request);
-        assert_eq!(take_all_offers(&permits, &lane, 0).len(), 6);
+        assert_eq!(acquire_all_offer_permits(&permits, &lane, 0).len(), 6);
     }
 
     #[test]

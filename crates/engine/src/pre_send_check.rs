@@ -76,13 +76,19 @@ impl Attempt<'_> {
         rate_check.map_err(|retry_at| self.engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))
     }
 
-    async fn is_still_admitted(&self, delivery: &Delivery, consents: &BatchConsent, waited: Duration) -> bool {
+    async fn is_still_admitted(
+        &self,
+        delivery: &Delivery,
+        consents: &BatchConsent,
+        time_since_admission: Duration,
+    ) -> bool {
         let is_admitted = || {
             let consent = consents.get(delivery.id);
             self.lease.allows_call()
                 && consent.is_some_and(|consent| self.admission_verdict(delivery, consent) == AdmissionVerdict::Call)
         };
-        is_admitted() && (waited < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
+        is_admitted()
+            && (time_since_admission < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
     }
 
     /// Whether an operator, or a receipt for an earlier call, has stopped the delivery. If the store does not respond,
@@ -94,6 +100,7 @@ impl Attempt<'_> {
         })
     }
 
+    /// Creates the [`SendGate`] for the delivery's call.
     pub(super) fn send_gate(&self, delivery: &Delivery) -> Arc<dyn LeaseGate> {
         let policy = self.engine.policy();
         let quiet_hours = policy.admission_rules(&delivery.class).quiet_hours.clone();
@@ -206,7 +213,7 @@ mod tests {
         SendGate { lease, clock, expires_at: UnixMs(expires_at), quiet_hours, pauses, checked_pauses }
     }
 
-    /// The gate rechecks these because an email may wait a long time for a connection after admission.
+    /// The gate rechecks expiry and quiet hours because an email may wait a long time for a connection after admission.
     #[test]
     fn the_gate_closes_after_expiry_and_in_quiet_hours() {
         let quiet_hours = || Some((QuietHours::new("02:00", "03:00", "UTC").unwrap(), None));

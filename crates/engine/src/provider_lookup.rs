@@ -59,14 +59,14 @@ impl<'a> Attempt<'a> {
         let result = self.provider.adapter.look_up(outgoing, &LookupFilter { since, excluded_refs }).await;
         let ProviderLookup::Found { provider_ref: Some(found_ref) } = &result else { return Ok(result) };
         // Another delivery's first call may be in flight and not have recorded its provider id yet.
-        let may_own_message = |other: &Delivery| {
-            provider_refs(other).any(|provider_ref| provider_ref == found_ref)
-                || matches!(other.state, State::Sending { .. })
-                    && !other.maybe_sent
-                    && other.lane.provider == delivery.lane.provider
+        let may_own_message = |other_delivery: &Delivery| {
+            provider_refs(other_delivery).any(|provider_ref| provider_ref == found_ref)
+                || matches!(other_delivery.state, State::Sending { .. })
+                    && !other_delivery.maybe_sent
+                    && other_delivery.lane.provider == delivery.lane.provider
         };
         let deliveries = self.deliveries_to_same_address(delivery, Some(found_ref)).await?;
-        Ok(if deliveries.iter().filter(|other| other.id != delivery.id).any(may_own_message) {
+        Ok(if deliveries.iter().filter(|other_delivery| other_delivery.id != delivery.id).any(may_own_message) {
             ProviderLookup::Inconclusive
         } else {
             result

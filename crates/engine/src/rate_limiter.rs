@@ -19,7 +19,7 @@ use crate::settle::SharedState;
 
 /// How often a node requests its shares from the store.
 const SHARE_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
-/// At high rates, this much time's worth of calls is accumulated and claimed together.
+/// At high rates, capacity accumulates for this long, so that deliveries are claimed in batches.
 const CLAIM_BATCH_WINDOW: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
@@ -46,6 +46,7 @@ impl RateShare {
         Self { plan, pace, bucket: None, expires_at: MonotonicTime::ZERO }
     }
 
+    /// Returns the size of this node's share, out of `Pace::burst` parts in total. 0 if the share has expired.
     fn parts(&self, now: MonotonicTime) -> u32 {
         self.bucket.as_ref().filter(|_| now < self.expires_at).map_or(0, TokenBucket::parts)
     }

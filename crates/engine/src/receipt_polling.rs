@@ -33,7 +33,7 @@ pub(super) fn poller_for<'a>(policy: &'a Policy, delivery: &Delivery) -> Option<
     poller.filter(|_| delivery.provider_ref.is_some())
 }
 
-/// Starts the task unless it is running. It ends when no receipt is due.
+/// Starts the polling task unless it is already running. The task ends when no receipt is due.
 pub(super) fn ensure_running(engine: &SharedState) {
     if engine.is_polling_receipts.swap(true, Ordering::SeqCst) {
         return;
@@ -79,7 +79,7 @@ async fn poll_due_receipts(engine: &EngineState) -> Result<(), StoreError> {
     }
 }
 
-/// Polls for deliveries of one provider. A store error leaves only the affected deliveries due.
+/// Polls one provider for the receipts of `deliveries`. A store error leaves only the affected deliveries due.
 async fn poll_provider(
     engine: &EngineState,
     poller: &dyn ReceiptPoller,
@@ -92,12 +92,13 @@ async fn poll_provider(
         }
         Vec::new()
     });
-    let mut updates = Vec::new();
+    let mut update_futures = Vec::new();
     for delivery in deliveries {
         let report = reports.iter().find(|report| delivery.provider_ref.as_ref() == Some(&report.provider_ref));
-        updates.push(engine.apply_poll_result(poller, delivery, report));
+        update_futures.push(engine.apply_poll_result(poller, delivery, report));
     }
-    let results: Vec<Result<(), StoreError>> = stream::iter(updates).buffer_unordered(MAX_CONCURRENCY).collect().await;
+    let results: Vec<Result<(), StoreError>> =
+        stream::iter(update_futures).buffer_unordered(MAX_CONCURRENCY).collect().await;
     results.into_iter().collect()
 }
 

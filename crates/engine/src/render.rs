@@ -12,7 +12,7 @@ use crate::settle::ClaimedDelivery;
 const TEMPLATE_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 
 impl<'a> Attempt<'a> {
-    /// Renders the message. If an earlier call may have arrived, the message must be identical to that one.
+    /// Renders the message. If an earlier call may have arrived, the content must be identical to that call's.
     pub(super) async fn render_message(
         &self,
         claimed: &mut ClaimedDelivery<'a>,
@@ -34,12 +34,12 @@ impl<'a> Attempt<'a> {
                 return Err(self.engine.defer_for(TEMPLATE_RETRY_DELAY, DeferReason::Retry));
             }
         };
-        let hash = hash_with_settings(&rendered.hash, self.provider.adapter.settings_fingerprint());
-        if hash != delivery.content_hash {
+        let content_hash = hash_with_settings(&rendered.hash, self.provider.adapter.settings_fingerprint());
+        if content_hash != delivery.content_hash {
             if delivery.this_send_may_have_arrived() && !self.matches_earlier_hash(&rendered.hash, delivery) {
                 return Err(DeliveryEvent::ContentChanged);
             }
-            claimed.delivery.update(|updated| updated.content_hash = hash);
+            claimed.delivery.update(|updated| updated.content_hash = content_hash);
         }
         let (delivery, notification) = (&claimed.delivery, &self.claim.notification);
         Ok(OutgoingMessage {

@@ -1,8 +1,8 @@
 //! Makes the deliveries that a pause deferred due again as soon as that pause is lifted.
 //!
-//! This only brings their next check forward: the worker that claims one checks the pauses again, and a delivery that
-//! is missed here, because of a crash or an outage, is still checked within [`Pause::MAX_RECHECK_INTERVAL`]. Nothing is
-//! read from the store until a pause is lifted.
+//! This only brings their next check forward: the worker that claims a delivery checks the pauses again, and a
+//! delivery that is missed here, because of a crash or an outage, is still checked within
+//! [`Pause::MAX_RECHECK_INTERVAL`]. Nothing is read from the store until a pause is lifted.
 
 use std::time::Duration;
 
@@ -25,13 +25,13 @@ const PASS_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Dura
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(engine: SharedState) {
-    let mut changes = engine.deps.pauses.subscribe();
+    let mut pause_changes = engine.deps.pauses.subscribe();
     let mut known_pauses = engine.current_pauses();
     let (mut remaining_delays, mut next_pass_at) = (PASS_DELAYS.iter(), None);
     loop {
         tokio::select! {
             biased;
-            changed = changes.changed() => {
+            changed = pause_changes.changed() => {
                 if changed.is_err() {
                     return;
                 }
@@ -69,22 +69,27 @@ async fn resume_all_lanes(engine: &EngineState) -> Result<(), StoreError> {
 }
 
 /// Resumes one lane's deliveries. Reads only the deliveries that come due within the longest recheck interval, since no
-/// pause defers one for longer.
+/// pause defers a delivery for longer.
 async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> Result<(), StoreError> {
     let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
     let mut query = DueQuery { lane, after: context.now, until, limit: max_batch_size() };
     while !engine.is_draining() {
         let page = engine.deps.pauses.store().list_earliest_due(query.clone()).await?;
-        let (Some((first, _)), Some((last, _))) = (page.first(), page.last()) else { break };
-        let resumed: Vec<Delivery> = page
+        let (Some((first_delivery, _)), Some((last_delivery, _))) = (page.first(), page.last()) else { break };
+        let resumed_deliveries: Vec<Delivery> = page
             .iter()
             .filter_map(|(delivery, notification)| resume(engine, delivery, notification, context))
             .collect();
-        let results = if resumed.is_empty() { Vec::new() } else { engine.deps.deliveries.apply(resumed).await? };
+        let results = if resumed_deliveries.is_empty() {
+            Vec::new()
+        } else {
+            engine.deps.deliveries.apply(resumed_deliveries).await?
+        };
         // More deliveries may be due in the page's last millisecond. Read that millisecond again, unless that would
         // return the same page.
-        let has_progressed = results.contains(&WriteResult::Done) || first.due_at < last.due_at;
-        query.after = if has_progressed { last.due_at.minus(Duration::from_millis(1)) } else { last.due_at };
+        let has_progressed = results.contains(&WriteResult::Done) || first_delivery.due_at < last_delivery.due_at;
+        query.after =
+            if has_progressed { last_delivery.due_at.minus(Duration::from_millis(1)) } else { last_delivery.due_at };
     }
     Ok(())
 }

@@ -42,8 +42,9 @@ impl Attempt<'_> {
         }
     }
 
-    /// Stores a STOP reported by a refusal, but only if the provider would also report a START; otherwise it would
-    /// block login codes forever. Not retried: if the store is unavailable, the next message is refused too.
+    /// Stores a STOP reported by a refusal, but only if the provider would also report a START; otherwise the
+    /// suppression would block login codes forever. Not retried: if the store is unavailable, the next message is
+    /// refused too.
     pub(super) async fn record_sender_stop(&self, outgoing: &OutgoingMessage, outcome: &Outcome) {
         let (adapter, deps) = (&self.provider.adapter, &self.engine.deps);
         if outcome.reason().code == ReasonCode::SenderStopped

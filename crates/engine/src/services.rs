@@ -143,8 +143,9 @@ impl Attempt<'_> {
         let (provider, priority) = (&delivery.lane.provider, delivery.lane.priority);
         let concurrency = self.provider.concurrency;
         let lane = Lane::new(service_key(provider, &service), priority);
-        let rules = self.provider.adapter.endpoint_rules();
-        let limit = rules.map_or((concurrency / 2).max(1), |rules| self.receiver_call_limit(&lane, rules));
+        let endpoint_rules = self.provider.adapter.endpoint_rules();
+        let call_limit = endpoint_rules
+            .map_or((concurrency / 2).max(1), |endpoint_rules| self.receiver_call_limit(&lane, endpoint_rules));
         let defer = |min_delay| self.defer_with_backoff(delivery, min_delay, DeferReason::Breaker);
         let slot = match self.engine.health.service_allowance(provider, &service, now) {
             CallAllowance::Blocked { until } => return Err(defer(until.saturating_sub(now))),
@@ -153,12 +154,12 @@ impl Attempt<'_> {
                 services.slots.try_acquire_exclusive(&lane).ok_or_else(|| defer(Duration::ZERO))?
             }
             CallAllowance::AtMost(ramp_limit) => {
-                self.wait_for_slot_unless_congested(delivery, &lane, ramp_limit.min(limit)).await?
+                self.wait_for_slot_unless_congested(delivery, &lane, ramp_limit.min(call_limit)).await?
             }
-            CallAllowance::Unlimited => self.wait_for_slot_unless_congested(delivery, &lane, limit).await?,
+            CallAllowance::Unlimited => self.wait_for_slot_unless_congested(delivery, &lane, call_limit).await?,
         };
         let mut guard = ServiceSlotGuard { limiter: services, slots: vec![(lane.provider, slot)], service };
-        if rules.is_some() {
+        if endpoint_rules.is_some() {
             return self.acquire_shared_receiver_slots(delivery, guard);
         }
         // Acquired after the service's own slot, so that waiting for one service does not block all other unproven
@@ -183,13 +184,13 @@ impl Attempt<'_> {
         {
             return Err(ServiceUnresponsive);
         }
-        let acquire = services.slots.acquire(lane, limit);
-        tokio::pin!(acquire);
+        let pending_slot = services.slots.acquire(lane, limit);
+        tokio::pin!(pending_slot);
         loop {
             // Poll the slot first, so that a free slot is taken without waiting.
             tokio::select! {
                 biased;
-                slot = &mut acquire => return Ok(slot),
+                slot = &mut pending_slot => return Ok(slot),
                 () = clock.sleep_until(last_response_at + UNRESPONSIVE_TIMEOUT) => {}
             }
             let latest_response_at = services.last_response_at(&lane.provider, clock.monotonic());

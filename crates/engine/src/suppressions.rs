@@ -36,6 +36,7 @@ impl BounceTracker {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Records whether an address bounced. Returns whether a bounce spike is in progress.
     fn record(&self, provider: &str, address_hash: &str, is_bounce: bool, now: MonotonicTime) -> bool {
         let mut providers = self.lock();
         let state = providers.entry(provider.to_owned()).or_default();
@@ -48,7 +49,7 @@ impl BounceTracker {
         self.lock().get(provider).is_some_and(|state| state.in_spike)
     }
 
-    fn remember(&self, provider: &str, owner: Owner, entry: SuppressionEntry, now: MonotonicTime) {
+    fn remember_suppression(&self, provider: &str, owner: Owner, entry: SuppressionEntry, now: MonotonicTime) {
         let mut providers = self.lock();
         let recent_bounces = &mut providers.entry(provider.to_owned()).or_default().recent_bounces;
         if recent_bounces.len() == MAX_RECENT_BOUNCES {
@@ -140,7 +141,7 @@ impl EngineState {
         }
         match self.deps.suppressions.put_suppression(owner, &entry).await {
             Ok(PutSuppressionResult::Stored(_)) => {
-                self.bounces.remember(&provider, owner.clone(), entry, self.deps.clock.monotonic());
+                self.bounces.remember_suppression(&provider, owner.clone(), entry, self.deps.clock.monotonic());
                 if self.bounces.is_in_spike(&provider) {
                     // A spike was detected during the write.
                     self.remove_recent_suppressions(&provider).await;
@@ -164,15 +165,15 @@ impl EngineState {
             self.deps.telemetry.record(&TelemetryEvent::LimitReached { effect });
         }
         let addressees = recent_bounces.iter().map(|(owner, entry)| entry.addressee(owner)).collect();
-        let lookup = if recent_bounces.is_empty() {
+        let lookup_results = if recent_bounces.is_empty() {
             Vec::new()
         } else {
             self.deps.suppressions.find_suppressions(addressees).await
         };
         let mut removed_count = 0;
-        for ((owner, entry), lookup) in recent_bounces.into_iter().zip(lookup) {
+        for ((owner, entry), lookup_result) in recent_bounces.into_iter().zip(lookup_results) {
             let id = entry.id(&owner);
-            let removal = match lookup {
+            let removal_result = match lookup_result {
                 Ok(entries)
                     if entries.iter().any(|stored| stored.id(&owner) == id && stored.origin == entry.origin) =>
                 {
@@ -181,12 +182,12 @@ impl EngineState {
                 Ok(_) => Ok(0),
                 Err(error) => Err(error),
             };
-            match removal {
+            match removal_result {
                 Ok(count) => removed_count += count,
                 Err(error) => {
                     self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "lift", error });
                     // The next bounce in the spike retries the removal.
-                    self.bounces.remember(provider, owner, entry, self.deps.clock.monotonic());
+                    self.bounces.remember_suppression(provider, owner, entry, self.deps.clock.monotonic());
                 }
             }
         }
@@ -234,10 +235,10 @@ mod tests {
             origin: "del_1".into(),
             note: None,
         };
-        bounces.remember("main", owner.clone(), entry.clone(), Duration::ZERO);
+        bounces.remember_suppression("main", owner.clone(), entry.clone(), Duration::ZERO);
         assert_eq!(bounces.take_recent("main", RejectionSpikeDetector::WINDOW), []);
         for _ in 0..=MAX_RECENT_BOUNCES {
-            bounces.remember("main", owner.clone(), entry.clone(), RejectionSpikeDetector::WINDOW);
+            bounces.remember_suppression("main", owner.clone(), entry.clone(), RejectionSpikeDetector::WINDOW);
         }
         assert_eq!(bounces.take_recent("main", RejectionSpikeDetector::WINDOW).len(), MAX_RECENT_BOUNCES);
         assert_eq!(bounces.take_recent("main", RejectionSpikeDetector::WINDOW), []);

@@ -32,7 +32,7 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
     let mut next_purge_at = engine.deps.clock.monotonic() + engine.settings.purge_interval;
     loop {
         let sweep = async {
-            reclaim(&engine, &mut watched_claims).await?;
+            reclaim_expired_claims(&engine, &mut watched_claims).await?;
             // An error here does not fail the sweep: this step may depend on the history store, whose failures must not
             // prevent expired leases from being reclaimed.
             if let Err(error) = time_out_overdue_receipts(&engine).await {
@@ -67,9 +67,9 @@ fn sweep_interval(engine: &EngineState) -> Duration {
     (engine.shortest_lease() / 4).clamp(Duration::from_millis(20), Duration::from_secs(5))
 }
 
-async fn reclaim(engine: &EngineState, watched_claims: &mut WatchedClaims) -> Result<(), StoreError> {
+async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut WatchedClaims) -> Result<(), StoreError> {
     let active_claims = engine.deps.deliveries.list_active_claims(MAX_WATCHED_CLAIMS).await?;
-    let expired_claims = find_expired(watched_claims, active_claims, engine.deps.clock.monotonic());
+    let expired_claims = find_reclaimable_claims(watched_claims, active_claims, engine.deps.clock.monotonic());
     for batch in expired_claims.chunks(MAX_BATCH_ITEMS) {
         let deliveries = engine.deps.deliveries.load(batch.iter().map(|claim| claim.id).collect()).await?;
         let deliveries_by_id: HashMap<DeliveryId, Delivery> =
@@ -91,18 +91,18 @@ async fn reclaim(engine: &EngineState, watched_claims: &mut WatchedClaims) -> Re
             transitions.push((transition.next, transition.telemetry));
         }
         let write_results = engine.deps.deliveries.reclaim(writes).await?;
-        for ((next, telemetry), result) in transitions.into_iter().zip(write_results) {
+        for ((updated_delivery, telemetry), result) in transitions.into_iter().zip(write_results) {
             if result == WriteResult::Done {
-                engine.emit_transition_events(&next, telemetry);
+                engine.emit_transition_events(&updated_delivery, telemetry);
             }
         }
-        engine.request_solo_claim();
+        engine.request_isolated_claim();
     }
     Ok(())
 }
 
 /// Updates the watch list with the held claims and returns those that may be reclaimed.
-fn find_expired(
+fn find_reclaimable_claims(
     watched_claims: &mut WatchedClaims,
     active_claims: Vec<ActiveClaim>,
     now: MonotonicTime,
@@ -140,11 +140,14 @@ async fn time_out_overdue_receipts(engine: &SharedState) -> Result<(), StoreErro
     if transitions.is_empty() {
         return Ok(());
     }
-    let write_results =
-        engine.deps.deliveries.apply(transitions.iter().map(|(next, _)| next.clone()).collect()).await?;
-    for ((next, telemetry), result) in transitions.into_iter().zip(write_results) {
+    let write_results = engine
+        .deps
+        .deliveries
+        .apply(transitions.iter().map(|(updated_delivery, _)| updated_delivery.clone()).collect())
+        .await?;
+    for ((updated_delivery, telemetry), result) in transitions.into_iter().zip(write_results) {
         if result == WriteResult::Done {
-            engine.emit_transition_events(&next, telemetry);
+            engine.emit_transition_events(&updated_delivery, telemetry);
         }
     }
     Ok(())
@@ -196,7 +199,7 @@ pub(super) fn max_batch_size() -> u16 {
 }
 
 impl EngineState {
-    /// Returns the delivery's class or, if that is not configured, a placeholder under which it is only deferred.
+    /// Returns the delivery's class or, if that is not configured, a placeholder class that only defers it.
     pub(super) fn class_of(&self, delivery: &Delivery) -> Class {
         let policy = self.policy();
         policy

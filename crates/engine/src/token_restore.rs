@@ -22,8 +22,8 @@ pub(super) const SCAN_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 impl Attempt<'_> {
-    /// Restores the tokens that were quarantined before the rejection spike was detected. This process remembers its
-    /// own; those of other nodes, or from before a restart, are read from the store.
+    /// Restores the tokens that were quarantined before the rejection spike was detected. Tokens that this process
+    /// quarantined are in memory; those from other nodes, or from before a restart, are read from the store.
     pub(super) async fn restore_quarantined_tokens(&self, delivery: &Delivery) {
         let (engine, provider) = (self.engine, &delivery.lane.provider);
         let now = engine.deps.clock.monotonic();
@@ -86,15 +86,15 @@ impl EngineState {
     /// delivery is requeued, and its dead-token record is removed last, so that the next node can finish after a crash.
     /// Anything that fails is retried later.
     async fn restore_tokens(&self, provider: &str, dead_tokens: Vec<(Owner, DeadToken)>) {
-        let mut reactivation = Ok(());
+        let mut reactivation_result = Ok(());
         for (owner, dead_token) in &dead_tokens {
-            if reactivation.is_ok() {
-                reactivation = self.deps.recipients.reactivate_device(owner, dead_token).await;
+            if reactivation_result.is_ok() {
+                reactivation_result = self.deps.recipients.reactivate_device(owner, dead_token).await;
             }
         }
         let mut restored_count = 0;
         for (owner, dead_token) in dead_tokens {
-            let requeue_result = if let Err(error) = &reactivation {
+            let requeue_result = if let Err(error) = &reactivation_result {
                 Err(error.clone())
             } else {
                 self.requeue_refused_delivery(&owner, &dead_token).await

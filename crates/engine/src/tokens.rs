@@ -21,6 +21,7 @@ const MAX_DELAYED_ADDRESSES: usize = 10_000;
 #[derive(Default)]
 pub(super) struct TokenTracker {
     by_provider: Mutex<BTreeMap<String, ProviderTokens>>,
+    /// The earliest time of the next call, by (provider, address hash).
     retry_after: Mutex<BTreeMap<(String, String), MonotonicTime>>,
     restore_pending: Notify,
 }
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_bounded() {
+    fn the_number_of_delayed_addresses_is_bounded() {
         let tokens = TokenTracker::default();
         for index in 0..=MAX_DELAYED_ADDRESSES as u64 {
             tokens.set_retry_after("fcm", &index.to_string(), at(1000 + index), at(0));

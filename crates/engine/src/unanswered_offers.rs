@@ -16,7 +16,7 @@ use crate::EngineState;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SharedState};
 
 /// No more offers are made while this many deliveries wait to be checked.
-const MAX_UNANSWERED: usize = 1024;
+const MAX_UNCHECKED_DELIVERIES: usize = 1024;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of checks that must find a delivery missing, with all shards available, before it counts as never stored. A
 /// server that was frozen may run the accept a moment after it responds again. A claim granted even later expires with
@@ -25,6 +25,7 @@ const REQUIRED_CHECKS: u8 = 8;
 
 #[derive(Default)]
 pub(super) struct UnansweredOffers {
+    /// Deliveries that this worker offered to claim in an accept that failed.
     deliveries: Mutex<Vec<OfferedDelivery>>,
     is_full: AtomicBool,
     delivery_added: Notify,
@@ -45,7 +46,7 @@ impl UnansweredOffers {
     fn update(&self, change: impl FnOnce(&mut Vec<OfferedDelivery>)) {
         let mut deliveries = self.lock();
         change(&mut deliveries);
-        self.is_full.store(deliveries.len() >= MAX_UNANSWERED, Ordering::Relaxed);
+        self.is_full.store(deliveries.len() >= MAX_UNCHECKED_DELIVERIES, Ordering::Relaxed);
     }
 
     pub(super) fn add(&self, nonce: u64, ids: impl Iterator<Item = DeliveryId>) {
@@ -62,7 +63,7 @@ impl UnansweredOffers {
     }
 
     /// Increments every delivery's check count, and drops those that now count as never stored.
-    fn count_check(&self) {
+    fn increment_check_counts(&self) {
         self.update(|deliveries| {
             deliveries.iter_mut().for_each(|offered| offered.check_count += 1);
             deliveries.retain(|offered| offered.check_count < REQUIRED_CHECKS);
@@ -77,13 +78,13 @@ pub(super) async fn run(engine: SharedState) {
             unanswered.delivery_added.notified().await;
             continue;
         }
-        match release_stored(&engine).await {
+        match release_unused_claims(&engine).await {
             Ok(()) if unanswered.is_empty() => continue,
             // Count the check only if every shard is available, because deliveries on an unreachable shard also appear
             // to be missing.
             Ok(()) => {
-                if engine.deps.deliveries.probe().await.is_ok_and(|unavailable| unavailable.is_empty()) {
-                    unanswered.count_check();
+                if engine.deps.deliveries.probe().await.is_ok_and(|unavailable_shards| unavailable_shards.is_empty()) {
+                    unanswered.increment_check_counts();
                 }
             }
             Err(error) => engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "claim", error }),
@@ -94,7 +95,7 @@ pub(super) async fn run(engine: SharedState) {
 
 /// Looks up the offered deliveries and releases those that the offer claimed. A delivery that is found in the store
 /// needs no further check, because an accept that arrives late is a duplicate.
-pub(super) async fn release_stored(engine: &EngineState) -> Result<(), StoreError> {
+pub(super) async fn release_unused_claims(engine: &EngineState) -> Result<(), StoreError> {
     let offered_deliveries = engine.unanswered_offers.lock().clone();
     for batch in offered_deliveries.chunks(MAX_BATCH_ITEMS) {
         let ids = batch.iter().map(|offered| offered.id).collect();

@@ -33,18 +33,18 @@ impl ArchiveView {
     async fn lease_rows(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
         let store = &self.store;
         let rows = store.call_history(CallKind::Required, store.history.lease_expired(now, lease, limit)).await?;
-        let (mut expired_rows, mut deleted_rows) = (Vec::new(), Vec::new());
+        let (mut expired_rows, mut obsolete_rows) = (Vec::new(), Vec::new());
         for (row, state) in store.with_live_states(rows).await? {
             let notification = &row.record.notification;
             match state {
                 LiveState::Record(record) if record.notification.created_at == notification.created_at => {}
                 LiveState::Deleted(tombstone) if tombstone.dedup_until == notification.dedup_until => {
-                    deleted_rows.push(row.version());
+                    obsolete_rows.push(row.version());
                 }
                 _ => expired_rows.push(row),
             }
         }
-        self.delete_rows(&deleted_rows).await?;
+        self.delete_rows(&obsolete_rows).await?;
         Ok(expired_rows)
     }
 

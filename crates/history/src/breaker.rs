@@ -155,7 +155,7 @@ mod tests {
     struct ManualClock(Mutex<Duration>);
 
     impl ManualClock {
-        fn step(&self, duration: Duration) {
+        fn advance(&self, duration: Duration) {
             *self.0.lock().unwrap() += duration;
         }
     }
@@ -183,18 +183,18 @@ mod tests {
     }
 
     #[test]
-    fn a_hung_store_opens_the_circuit_although_the_caller_gives_up_first() {
+    fn a_hung_store_opens_the_circuit_even_if_the_call_is_cancelled() {
         let (breaker, clock) = available_breaker();
         let mut next_probe = Box::pin(breaker.wait_for_next_probe(false));
         let mut call = Box::pin(breaker.call(CallKind::Required, pending::<Result<()>>()));
         assert_eq!((call.as_mut().now_or_never(), next_probe.as_mut().now_or_never()), (None, None));
-        clock.step(Duration::from_millis(1_800));
+        clock.advance(Duration::from_millis(1_800));
         assert_eq!(call.now_or_never(), None);
         assert_eq!((breaker.status(), next_probe.now_or_never()), (HistoryStatus::Suspect, Some(())));
 
         let mut probe = Box::pin(breaker.probe(pending::<Result<()>>()));
         assert_eq!(probe.as_mut().now_or_never(), None);
-        clock.step(CallKind::Required.timeout());
+        clock.advance(CallKind::Required.timeout());
         assert_eq!(probe.now_or_never(), Some(timed_out()));
         assert_eq!(breaker.call(CallKind::Required, pending::<Result<()>>()).now_or_never(), Some(timed_out()));
 

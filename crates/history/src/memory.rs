@@ -38,7 +38,7 @@ struct Tables {
 }
 
 impl Tables {
-    fn latest(&mut self, id: NotificationId) -> Option<&mut HistoryEntry> {
+    fn latest_entry(&mut self, id: NotificationId) -> Option<&mut HistoryEntry> {
         let versions = self.entries.range_mut((id, UnixMs(i64::MIN))..=(id, UnixMs(i64::MAX)));
         versions.map(|(_, stored)| &mut stored.entry).next_back()
     }
@@ -71,15 +71,16 @@ impl Tables {
         UpsertResult::Stored
     }
 
+    /// Stores an erasure marker, unless the id already has a newer marker.
     fn block(&mut self, marker: &ErasureMarker) {
         let id = marker.tombstone.id;
-        if self.markers.get(&id).is_none_or(|known| known.created_at <= marker.created_at) {
+        if self.markers.get(&id).is_none_or(|existing_marker| existing_marker.created_at <= marker.created_at) {
             self.markers.insert(id, marker.clone());
         }
     }
 
     fn record_duplicate(&mut self, duplicate: &MovedDuplicate) -> Option<HistoryRow> {
-        let entry = self.latest(duplicate.id)?;
+        let entry = self.latest_entry(duplicate.id)?;
         if entry.row.record.notification.fingerprint.request_hash == duplicate.request_hash {
             entry.row.record.duplicate_count = entry.row.record.duplicate_count.saturating_add(1);
             entry.duplicates.push(duplicate.request.clone());
@@ -122,6 +123,7 @@ impl MemoryHistory {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the tables for one store call, or fails during a simulated outage.
     fn tables(&self) -> Result<MutexGuard<'_, Tables>> {
         let mut tables = self.lock();
         if let Some(calls_left) = &mut tables.calls_left {
@@ -154,7 +156,7 @@ impl HistoryStore for MemoryHistory {
 
     async fn get(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryRow>>> {
         let mut tables = self.tables()?;
-        Ok(ids.iter().map(|id| tables.latest(*id).map(|entry| entry.row.clone())).collect())
+        Ok(ids.iter().map(|id| tables.latest_entry(*id).map(|entry| entry.row.clone())).collect())
     }
 
     async fn get_by_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Option<HistoryRow>>> {
@@ -168,7 +170,7 @@ impl HistoryStore for MemoryHistory {
 
     async fn get_entries(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryEntry>>> {
         let mut tables = self.tables()?;
-        Ok(ids.iter().map(|id| tables.latest(*id).cloned()).collect())
+        Ok(ids.iter().map(|id| tables.latest_entry(*id).cloned()).collect())
     }
 
     async fn record_duplicates(&self, batch: &[MovedDuplicate]) -> Result<Vec<Option<HistoryRow>>> {
@@ -187,15 +189,15 @@ impl HistoryStore for MemoryHistory {
 
     async fn latest_sms_to(&self, address_hash: &str, now: UnixMs) -> Result<Vec<HistoryRow>> {
         let tables = self.tables()?;
-        let mut latest: Vec<HistoryRow> = Vec::new();
+        let mut latest_rows: Vec<HistoryRow> = Vec::new();
         for row in tables.unexpired_rows(now) {
             let owner = Owner::from_notification(&row.record.notification);
-            let is_new_owner = !latest.iter().any(|newer| owner.owns(&newer.record));
+            let is_new_owner = !latest_rows.iter().any(|newer_row| owner.owns(&newer_row.record));
             if is_new_owner && find_sms_to(row.record.clone(), address_hash).is_some() {
-                latest.push(row.clone());
+                latest_rows.push(row.clone());
             }
         }
-        Ok(latest)
+        Ok(latest_rows)
     }
 
     async fn mark_restored(&self, rows: &[RowVersion]) -> Result<()> {
@@ -208,8 +210,8 @@ impl HistoryStore for MemoryHistory {
     async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<HistoryRow>> {
         let tables = self.tables()?;
         let overdue_since = |row: &HistoryRow| {
-            let overdue = row.record.deliveries.iter().filter(|delivery| is_overdue(delivery, now));
-            overdue.filter_map(|delivery| delivery.receipt_until).min()
+            let overdue_deliveries = row.record.deliveries.iter().filter(|delivery| is_overdue(delivery, now));
+            overdue_deliveries.filter_map(|delivery| delivery.receipt_until).min()
         };
         let mut rows: Vec<HistoryRow> =
             tables.unrestored_rows().filter(|row| overdue_since(row).is_some()).cloned().collect();
@@ -263,10 +265,10 @@ impl HistoryStore for MemoryHistory {
 
     async fn lease_expired(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
         let mut tables = self.tables()?;
-        let expired =
+        let expired_entries =
             tables.entries.values_mut().filter(|stored| stored.entry.row.expires_at.max(stored.leased_until) <= now);
         let mut rows = Vec::new();
-        for stored in expired.take(limit.into()) {
+        for stored in expired_entries.take(limit.into()) {
             stored.leased_until = now.plus(lease);
             rows.push(stored.entry.row.clone());
         }
@@ -280,15 +282,16 @@ impl HistoryStore for MemoryHistory {
 
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage> {
         let tables = self.tables()?;
-        let moved = tables.entries.values().map(|stored| stored.entry.row.rebuilt_tombstone());
-        let erased = tables.markers.values().filter(|marker| marker.expires_at > now).map(|marker| RebuiltTombstone {
-            tombstone: marker.tombstone.clone(),
-            moved_revision: None,
-            position: 0,
-        });
+        let moved_tombstones = tables.entries.values().map(|stored| stored.entry.row.rebuilt_tombstone());
+        let erased_tombstones = tables
+            .markers
+            .values()
+            .filter(|marker| marker.expires_at > now)
+            .map(|marker| RebuiltTombstone { tombstone: marker.tombstone.clone(), moved_revision: None, position: 0 });
         let offset: usize = after.and_then(|after| after.parse().ok()).unwrap_or(0);
-        let unexpired = moved.filter(|rebuilt| rebuilt.tombstone.dedup_until > now).chain(erased);
-        let tombstones: Vec<RebuiltTombstone> = unexpired.skip(offset).take(SCAN_PAGE_SIZE).collect();
+        let unexpired_tombstones =
+            moved_tombstones.filter(|rebuilt| rebuilt.tombstone.dedup_until > now).chain(erased_tombstones);
+        let tombstones: Vec<RebuiltTombstone> = unexpired_tombstones.skip(offset).take(SCAN_PAGE_SIZE).collect();
         let next_cursor = (tombstones.len() == SCAN_PAGE_SIZE).then(|| (offset + SCAN_PAGE_SIZE).to_string());
         Ok(TombstonePage { tombstones, next_cursor })
     }

@@ -18,11 +18,11 @@ use belfry_domain::UnixMs;
 use futures::future::{join_all, try_join_all};
 
 use crate::breaker::CallKind;
-use crate::expiry::to_entry;
+use crate::expiry::to_history_entry;
 use crate::{CombinedStore, Result};
 
 /// Lease on a record that is being moved. After a failed move, the next attempt waits for it to expire.
-const LEASE: Duration = Duration::from_secs(15);
+const MOVE_LEASE: Duration = Duration::from_secs(15);
 /// Maximum number of records taken from one shard at a time.
 const SHARD_BATCH_SIZE: u16 = 128;
 /// Maximum number of records in one transaction of the history store.
@@ -69,7 +69,7 @@ impl Mover {
         loop {
             // Lease no records during an outage: they could not be moved, and would be blocked until their lease ends.
             let result = if store.breaker.is_down() { Ok(MoveOutcome::default()) } else { self.move_once().await };
-            let pause = match result {
+            let next_delay = match result {
                 Ok(outcome) if outcome.has_more => Duration::ZERO,
                 Ok(_) => poll_interval,
                 Err(error) => {
@@ -77,7 +77,7 @@ impl Mover {
                     MAX_POLL_INTERVAL
                 }
             };
-            has_caught_up |= !pause.is_zero();
+            has_caught_up |= !next_delay.is_zero();
             if clock.monotonic() >= next_measure_at {
                 // An error is ignored, because other components report an unavailable live store.
                 if let Ok(live_records) = store.live.count_records().await {
@@ -85,7 +85,7 @@ impl Mover {
                 }
                 (next_measure_at, has_caught_up) = (clock.monotonic() + MEASURE_INTERVAL, false);
             }
-            clock.sleep_until(clock.monotonic() + pause).await;
+            clock.sleep_until(clock.monotonic() + next_delay).await;
         }
     }
 
@@ -95,7 +95,7 @@ impl Mover {
     /// A store is unavailable. The records that have not moved are taken again later.
     pub async fn move_once(&self) -> Result<MoveOutcome> {
         let (store, now) = (&self.store, self.store.clock.now());
-        let request = MovableRequest { now, move_after: self.move_after, lease: LEASE, limit: SHARD_BATCH_SIZE };
+        let request = MovableRequest { now, move_after: self.move_after, lease: MOVE_LEASE, limit: SHARD_BATCH_SIZE };
         let batch = store.live.take_movable(request).await?;
         let (record_retention, cutoff) = ((self.record_retention)(), store.expiry_cutoff());
         let mut seen_ids = HashSet::new();
@@ -103,15 +103,16 @@ impl Mover {
             .records
             .into_iter()
             .filter(|whole_record| seen_ids.insert(whole_record.record.notification.id))
-            .map(|whole_record| to_entry(whole_record, record_retention, now))
+            .map(|whole_record| to_history_entry(whole_record, record_retention, now))
             // An expired record is not moved; the live store's next purge deletes it.
             .filter(|entry| entry.row.expires_at > cutoff)
             .collect();
         if let Some(expires_at) = entries.iter().map(|entry| entry.row.expires_at).max() {
             self.extend_usage(expires_at).await?;
         }
-        let moves: Vec<_> = entries.chunks(UPSERT_BATCH_SIZE).map(|entries| self.move_entries(entries)).collect();
-        let moved_count = join_all(moves).await.into_iter().sum::<Result<usize>>()?;
+        let move_futures: Vec<_> =
+            entries.chunks(UPSERT_BATCH_SIZE).map(|entries| self.move_entries(entries)).collect();
+        let moved_count = join_all(move_futures).await.into_iter().sum::<Result<usize>>()?;
         Ok(MoveOutcome { moved_count, has_more: batch.has_more })
     }
 
@@ -148,7 +149,7 @@ impl Mover {
 }
 
 impl CombinedStore {
-    /// Deletes what has expired in the history store.
+    /// Deletes expired rows, content and erasure markers from the history store.
     ///
     /// # Errors
     /// The history store is unavailable.

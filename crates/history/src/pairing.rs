@@ -30,6 +30,7 @@ enum Mismatch {
 
 pub struct Pairing {
     vault: Arc<Vault>,
+    /// This installation's id, derived from the installation secret.
     installation: String,
     /// The value of `history.adopt`.
     adoption_code: Option<String>,
@@ -68,7 +69,7 @@ impl Pairing {
         PairedDatabase::load(&self.vault).await
     }
 
-    /// Refuses the paired database from now on, and lets an empty one take its place.
+    /// Marks the paired database as abandoned: it is rejected from now on, and an empty database may replace it.
     ///
     /// # Errors
     /// The live store is unavailable.
@@ -80,17 +81,17 @@ impl Pairing {
     ///
     /// # Errors
     /// A store is unavailable, or [`HistoryFault::WrongDatabase`].
-    pub async fn pair(&self, paired: Option<PairedDatabase>, history: &dyn HistoryStore) -> Result<()> {
+    pub async fn pair(&self, paired_database: Option<PairedDatabase>, history: &dyn HistoryStore) -> Result<()> {
         let identity = history.probe().await.map_err(to_outage)?;
-        self.check(paired.as_ref(), &identity)?;
+        self.check(paired_database.as_ref(), &identity)?;
         if !history.bind(&identity, &self.installation).await.map_err(to_outage)? {
-            return Err(self.mismatch_error(Mismatch::OtherInstallation, paired.as_ref(), &identity));
+            return Err(self.mismatch_error(Mismatch::OtherInstallation, paired_database.as_ref(), &identity));
         }
         let new_pairing = PairedDatabase { id: identity.database.clone(), is_abandoned: false };
-        if paired.as_ref() == Some(&new_pairing) {
+        if paired_database.as_ref() == Some(&new_pairing) {
             return Ok(());
         }
-        match new_pairing.replace(&self.vault, paired.as_ref()).await? {
+        match new_pairing.replace(&self.vault, paired_database.as_ref()).await? {
             Some(stored) if stored == new_pairing => Ok(()),
             stored => Err(self.mismatch_error(Mismatch::OtherDatabase, stored.as_ref(), &identity)),
         }
@@ -100,16 +101,21 @@ impl Pairing {
     ///
     /// # Errors
     /// [`HistoryFault::WrongDatabase`], with the cause and the fix.
-    pub fn check(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> Result<()> {
-        let is_other_installation = identity.installation.as_ref().is_some_and(|owner| *owner != self.installation);
-        let mismatch = match paired {
+    pub fn check(&self, paired_database: Option<&PairedDatabase>, identity: &HistoryIdentity) -> Result<()> {
+        let is_other_installation =
+            identity.installation.as_ref().is_some_and(|installation_id| *installation_id != self.installation);
+        let mismatch = match paired_database {
             _ if is_other_installation => Mismatch::OtherInstallation,
-            Some(paired) if paired.id == identity.database && paired.is_abandoned => Mismatch::Abandoned,
-            Some(paired) if paired.id != identity.database && !paired.is_abandoned => Mismatch::OtherDatabase,
+            Some(paired_database) if paired_database.id == identity.database && paired_database.is_abandoned => {
+                Mismatch::Abandoned
+            }
+            Some(paired_database) if paired_database.id != identity.database && !paired_database.is_abandoned => {
+                Mismatch::OtherDatabase
+            }
             _ => return Ok(()),
         };
-        if self.adoption_code != Some(self.expected_code(paired, identity)) {
-            return Err(self.mismatch_error(mismatch, paired, identity));
+        if self.adoption_code != Some(self.expected_adoption_code(paired_database, identity)) {
+            return Err(self.mismatch_error(mismatch, paired_database, identity));
         }
         if is_other_installation && !self.is_after_restore {
             return Err(HistoryFault::WrongDatabase.error(
@@ -122,8 +128,8 @@ impl Pairing {
 
     /// Returns the `history.adopt` value that allows switching to this database. The code is valid only for this switch
     /// by this installation, so it is harmless if it stays in a configuration or is copied.
-    fn expected_code(&self, paired: Option<&PairedDatabase>, identity: &HistoryIdentity) -> String {
-        let previous_id = paired.map_or("", |paired| paired.id.as_str());
+    fn expected_adoption_code(&self, paired_database: Option<&PairedDatabase>, identity: &HistoryIdentity) -> String {
+        let previous_id = paired_database.map_or("", |paired_database| paired_database.id.as_str());
         let parts = ["history adoption", self.installation.as_str(), previous_id, identity.database.as_str()];
         format!("{ADOPTION_CODE_PREFIX}{}", derive_key(KeyKind::Document, &parts.map(str::as_bytes)))
     }
@@ -131,7 +137,7 @@ impl Pairing {
     fn mismatch_error(
         &self,
         mismatch: Mismatch,
-        paired: Option<&PairedDatabase>,
+        paired_database: Option<&PairedDatabase>,
         identity: &HistoryIdentity,
     ) -> StoreError {
         let (cause, exception) = match mismatch {
@@ -151,7 +157,7 @@ impl Pairing {
         HistoryFault::WrongDatabase.error(&format!(
             "{cause}. Correct history.url and restart. Only if {exception}, set history.adopt = \"{}\" instead; see \
              docs/history.md#replace-a-lost-store",
-            self.expected_code(paired, identity)
+            self.expected_adoption_code(paired_database, identity)
         ))
     }
 }

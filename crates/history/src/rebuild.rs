@@ -49,14 +49,14 @@ impl CombinedStore {
         Ok(())
     }
 
-    /// Rebuilds one page, adds its size to `count` and returns the next cursor.
-    async fn rebuild_page(&self, after: Option<&str>, count: &mut usize) -> Result<Option<String>> {
+    /// Rebuilds one page, adds its size to `rebuilt_count` and returns the next cursor.
+    async fn rebuild_page(&self, after: Option<&str>, rebuilt_count: &mut usize) -> Result<Option<String>> {
         self.probe_history().await?;
         let page =
             self.call_history(CallKind::Background, self.history.scan_tombstones(after, self.clock.now())).await?;
         let batches: Vec<_> = page.tombstones.chunks(MAX_BATCH_ITEMS).map(|batch| self.rebuild_batch(batch)).collect();
         try_join_all(batches).await?;
-        *count += page.tombstones.len();
+        *rebuilt_count += page.tombstones.len();
         Ok(page.next_cursor)
     }
 
@@ -69,17 +69,17 @@ impl CombinedStore {
             .map(|(rebuilt, _)| rebuilt)
             .collect();
         let ids: Vec<NotificationId> = unwritten_markers.iter().map(|rebuilt| rebuilt.tombstone.id).collect();
-        let mut versions = Vec::new();
+        let mut erased_versions = Vec::new();
         for (rebuilt, state) in unwritten_markers.into_iter().zip(self.live_states(&ids).await?) {
             // A record with a different deduplication window is a later notification that reuses the id, and must not
             // be erased.
             if let LiveState::Record(record) = state
                 && record.notification.dedup_until == rebuilt.tombstone.dedup_until
             {
-                versions.push(RecordVersion::from_record(&record));
+                erased_versions.push(RecordVersion::from_record(&record));
             }
         }
-        self.finish_erasures(&versions).await?;
+        self.finish_erasures(&erased_versions).await?;
         self.rebuild_reused_ids(batch).await
     }
 
@@ -88,8 +88,8 @@ impl CombinedStore {
     /// record still occupied the id. If the row is instead left over from an interrupted erasure, the marker's
     /// tombstone stays.
     async fn rebuild_reused_ids(&self, batch: &[RebuiltTombstone]) -> Result<()> {
-        let markers = batch.iter().filter(|rebuilt| rebuilt.moved_revision.is_none());
-        let erased_ids: Vec<NotificationId> = markers.map(|rebuilt| rebuilt.tombstone.id).collect();
+        let markers = batch.iter().filter(|rebuilt_tombstone| rebuilt_tombstone.moved_revision.is_none());
+        let erased_ids: Vec<NotificationId> = markers.map(|rebuilt_tombstone| rebuilt_tombstone.tombstone.id).collect();
         let rows = self.rows_by_id(&erased_ids).await?;
         let tombstones: Vec<RebuiltTombstone> =
             erased_ids.iter().filter_map(|id| rows.get(id)).map(HistoryRow::rebuilt_tombstone).collect();

@@ -51,8 +51,8 @@ impl Archiver {
                     error = catch_panic(&*self.telemetry, self.archive(&mut sink, &records)).await.err();
                 }
                 // Keep looping after an archive failure, so that content is still purged on time.
-                let records = if error.is_none() { purge_counts.records } else { 0 };
-                if records + purge_counts.contents + purge_counts.tombstones < u32::from(BATCH_SIZE) {
+                let archived_count = if error.is_none() { purge_counts.records } else { 0 };
+                if archived_count + purge_counts.contents + purge_counts.tombstones < u32::from(BATCH_SIZE) {
                     break;
                 }
             }
@@ -63,6 +63,8 @@ impl Archiver {
         }
     }
 
+    /// Purges one batch of expired content and tombstones, and returns the expired records to archive. Returns `None`
+    /// after a store error.
     async fn purge(&self) -> Option<PartialPurge> {
         let request = PurgeRequest {
             now: self.clock.now(),
@@ -94,16 +96,19 @@ impl Archiver {
             let archived_versions: Vec<RecordVersion> =
                 confirmed_indices.iter().map(|index| RecordVersion::from_record(remaining_records[*index])).collect();
             for batch in archived_versions.chunks(MAX_BATCH_ITEMS) {
-                let records = self
+                let record_count = self
                     .retention
                     .tombstone_records(batch.to_vec())
                     .await?
                     .into_iter()
-                    .filter(|tombstoned| *tombstoned)
+                    .filter(|is_tombstoned| *is_tombstoned)
                     .count();
-                self.telemetry
-                    .record(&TelemetryEvent::Maintenance(MaintenanceEvent::Archived { record_count: records }));
-                self.telemetry.record(&TelemetryEvent::Purged { contents: 0, records: records as u32, tombstones: 0 });
+                self.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::Archived { record_count }));
+                self.telemetry.record(&TelemetryEvent::Purged {
+                    contents: 0,
+                    records: record_count as u32,
+                    tombstones: 0,
+                });
             }
             publish_result?;
             if archived_versions.is_empty() {

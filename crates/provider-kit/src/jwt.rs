@@ -47,7 +47,7 @@ mod tests {
     use crate::pem::parse_p256_key;
 
     #[test]
-    fn es256_token_keeps_its_json_and_verifies() {
+    fn es256_token_encodes_its_json_unchanged_and_verifies() {
         let (key, _) = parse_p256_key(&rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
         let token = sign(SigningKey::Es256(&key), r#"{"alg":"ES256"}"#, "{}").unwrap();
         let (signing_input, signature) = token.rsplit_once('.').unwrap();

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn value_remembers_the_key_that_supplied_it() {
+    fn resolve_records_which_key_supplied_the_value() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ca.pem");
         std::fs::write(&path, "from the file").unwrap();

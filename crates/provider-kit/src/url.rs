@@ -10,8 +10,8 @@ use http::uri::Authority;
 #[must_use]
 pub fn has_invalid_port(authority: &Authority) -> bool {
     let host_and_port = authority.as_str().rsplit('@').next().unwrap_or_default();
-    let names_port = host_and_port.trim_end_matches(':') != authority.host();
-    authority.port_u16().map_or(names_port, |port| port == 0)
+    let has_port = host_and_port.trim_end_matches(':') != authority.host();
+    authority.port_u16().map_or(has_port, |port| port == 0)
 }
 
 /// Validates an origin and returns it without a trailing slash. The error completes the sentence "must …".

@@ -55,7 +55,7 @@ impl std::fmt::Debug for HostileMail {
     }
 }
 
-fn hostile_mails() -> impl Strategy<Value = HostileMail> {
+fn hostile_mail_strategy() -> impl Strategy<Value = HostileMail> {
     let address = || valid_or_hostile("ann@example.com");
     let attachment = (
         valid_or_hostile("a.pdf"),
@@ -147,12 +147,15 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_value_escapes_its_field(HostileMail(mail) in hostile_mails(), address in valid_or_hostile("ann@example.com")) {
+    fn no_value_escapes_its_field(
+        HostileMail(mail) in hostile_mail_strategy(),
+        address in valid_or_hostile("ann@example.com"),
+    ) {
         let message = outgoing_with_key("hostile", mail.clone(), &address);
         let Ok(built_mail) = PROVIDER.build(&message) else { return Ok(()) };
         let key = message.message_key.to_string();
-        let bytes = String::from_utf8(built_mail.bytes).expect("UTF-8");
-        let header_blocks = header_sections(&bytes, &key);
+        let raw_mail = String::from_utf8(built_mail.bytes).expect("UTF-8");
+        let header_blocks = header_sections(&raw_mail, &key);
         let mut names = header_names(&header_blocks[0]).map_err(TestCaseError::fail)?;
         for (name, _) in &mail.headers {
             let index = names.iter().position(|written_name| written_name.eq_ignore_ascii_case(name));
@@ -184,8 +187,8 @@ proptest! {
         for address in [built_mail.from.as_str(), built_mail.to.as_str()] {
             prop_assert!(!address.contains(['\r', '\n', '\0', ' ', '<', '>']), "{:?}", address);
         }
-        prop_assert!(!bytes.replace("\r\n", "").contains(['\r', '\n']), "bare CR or LF");
-        prop_assert!(bytes.split("\r\n").all(|line| line.len() <= 998));
+        prop_assert!(!raw_mail.replace("\r\n", "").contains(['\r', '\n']), "bare CR or LF");
+        prop_assert!(raw_mail.split("\r\n").all(|line| line.len() <= 998));
     }
 }
 

@@ -42,9 +42,9 @@ fn xoauth2_config(server: &SmtpStub) -> SmtpConfig {
     config
 }
 
-fn oauth2_config(server: &SmtpStub, tokens: &ApiStub, refresh_token_file: Option<&Path>) -> SmtpConfig {
+fn oauth2_config(server: &SmtpStub, token_server: &ApiStub, refresh_token_file: Option<&Path>) -> SmtpConfig {
     let oauth2 = OAuth2Config {
-        token_url: tokens.url.clone(),
+        token_url: token_server.url.clone(),
         client_id: "app".into(),
         client_secret: Some("secret".into()),
         refresh_token_file: refresh_token_file.map(Path::to_owned),
@@ -54,48 +54,48 @@ fn oauth2_config(server: &SmtpStub, tokens: &ApiStub, refresh_token_file: Option
 }
 
 /// Returns one field of each token request.
-fn sent_values(tokens: &ApiStub, field: &str) -> Vec<String> {
-    let forms = tokens.requests().into_iter().map(|request| {
+fn token_request_values(token_server: &ApiStub, field: &str) -> Vec<String> {
+    let forms = token_server.requests().into_iter().map(|request| {
         form_urlencoded::parse(request.body.as_bytes()).into_owned().collect::<BTreeMap<String, String>>()
     });
     forms.map(|form| form[field].clone()).collect()
 }
 
-async fn send_one(provider: &SmtpProvider) -> Outcome {
+async fn send_plain_email(provider: &SmtpProvider) -> Outcome {
     send(provider, &outgoing_email(plain_email())).await
 }
 
-async fn assert_sends(provider: &SmtpProvider) {
-    let outcome = send_one(provider).await;
+async fn assert_send_succeeds(provider: &SmtpProvider) {
+    let outcome = send_plain_email(provider).await;
     assert_eq!(reason_code(&outcome), ReasonCode::Ok, "{outcome:?}");
 }
 
 #[tokio::test]
 async fn a_token_is_shared_and_renewed_before_it_expires() {
     let (server, clock) = (SmtpStub::start(script_accepting_token("first")).await, Arc::new(ShiftedClock::frozen()));
-    let tokens = ApiStub::start([token_response("first", None), token_response("second", None)]);
-    let config = SmtpConfig { connections: 4, ..oauth2_config(&server, &tokens, None) };
+    let token_server = ApiStub::start([token_response("first", None), token_response("second", None)]);
+    let config = SmtpConfig { connections: 4, ..oauth2_config(&server, &token_server, None) };
     let provider = SmtpProvider::with_state(&config, clock.clone(), &RetainedState::default()).unwrap();
-    futures::future::join_all((0..4).map(|_| assert_sends(&provider))).await;
-    assert_eq!(sent_values(&tokens, "grant_type"), ["client_credentials"]);
+    futures::future::join_all((0..4).map(|_| assert_send_succeeds(&provider))).await;
+    assert_eq!(token_request_values(&token_server, "grant_type"), ["client_credentials"]);
 
     clock.advance(HOUR - Duration::from_secs(60));
     server.set_script(script_accepting_token("second"));
-    assert_sends(&provider).await;
+    assert_send_succeeds(&provider).await;
     assert_eq!(server.command_count("AUTH"), 5, "no login was refused");
 }
 
 #[tokio::test]
 async fn a_refused_token_is_replaced_once_within_the_attempt() {
     let server = SmtpStub::start(script_accepting_token("second")).await;
-    let tokens =
+    let token_server =
         ApiStub::start([token_response("first", None), token_response("second", None), token_response("third", None)]);
-    let provider = SmtpProvider::new(&oauth2_config(&server, &tokens, None)).unwrap();
-    assert_sends(&provider).await;
+    let provider = SmtpProvider::new(&oauth2_config(&server, &token_server, None)).unwrap();
+    assert_send_succeeds(&provider).await;
 
     server.set_script(script_accepting_token("none of them"));
-    assert_eq!(reason_code(&send_one(&provider).await), ReasonCode::CredentialRefused);
-    assert_eq!((tokens.requests().len(), server.command_count("AUTH"), server.messages().len()), (3, 4, 1));
+    assert_eq!(reason_code(&send_plain_email(&provider).await), ReasonCode::CredentialRefused);
+    assert_eq!((token_server.requests().len(), server.command_count("AUTH"), server.messages().len()), (3, 4, 1));
 }
 
 #[tokio::test]
@@ -107,7 +107,7 @@ async fn without_a_token_nothing_is_sent_and_the_message_waits() {
         (ApiReply::Disconnect, OutcomeKind::NotAccepted),
     ] {
         let provider = SmtpProvider::new(&oauth2_config(&server, &ApiStub::start([reply]), None)).unwrap();
-        assert_eq!(send_one(&provider).await.kind(), kind);
+        assert_eq!(send_plain_email(&provider).await.kind(), kind);
     }
     assert_eq!(server.connection_count(), 0);
 }
@@ -118,20 +118,20 @@ async fn a_rotated_refresh_token_is_saved_and_a_replaced_file_takes_precedence()
     let file = folder.path().join("token");
     fs::write(&file, "r1\n").unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
-    let tokens = ApiStub::start([token_response("access", Some("r2")), token_response("access", None)]);
-    let config = oauth2_config(&server, &tokens, Some(&file));
-    assert_sends(&SmtpProvider::new(&config).unwrap()).await;
+    let token_server = ApiStub::start([token_response("access", Some("r2")), token_response("access", None)]);
+    let config = oauth2_config(&server, &token_server, Some(&file));
+    assert_send_succeeds(&SmtpProvider::new(&config).unwrap()).await;
     assert_eq!(fs::read_to_string(&file).unwrap(), "r2\n");
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o640);
 
     let clock = Arc::new(ShiftedClock::frozen());
     let restarted = SmtpProvider::with_state(&config, clock.clone(), &RetainedState::default()).unwrap();
-    assert_sends(&restarted).await;
+    assert_send_succeeds(&restarted).await;
     fs::write(&file, "from-the-operator\n").unwrap();
     clock.advance(HOUR);
-    assert_sends(&restarted).await;
-    assert_eq!(sent_values(&tokens, "refresh_token"), ["r1", "r2", "from-the-operator"]);
-    assert_eq!(sent_values(&tokens, "grant_type"), ["refresh_token"; 3]);
+    assert_send_succeeds(&restarted).await;
+    assert_eq!(token_request_values(&token_server, "refresh_token"), ["r1", "r2", "from-the-operator"]);
+    assert_eq!(token_request_values(&token_server, "grant_type"), ["refresh_token"; 3]);
 }
 
 #[tokio::test]
@@ -140,14 +140,14 @@ async fn a_refresh_token_that_cannot_be_saved_survives_a_reload_and_is_reported(
     let file = folder.path().join("token");
     fs::write(&file, "r1").unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o400)).unwrap();
-    let tokens = ApiStub::start([token_response("access", Some("r2")), token_response("access", Some("r3"))]);
-    let (config, state) = (oauth2_config(&server, &tokens, Some(&file)), RetainedState::default());
+    let token_server = ApiStub::start([token_response("access", Some("r2")), token_response("access", Some("r3"))]);
+    let (config, state) = (oauth2_config(&server, &token_server, Some(&file)), RetainedState::default());
     let provider = SmtpProvider::with_state(&config, Arc::new(SystemClock), &state).unwrap();
-    assert_sends(&provider).await;
+    assert_send_succeeds(&provider).await;
 
     let problem = config.probe(&BuildContext::standalone(Arc::new(SystemClock), &state)).await.unwrap_err();
     assert!(problem.contains("oauth2.refresh_token_file cannot be replaced: the file is read-only"), "{problem}");
-    assert_eq!(sent_values(&tokens, "refresh_token"), ["r1", "r2"]);
+    assert_eq!(token_request_values(&token_server, "refresh_token"), ["r1", "r2"]);
     assert_eq!(fs::read_to_string(&file).unwrap(), "r1");
 }
 
@@ -158,12 +158,12 @@ async fn a_token_file_is_read_again_after_a_refused_login() {
     fs::write(&file, "first\n").unwrap();
     let provider =
         SmtpProvider::new(&SmtpConfig { password_file: Some(file.clone()), ..xoauth2_config(&server) }).unwrap();
-    assert_eq!(reason_code(&send_one(&provider).await), ReasonCode::CredentialRefused);
+    assert_eq!(reason_code(&send_plain_email(&provider).await), ReasonCode::CredentialRefused);
     assert_eq!(server.command_count("AUTH"), 1, "an unchanged token is not tried again");
 
     fs::write(&file, "second\n").unwrap();
-    assert_sends(&provider).await;
-    assert_sends(&provider).await;
+    assert_send_succeeds(&provider).await;
+    assert_send_succeeds(&provider).await;
     assert_eq!(server.command_count("AUTH"), 4, "only the first login after the change was refused");
 }
 

@@ -15,7 +15,7 @@ use crate::building::{generate_dkim_config, sample_mails};
 use crate::{corpus, mailbox, outgoing_with_key, plain_email, reason_code, send, smtp_config};
 
 /// Sends all messages over four connections and asserts that each is accepted.
-async fn send_all(provider: &Arc<SmtpProvider>, messages: Vec<OutgoingMessage>) {
+async fn assert_all_accepted(provider: &Arc<SmtpProvider>, messages: Vec<OutgoingMessage>) {
     let outcomes: Vec<Outcome> = futures::stream::iter(messages)
         .map(|message| async move { send(provider, &message).await })
         .buffer_unordered(4)
@@ -43,7 +43,7 @@ async fn the_corpus_round_trips_through_postfix_and_dovecot() {
         expectations.push(expected_fields(&name, message.message_key, &mail));
         messages.push(message);
     }
-    send_all(&provider, messages).await;
+    assert_all_accepted(&provider, messages).await;
     std::fs::write(folder.path().join("dkim.json"), dns_records.to_string()).unwrap();
     let imap_address = server.imap_address();
     let mut arguments = vec!["--imap", imap_address.as_str(), "ann@example.com", PASSWORD];

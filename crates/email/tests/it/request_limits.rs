@@ -25,9 +25,9 @@ static TEMPLATES: LazyLock<TemplateCatalog> = LazyLock::new(|| TemplateCatalog::
 fn validate_and_build(to: &str, content: &Value) -> Result<(), Vec<String>> {
     let Ok(to) = address::parse_mailbox(to) else { return Err(vec!["/to/email".into()]) };
     let content_json = content.to_string();
-    let node = json::parse(content_json.as_bytes()).unwrap();
+    let content_node = json::parse(content_json.as_bytes()).unwrap();
     let mut problems = Problems::default();
-    let parsed_content = inline::read_content(&node, &mut problems);
+    let parsed_content = inline::read_content(&content_node, &mut problems);
     if !problems.is_empty() {
         return Err(problems.into_sorted().into_iter().map(|field_problem| field_problem.pointer).collect());
     }

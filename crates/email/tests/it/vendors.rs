@@ -17,7 +17,7 @@ fn build_raw_mail(config: &SmtpConfig) -> String {
 }
 
 #[test]
-fn only_postmark_is_asked_to_keep_the_message_id() {
+fn only_postmark_gets_the_keep_id_header() {
     for (url, vendor, expected_count) in [
         (POSTMARK_URL, None, 1),
         ("smtp://127.0.0.1", Some(SmtpVendor::Postmark), 1),
@@ -32,7 +32,7 @@ fn only_postmark_is_asked_to_keep_the_message_id() {
 #[test]
 fn dkim_omits_the_headers_that_ses_replaces() {
     let (dkim, _) = generate_dkim_config();
-    for (url, vendor, is_signed) in [
+    for (url, vendor, signs_date_and_message_id) in [
         (SES_URL, None, false),
         ("smtp://127.0.0.1", Some(SmtpVendor::Ses), false),
         (SES_URL, Some(SmtpVendor::Generic), true),
@@ -42,7 +42,7 @@ fn dkim_omits_the_headers_that_ses_replaces() {
         let signed_header_list = mail.split_once(" h=").unwrap().1.split(';').next().unwrap();
         let signed_headers: Vec<&str> = signed_header_list.split(':').map(str::trim).collect();
         let is_covered = ["from", "subject", "date", "message-id"].map(|name| signed_headers.contains(&name));
-        assert_eq!(is_covered, [true, true, is_signed, is_signed], "{url} {vendor:?}");
+        assert_eq!(is_covered, [true, true, signs_date_and_message_id, signs_date_and_message_id], "{url} {vendor:?}");
         assert!(mail.contains("\r\nDate: ") && mail.contains("\r\nMessage-ID: "));
     }
 }

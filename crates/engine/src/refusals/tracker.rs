@@ -13,7 +13,8 @@ use belfry_domain::{Reason, ReasonCode};
 
 /// Maximum number of refused senders per provider, since requests can name any number of them.
 const MAX_SENDERS: usize = 256;
-/// Maximum number of streaks per provider, since addresses can name any number of hosts.
+/// Maximum number of streaks (runs of unrecognised refusals) per provider, since addresses can name any number of
+/// hosts.
 const MAX_STREAKS: usize = 256;
 
 /// Identifies the circuits that apply to a call.
@@ -55,7 +56,7 @@ impl RefusalTracker {
         self.lock().get(provider).is_some_and(|state| !state.senders.is_empty() || !state.streaks.is_empty())
     }
 
-    /// Whether the call may be made now.
+    /// Whether the sender's circuit and the account's refusal streak allow the call now.
     pub(super) fn admit(&self, call: &TrackedCall<'_>, now: MonotonicTime) -> bool {
         let mut providers = self.lock();
         let Some(state) = providers.get_mut(call.provider) else { return true };

@@ -44,6 +44,7 @@ impl ExpiringSet {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).is_some_and(|until| now < *until)
     }
 
+    /// Inserts `key` with the expiry `until`, or removes it if `until` is `None`.
     fn set(&self, key: String, until: Option<MonotonicTime>) {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         entries.remove(&key);
@@ -98,8 +99,8 @@ impl Attempt<'_> {
         Ok(guard)
     }
 
-    /// Waits for a slot unless too many claims already do, since waiting claims hold the lane's permits. One claim may
-    /// wait for a slow receiver, and up to its call limit for a congested one.
+    /// Waits for a slot unless too many claims are already waiting, since they hold the lane's permits. At most one
+    /// claim waits for a slow receiver, and at most `limit` for a congested receiver.
     pub(super) async fn wait_for_slot_unless_congested(
         &self,
         delivery: &Delivery,
@@ -107,23 +108,23 @@ impl Attempt<'_> {
         limit: u16,
     ) -> Result<CallSlot, DeliveryEvent> {
         let (services, clock) = (&self.engine.services, &self.engine.deps.clock);
-        let acquire = async {
+        let pending_slot = async {
             self.wait_for_service_slot(lane, limit)
                 .await
                 .map_err(|ServiceUnresponsive| self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Breaker))
         };
         if self.provider.adapter.endpoint_rules().is_none() {
-            return acquire.await;
+            return pending_slot.await;
         }
         let (ReceiverTracker { slow, congested }, now) = (&services.receivers, clock.monotonic());
         let is_slow = slow.contains(&lane.provider, now);
         if services.slots.waiter_count(lane) < if is_slow { 1 } else { usize::from(limit) } {
-            return acquire.await;
+            return pending_slot.await;
         }
         if !is_slow && !congested.contains(&lane.provider, now) {
             tokio::select! {
                 biased;
-                result = acquire => return result,
+                result = pending_slot => return result,
                 () = clock.sleep_until(now + CONGESTION_THRESHOLD) => congested.set(lane.provider.clone(), Some(now + CONGESTED_TTL)),
             }
         }

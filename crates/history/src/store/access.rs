@@ -33,8 +33,8 @@ impl CombinedStore {
         self.breaker.call(call_kind, guarded_call).await
     }
 
-    async fn pair(&self, paired: Option<PairedDatabase>) -> Result<()> {
-        let result = self.pairing.pair(paired, &*self.history).await;
+    async fn pair(&self, paired_database: Option<PairedDatabase>) -> Result<()> {
+        let result = self.pairing.pair(paired_database, &*self.history).await;
         self.is_paired.store(result.is_ok(), Ordering::Release);
         result
     }
@@ -44,8 +44,8 @@ impl CombinedStore {
     /// # Errors
     /// A store is unavailable, the schema cannot be migrated, or the history store is the wrong database.
     pub async fn probe_history(&self) -> Result<()> {
-        let paired = self.pairing.load().await?;
-        self.breaker.probe(self.pair(paired)).await
+        let paired_database = self.pairing.load().await?;
+        self.breaker.probe(self.pair(paired_database)).await
     }
 
     /// Prepares the history store, then detects the start and the end of each outage. Never returns.

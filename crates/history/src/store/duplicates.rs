@@ -11,17 +11,17 @@ use super::CombinedStore;
 use crate::breaker::CallKind;
 
 /// Returns, for each request, the details to record if it turns out to be a duplicate.
-pub(super) fn summarize(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
-    let summarize_one = |new: &NewNotification| MovedDuplicate {
-        id: new.notification.id,
-        request_hash: new.notification.fingerprint.request_hash.clone(),
+pub(super) fn to_potential_duplicates(batch: &[NewNotification]) -> Vec<MovedDuplicate> {
+    let to_duplicate = |new_notification: &NewNotification| MovedDuplicate {
+        id: new_notification.notification.id,
+        request_hash: new_notification.notification.fingerprint.request_hash.clone(),
         request: DuplicateRequest {
-            at: new.notification.created_at,
-            entry_point: new.entry_point,
-            requested_by: new.notification.requested_by.clone(),
+            at: new_notification.notification.created_at,
+            entry_point: new_notification.entry_point,
+            requested_by: new_notification.notification.requested_by.clone(),
         },
     };
-    batch.iter().map(summarize_one).collect()
+    batch.iter().map(to_duplicate).collect()
 }
 
 impl CombinedStore {
@@ -29,18 +29,18 @@ impl CombinedStore {
     /// left unchanged.
     pub(super) async fn answer_duplicates(&self, requests: &[MovedDuplicate], results: &mut [AcceptResult]) {
         let is_tombstoned = |index: &usize| matches!(results[*index], AcceptResult::Tombstoned(_));
-        let indices: Vec<usize> = (0..results.len().min(requests.len())).filter(is_tombstoned).collect();
-        let ids: Vec<NotificationId> = indices.iter().map(|index| requests[*index].id).collect();
+        let tombstoned_indices: Vec<usize> = (0..results.len().min(requests.len())).filter(is_tombstoned).collect();
+        let ids: Vec<NotificationId> = tombstoned_indices.iter().map(|index| requests[*index].id).collect();
         let Ok(states) = self.live_states(&ids).await else { return };
-        let mut moved = Vec::new();
-        for (index, state) in indices.into_iter().zip(states) {
+        let mut moved_states = Vec::new();
+        for (index, state) in tombstoned_indices.into_iter().zip(states) {
             match state {
                 LiveState::Record(record) => results[index] = AcceptResult::Duplicate(record),
-                LiveState::Moved(_) => moved.push((index, state)),
+                LiveState::Moved(_) => moved_states.push((index, state)),
                 LiveState::Deleted(_) | LiveState::Absent => {}
             }
         }
-        for batch in moved.chunks(MAX_BATCH_ITEMS) {
+        for batch in moved_states.chunks(MAX_BATCH_ITEMS) {
             let duplicates: Vec<MovedDuplicate> = batch.iter().map(|(index, _)| requests[*index].clone()).collect();
             let Ok(rows) = self.call_history(CallKind::Optional, self.history.record_duplicates(&duplicates)).await
             else {

@@ -32,7 +32,8 @@ pub trait LiveStore: DeliveryStore + RetentionStore + SupportStore + JournalStor
 impl<S: DeliveryStore + RetentionStore + SupportStore + JournalStore + LiveRecordStore> LiveStore for S {}
 
 /// The keyed hashes that a record was accepted with; see
-/// [`NewNotification`](belfry_core::ports::deliveries::NewNotification). They are derived again when it is restored.
+/// [`NewNotification`](belfry_core::ports::deliveries::NewNotification). They are recomputed when the record
+/// is restored to the live store.
 pub struct RecordHashes {
     pub recipient_hash: Option<String>,
     pub collapse_groups: Vec<Option<CollapseGroup>>,
@@ -62,7 +63,7 @@ pub struct CombinedStore {
     pub(crate) has_archive: bool,
     pub(crate) clock: Arc<dyn Clock>,
     pairing: Pairing,
-    /// Whether the history store is known to be the right one.
+    /// Whether the history store is confirmed to be the database that the live store is paired with.
     is_paired: AtomicBool,
     hash_record: RecordHasher,
     telemetry: Arc<dyn TelemetrySink>,

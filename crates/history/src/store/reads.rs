@@ -77,8 +77,8 @@ impl CombinedStore {
         let mut deliveries = self.live.load(ids.clone()).await?;
         let found_ids: BTreeSet<DeliveryId> = deliveries.iter().map(|delivery| delivery.id).collect();
         let missing_ids: Vec<DeliveryId> = ids.into_iter().filter(|id| !found_ids.contains(id)).collect();
-        let mut moved = self.moved_deliveries(&missing_ids, CallKind::Required).await?;
-        deliveries.extend(missing_ids.iter().filter_map(|id| moved.remove(id)));
+        let mut moved_by_id = self.moved_deliveries(&missing_ids, CallKind::Required).await?;
+        deliveries.extend(missing_ids.iter().filter_map(|id| moved_by_id.remove(id)));
         Ok(deliveries)
     }
 

@@ -15,7 +15,7 @@ use crate::Result;
 use crate::breaker::CallKind;
 use crate::expiry::erasure_marker;
 
-/// Whether a record in this state is always in the live store.
+/// Whether the state is not final. A record in such a state is always in the live store.
 const fn is_unfinished(state: StateName) -> bool {
     matches!(state, StateName::Scheduled | StateName::Queued | StateName::Deferred | StateName::Sending)
 }
@@ -72,8 +72,8 @@ impl CombinedStore {
         let latest_rows = self.rows_by_id(&uncertain_ids).await?;
         for row in uncertain_rows {
             match latest_rows.get(&row.version().id) {
-                Some(latest) if latest.version().created_at == row.version().created_at => {
-                    records.push((latest.position, latest.record.clone()));
+                Some(latest_row) if latest_row.version().created_at == row.version().created_at => {
+                    records.push((latest_row.position, latest_row.record.clone()));
                 }
                 Some(_) => replaced_rows.push(row),
                 None => {}
@@ -82,32 +82,33 @@ impl CombinedStore {
         // Replaced rows are deleted once they have expired. With an archive, they count as unexpired and are left to
         // the archiver.
         let cutoff = self.expiry_cutoff();
-        let deleted_rows: Vec<_> =
+        let rows_to_delete: Vec<_> =
             replaced_rows.iter().filter(|row| row.expires_at <= cutoff).map(HistoryRow::version).collect();
         // Delete the rows that this search omits: an erasure finds records by searching, so it would miss them.
         if !markers.is_empty() {
             self.call_history(CallKind::Required, self.history.erase(&markers)).await?;
         }
-        if !deleted_rows.is_empty() {
-            self.call_history(CallKind::Required, self.history.delete(&deleted_rows)).await?;
+        if !rows_to_delete.is_empty() {
+            self.call_history(CallKind::Required, self.history.delete(&rows_to_delete)).await?;
         }
         Ok(records)
     }
 
+    /// Returns each owner's most recent SMS delivery to the address, from either store.
     pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
-        let mut latest = self.live.latest_sms_to(address_hash).await?;
-        let call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
-        let rows = self.call_history(CallKind::Required, call).await?;
+        let mut latest_by_owner = self.live.latest_sms_to(address_hash).await?;
+        let history_call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
+        let rows = self.call_history(CallKind::Required, history_call).await?;
         for (_, record) in self.current_records(rows).await? {
             let Some((owner, delivery)) = find_sms_to(record, address_hash) else { continue };
-            match latest.iter_mut().find(|(known_owner, _)| *known_owner == owner) {
+            match latest_by_owner.iter_mut().find(|(known_owner, _)| *known_owner == owner) {
                 Some((_, known_delivery)) if known_delivery.created_at < delivery.created_at => {
                     *known_delivery = delivery
                 }
                 Some(_) => {}
-                None => latest.push((owner, delivery)),
+                None => latest_by_owner.push((owner, delivery)),
             }
         }
-        Ok(latest)
+        Ok(latest_by_owner)
     }
 }

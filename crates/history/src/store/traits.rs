@@ -37,16 +37,16 @@ impl DeliveryStore for CombinedStore {
     }
 
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
-        let requests = duplicates::summarize(&batch);
+        let potential_duplicates = duplicates::to_potential_duplicates(&batch);
         let mut results = self.live.accept(batch).await?;
-        self.answer_duplicates(&requests, &mut results).await;
+        self.answer_duplicates(&potential_duplicates, &mut results).await;
         Ok(results)
     }
 
     async fn accept_and_claim(&self, batch: Vec<NewNotification>, offer: ClaimOffer) -> Result<AcceptedBatch> {
-        let requests = duplicates::summarize(&batch);
+        let potential_duplicates = duplicates::to_potential_duplicates(&batch);
         let mut accepted = self.live.accept_and_claim(batch, offer).await?;
-        self.answer_duplicates(&requests, &mut accepted.results).await;
+        self.answer_duplicates(&potential_duplicates, &mut accepted.results).await;
         Ok(accepted)
     }
 
@@ -66,10 +66,10 @@ impl DeliveryStore for CombinedStore {
     }
 
     async fn settle(&self, batch: Vec<SettleRequest>) -> Result<Vec<WriteResult>> {
-        let (ids, writes): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
+        let (ids, updated_deliveries): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
             batch.iter().map(|request| (request.next.id, request.next.clone())).unzip();
         let mut results = self.live.settle(batch).await?;
-        self.correct_claim_results(&mut results, &ids, &writes).await;
+        self.correct_claim_results(&mut results, &ids, &updated_deliveries).await;
         Ok(results)
     }
 
@@ -82,10 +82,10 @@ impl DeliveryStore for CombinedStore {
     }
 
     async fn reclaim(&self, batch: Vec<ReclaimRequest>) -> Result<Vec<WriteResult>> {
-        let (ids, writes): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
+        let (ids, updated_deliveries): (Vec<DeliveryId>, Vec<Arc<Delivery>>) =
             batch.iter().map(|request| (request.next.id, Arc::new(request.next.clone()))).unzip();
         let mut results = self.live.reclaim(batch).await?;
-        self.correct_claim_results(&mut results, &ids, &writes).await;
+        self.correct_claim_results(&mut results, &ids, &updated_deliveries).await;
         Ok(results)
     }
 
@@ -96,9 +96,9 @@ impl DeliveryStore for CombinedStore {
     async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
         let mut deliveries = self.live.list_receipt_overdue(now, limit).await?;
         // Errors are ignored: during a history store outage, the receipt windows of moved records stay open.
-        for moved in self.moved_deliveries_with_overdue_receipts(now, limit).await.unwrap_or_default() {
-            if deliveries.iter().all(|delivery| delivery.id != moved.id) {
-                deliveries.push(moved);
+        for moved_delivery in self.moved_deliveries_with_overdue_receipts(now, limit).await.unwrap_or_default() {
+            if deliveries.iter().all(|delivery| delivery.id != moved_delivery.id) {
+                deliveries.push(moved_delivery);
             }
         }
         deliveries.sort_by_key(|delivery| delivery.receipt_until);
@@ -110,7 +110,8 @@ impl DeliveryStore for CombinedStore {
         Ok(self.records_by_id(&[id]).await?.pop().filter(|record| owner.owns(record)))
     }
 
-    /// Also returns the tombstone of a moved record, which is all that is known about it during an outage.
+    /// Also returns the tombstone of a moved record, which is all that is known about it during a history
+    /// store outage.
     async fn get_tombstone(&self, id: NotificationId) -> Result<Option<Tombstone>> {
         self.live.get_tombstone(id).await
     }

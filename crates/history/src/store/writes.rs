@@ -21,39 +21,44 @@ const MAX_RESTORE_ATTEMPTS: usize = 4;
 const RESTORE_BATCH_SIZE: usize = 16;
 
 impl CombinedStore {
+    /// Writes the deliveries to the live store. Restores the records that have moved, then retries their writes.
     pub(super) async fn apply_restoring(&self, batch: Vec<Delivery>) -> Result<Vec<WriteResult>> {
         let mut results = self.live.apply(batch.clone()).await?;
-        let mut pending: Vec<usize> = (0..results.len()).collect();
+        let mut pending_indices: Vec<usize> = (0..results.len()).collect();
         let mut restored_rows = Vec::new();
-        pending.retain(|index| results[*index] == WriteResult::NotFound);
+        pending_indices.retain(|index| results[*index] == WriteResult::NotFound);
         for _ in 0..MAX_RESTORE_ATTEMPTS {
-            let pending_deliveries: Vec<&Delivery> = pending.iter().map(|index| &batch[*index]).collect();
+            let pending_deliveries: Vec<&Delivery> = pending_indices.iter().map(|index| &batch[*index]).collect();
             let existing_ids = match self.restore_records(&pending_deliveries, &mut restored_rows).await {
                 Ok(existing_ids) => existing_ids,
                 // Do not fail the whole batch: other items have been written, and their results must not be lost.
-                Err(_) if pending.len() < batch.len() => break,
+                Err(_) if pending_indices.len() < batch.len() => break,
                 Err(error) => return Err(error),
             };
-            pending.retain(|index| existing_ids.contains(&batch[*index].id));
-            if pending.is_empty() {
+            pending_indices.retain(|index| existing_ids.contains(&batch[*index].id));
+            if pending_indices.is_empty() {
                 break;
             }
-            let retry_results = self.live.apply(pending.iter().map(|index| batch[*index].clone()).collect()).await?;
-            for (index, result) in pending.iter().zip(retry_results) {
+            let retry_results =
+                self.live.apply(pending_indices.iter().map(|index| batch[*index].clone()).collect()).await?;
+            for (index, result) in pending_indices.iter().zip(retry_results) {
                 // After a restore, the live store reports a retry of the record's last write as a conflict. Detect that
                 // case here and treat it as success.
                 let is_retry = matches!(&result, WriteResult::Conflict(stored) if **stored == batch[*index]);
                 results[*index] = if is_retry { WriteResult::Done } else { result };
             }
-            pending.retain(|index| results[*index] == WriteResult::NotFound);
+            pending_indices.retain(|index| results[*index] == WriteResult::NotFound);
         }
-        for index in pending {
+        for index in pending_indices {
             results[index] = WriteResult::Unavailable;
         }
         // Mark a row as restored only if its record was changed. Only then is the next move certain to replace the row,
         // which clears the mark.
         restored_rows.retain(|row| {
-            batch.iter().zip(&results).any(|(next, result)| next.notification == row.id && *result == WriteResult::Done)
+            batch
+                .iter()
+                .zip(&results)
+                .any(|(updated, result)| updated.notification == row.id && *result == WriteResult::Done)
         });
         if !restored_rows.is_empty() {
             // If this fails, an unknown or parked delivery stays in the history store's counts a little longer.
@@ -114,22 +119,24 @@ impl CombinedStore {
         Ok(RestoreRequest { whole, moved_revision, recipient_hash, collapse_groups })
     }
 
-    /// Corrects the `NotFound` results of writes under a claim whose record has since moved to the history store, which
-    /// means that the claim has ended. `ids` and `writes` are in the order of `results`; `writes` may be empty.
+    /// A write under a claim gets `NotFound` if its record has since moved to the history store, which means that the
+    /// claim has ended. Replaces such results with `Done` or `Stale`. `ids` and `updated_deliveries` are in the order
+    /// of `results`; `updated_deliveries` may be empty.
     pub(super) async fn correct_claim_results(
         &self,
         results: &mut [WriteResult],
         ids: &[DeliveryId],
-        writes: &[Arc<Delivery>],
+        updated_deliveries: &[Arc<Delivery>],
     ) {
-        let missing: Vec<usize> = (0..results.len()).filter(|index| results[*index] == WriteResult::NotFound).collect();
-        let missing_ids: Vec<DeliveryId> = missing.iter().map(|index| ids[*index]).collect();
-        let moved = self.moved_deliveries(&missing_ids, CallKind::Optional).await;
-        for index in missing {
-            results[index] = match moved.as_ref().map(|moved| moved.get(&ids[index])) {
+        let missing_indices: Vec<usize> =
+            (0..results.len()).filter(|index| results[*index] == WriteResult::NotFound).collect();
+        let missing_ids: Vec<DeliveryId> = missing_indices.iter().map(|index| ids[*index]).collect();
+        let moved_by_id = self.moved_deliveries(&missing_ids, CallKind::Optional).await;
+        for index in missing_indices {
+            results[index] = match moved_by_id.as_ref().map(|moved_by_id| moved_by_id.get(&ids[index])) {
                 Ok(None) => WriteResult::NotFound,
                 // The write is already stored, so this is a retry after a lost reply.
-                Ok(stored) if stored == writes.get(index).map(|next| &**next) => WriteResult::Done,
+                Ok(stored) if stored == updated_deliveries.get(index).map(|updated| &**updated) => WriteResult::Done,
                 // On `Stale`, the worker records its outcome without a claim, which restores the record.
                 Ok(Some(_)) | Err(_) => WriteResult::Stale,
             };

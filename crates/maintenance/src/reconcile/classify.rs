@@ -4,8 +4,8 @@ use super::effects::Effect;
 use super::intents::{ExpectedEffect, SendSummary};
 use super::{FindingKind, LogSummary, to_timestamp};
 
-/// Returns the finding for a send, if any. `log` is the log that must contain the send, because the provider accepted
-/// it within the time range and after that log begins.
+/// Returns the finding for a send, if any. `log` is the provider's log if it must contain the send, that is, if the
+/// provider accepted the send within the time range and after that log begins.
 pub fn classify_send(
     send: &SendSummary,
     effects: &[Effect],

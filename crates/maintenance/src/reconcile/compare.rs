@@ -74,7 +74,7 @@ impl Comparison {
         Self { report, effects, uncovered_send_counts: BTreeMap::new(), possibly_duplicated_count: 0 }
     }
 
-    /// Runs the comparison. Intents from at least `look_back` before the time range are always scanned. `progress`
+    /// Runs the comparison. Intents from at least `look_back` before the time range are always scanned. `on_progress`
     /// receives a percentage.
     ///
     /// # Errors
@@ -84,7 +84,7 @@ impl Comparison {
         intents: &I,
         scope: &ReconcileScope,
         look_back: Duration,
-        progress: &mut (dyn FnMut(usize) + Send),
+        on_progress: &mut (dyn FnMut(usize) + Send),
     ) -> Result<ReconcileReport, I::Error> {
         let since = self.report.range.start().minus(look_back.max(scope.longest_expiry + STUCK_AFTER));
         let total_secs = scope.now.since(since).as_secs_f64().max(1.0);
@@ -98,7 +98,7 @@ impl Comparison {
             };
             while let Some(reached_time) = self.compare_page(intents, &mut request).await? {
                 let fraction = reached_time.map_or(0.0, |at| (scope.now.since(at).as_secs_f64() / total_secs).min(1.0));
-                progress(((owner_index as f64 + fraction) * 100.0) as usize / scope.owners.len());
+                on_progress(((owner_index as f64 + fraction) * 100.0) as usize / scope.owners.len());
             }
         }
         // Also scan older records: the intent behind an effect may have been accepted months earlier, as a scheduled
@@ -114,7 +114,7 @@ impl Comparison {
                 && self.compare_page(intents, &mut request).await?.is_some()
             {}
         }
-        progress(100);
+        on_progress(100);
         Ok(self.finish(scope))
     }
 
@@ -146,10 +146,11 @@ impl Comparison {
                 .chain(send.provider_accepted_at)
                 .chain(effects.iter().map(|effect| effect.at));
             let Some(at) = times.filter(|at| range.contains(*at)).max() else { continue };
-            let log = self.find_covering_log(send);
+            let log_index = self.find_covering_log(send);
             self.report.send_count += 1;
-            self.report.log_checked_send_count += u64::from(log.is_some() || !effects.is_empty());
-            let Some((kind, detail)) = classify_send(send, &effects, log.map(|log| &self.effects.logs[log])) else {
+            self.report.log_checked_send_count += u64::from(log_index.is_some() || !effects.is_empty());
+            let Some((kind, detail)) = classify_send(send, &effects, log_index.map(|index| &self.effects.logs[index]))
+            else {
                 continue;
             };
             let mut ids: Vec<String> = effects.iter().map(|effect| effect.ids[0].clone()).collect();
@@ -175,16 +176,16 @@ impl Comparison {
         let accepted_at = send
             .provider_accepted_at
             .filter(|at| self.report.range.contains(*at) && send.expected == ExpectedEffect::One)?;
-        // An empty log has not been truncated: it shows that nothing was sent.
-        let covers = |log: &super::LogSummary| {
+        // An empty log counts as covering the send: it is not truncated, and shows that nothing was sent.
+        let covers_send = |log: &super::LogSummary| {
             log.starts_at.map_or(log.line_count == 0, |start| start <= to_timestamp(accepted_at))
         };
-        let log = self.effects.logs.iter().position(|log| log.provider == send.provider && covers(log));
-        if log.is_none() {
+        let log_index = self.effects.logs.iter().position(|log| log.provider == send.provider && covers_send(log));
+        if log_index.is_none() {
             *self.uncovered_send_counts.entry(send.provider.clone()).or_default() += 1;
             self.possibly_duplicated_count += u64::from(send.possibly_duplicated && send.copy_count < 2);
         }
-        log
+        log_index
     }
 
     fn unmatched_effects_in_range(&self) -> impl Iterator<Item = &Effect> {

@@ -79,6 +79,7 @@ pub struct EffectIndex {
     pub(super) logs: Vec<LogSummary>,
     /// An entry becomes `None` once it is matched to an intent.
     entries: Vec<Option<Effect>>,
+    /// Indexes into `entries`, by the hash of a provider id.
     by_id: HashMap<u64, Vec<usize>>,
     by_key: HashMap<Key, Vec<usize>>,
 }
@@ -99,7 +100,7 @@ impl EffectIndex {
         self.entries.push(Some(effect));
     }
 
-    /// Returns Belfry's effects that have not been matched to an intent.
+    /// Returns the effects that count as sent by Belfry but have not been matched to an intent.
     pub(super) fn unmatched(&self) -> impl Iterator<Item = &Effect> {
         self.entries.iter().flatten().filter(|effect| effect.key.is_some() || !effect.needs_key)
     }
@@ -107,32 +108,32 @@ impl EffectIndex {
     /// Removes and returns the effects of one notification, grouped by send.
     pub(super) fn take_for_sends(&mut self, sends: &[SendSummary]) -> Vec<Vec<Effect>> {
         let mut effects_by_send = vec![Vec::new(); sends.len()];
-        for (send, effects_by_send) in sends.iter().zip(&mut effects_by_send) {
+        for (send, send_effects) in sends.iter().zip(&mut effects_by_send) {
             for id in &send.provider_ids {
                 // A relay reuses its queue ids, so the message key must match too.
                 let is_match = |candidate: &mut Effect| {
                     candidate.ids.contains(id) && candidate.key.is_none_or(|key| send.keys.contains(&key))
                 };
                 let indexes = self.by_id.get(&hash_text(id)).into_iter().flatten();
-                effects_by_send.extend(indexes.filter_map(|index| self.entries[*index].take_if(is_match)));
+                send_effects.extend(indexes.filter_map(|index| self.entries[*index].take_if(is_match)));
             }
         }
-        for key in sends.iter().flat_map(|each_send| &each_send.keys) {
+        for key in sends.iter().flat_map(|send| &send.keys) {
             for index in self.by_key.remove(key).unwrap_or_default() {
                 let Some(effect) = self.entries[index].take() else { continue };
                 // To, Cc and Bcc copies share one Message-ID, so assign the effect to the most likely send, or the
                 // first if several are equally likely.
-                let likelihood = |send_index: &usize| {
+                let match_rank = |send_index: &usize| {
                     let (send, matched_effects) = (&sends[*send_index], &effects_by_send[*send_index]);
-                    let same_address = effect.address_digest.is_some()
+                    let has_same_address = effect.address_digest.is_some()
                         && matched_effects
                             .iter()
                             .any(|matched_effect| matched_effect.address_digest == effect.address_digest);
-                    let same_mask =
-                        effect.address_digest.is_some_and(|to| to.mask_hash == hash_text(&send.address_mask));
+                    let has_same_mask =
+                        effect.address_digest.is_some_and(|digest| digest.mask_hash == hash_text(&send.address_mask));
                     (
-                        same_address,
-                        same_mask,
+                        has_same_address,
+                        has_same_mask,
                         matched_effects.len() < send.unknown_outcome_count + send.copy_count,
                         matched_effects.is_empty(),
                         send.expected != ExpectedEffect::None,
@@ -141,7 +142,7 @@ impl EffectIndex {
                 let send_index = (0..sends.len())
                     .rev()
                     .filter(|send_index| sends[*send_index].keys.contains(key))
-                    .max_by_key(likelihood);
+                    .max_by_key(match_rank);
                 effects_by_send[send_index.unwrap_or_default()].push(effect);
             }
         }

@@ -31,10 +31,11 @@ pub enum ExpectedEffect {
     One,
     /// No call was accepted.
     None,
-    /// Zero or one are both fine: the send is in progress, or its record explains why a call had no effect.
+    /// Zero or one effect is valid: the send is in progress, or its record explains why a call had no effect.
     Either,
     /// The delivery is unknown or parked, and waits for an operator.
     Unclear,
+    /// The delivery has not ended although it expired more than an hour ago.
     Stuck,
 }
 
@@ -72,14 +73,14 @@ pub struct SendSummary {
 }
 
 impl Intent {
-    /// `deduplicates` returns whether a provider merges all calls with the same key into one effect.
+    /// `provider_deduplicates` returns whether a provider merges all calls with the same key into one effect.
     #[must_use]
-    pub fn from_record(record: &NotificationRecord, now: UnixMs, deduplicates: &dyn Fn(&str) -> bool) -> Self {
+    pub fn from_record(record: &NotificationRecord, now: UnixMs, provider_deduplicates: &dyn Fn(&str) -> bool) -> Self {
         let notification = &record.notification;
         let sends = record.deliveries.iter().flat_map(|delivery| {
             // Consider only the last 64 sends, because a timeline cannot describe more.
             (delivery.send.saturating_sub(63).max(1)..=delivery.send)
-                .map(move |send| SendSummary::from_delivery(notification, delivery, send, now, deduplicates))
+                .map(move |send| SendSummary::from_delivery(notification, delivery, send, now, provider_deduplicates))
         });
         Self { id: notification.id, created_at: notification.created_at, state: record.state(), sends: sends.collect() }
     }
@@ -91,9 +92,9 @@ impl SendSummary {
         delivery: &Delivery,
         send: u32,
         now: UnixMs,
-        deduplicates: &dyn Fn(&str) -> bool,
+        provider_deduplicates: &dyn Fn(&str) -> bool,
     ) -> Self {
-        let is_current = send == delivery.send;
+        let is_current_send = send == delivery.send;
         let is_email = delivery.channel == ChannelKind::Email;
         let mut keys = vec![delivery.id.send_key(send)];
         if is_email {
@@ -109,16 +110,16 @@ impl SendSummary {
             provider: delivery.lane.provider.clone(),
             keys,
             address_mask: delivery.address_mask.to_lowercase(),
-            provider_ids: delivery.provider_ref.iter().filter(|_| is_current).cloned().collect(),
+            provider_ids: delivery.provider_ref.iter().filter(|_| is_current_send).cloned().collect(),
             event_times: Vec::from_iter((send == 1).then_some(delivery.created_at)),
             provider_accepted_at: None,
             copy_count: 0,
             unknown_outcome_count: 0,
-            possibly_duplicated: is_current && delivery.possibly_duplicated,
+            possibly_duplicated: is_current_send && delivery.possibly_duplicated,
             has_arrived: false,
         };
         let (accepted_call_count, reported_ids, failed_ids) = summary.read_timeline(delivery, send);
-        let accepted_call_count = if deduplicates(&summary.provider) && !delivery.possibly_duplicated {
+        let accepted_call_count = if provider_deduplicates(&summary.provider) && !delivery.possibly_duplicated {
             accepted_call_count.min(1)
         } else {
             accepted_call_count
@@ -131,7 +132,7 @@ impl SendSummary {
             .saturating_sub(failed_ids.len())
             .max(reported_ids.difference(&failed_ids).count().min(max_copies));
         summary.provider_ids.extend(reported_ids);
-        if is_current {
+        if is_current_send {
             summary.expected = summary.expected_effect(delivery, now);
             summary
                 .event_times
@@ -140,7 +141,7 @@ impl SendSummary {
         summary
     }
 
-    /// Returns the number of accepted calls, the provider ids named in receipts, and those of them that failed.
+    /// Returns the number of accepted calls, the provider ids named in receipts, and the ids reported as failed.
     fn read_timeline(&mut self, delivery: &Delivery, send: u32) -> (usize, BTreeSet<String>, BTreeSet<String>) {
         let (mut accepted_call_count, mut reported_ids, mut failed_ids, mut current_send) =
             (0, BTreeSet::new(), BTreeSet::new(), 1);

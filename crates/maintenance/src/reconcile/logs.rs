@@ -40,7 +40,7 @@ struct LogFile {
     file: File,
     size_bytes: u64,
     /// Whether the file was last modified before the period of interest.
-    is_old: bool,
+    is_before_period: bool,
 }
 
 /// The state of reading one provider's files.
@@ -49,8 +49,8 @@ struct LogReader<'a> {
     since: UnixMs,
     time_parser: &'a LogTimeParser,
     summary: LogSummary,
-    queue: PostfixQueue,
-    messages: EffectsByProviderId,
+    postfix_queue: PostfixQueue,
+    json_log_effects: EffectsByProviderId,
 }
 
 impl ProviderLogs {
@@ -69,17 +69,18 @@ impl ProviderLogs {
             .map(|patterns| open_log_files(patterns, since, &time_parser))
             .collect::<Result<Vec<_>, _>>()?;
         let total_bytes =
-            files_by_provider.iter().flatten().filter(|file| !file.is_old).map(|file| file.size_bytes).sum();
+            files_by_provider.iter().flatten().filter(|file| !file.is_before_period).map(|file| file.size_bytes).sum();
         let (mut effects, mut bytes_read) = (EffectIndex::default(), 0);
         for (log_index, (provider, files)) in self.files.keys().zip(files_by_provider).enumerate() {
-            let starts_at = files.iter().any(|file| file.is_old).then(|| to_timestamp(since));
+            let starts_at = files.iter().any(|file| file.is_before_period).then(|| to_timestamp(since));
             let summary =
                 LogSummary { provider: provider.clone(), file_count: files.len(), starts_at, ..LogSummary::default() };
-            let (queue, messages) = (PostfixQueue::default(), EffectsByProviderId::default());
-            let mut reader = LogReader { log_index, since, time_parser: &time_parser, summary, queue, messages };
-            for log_file in files.iter().filter(|file| !file.is_old) {
-                let capacity = MAX_EFFECTS - effects.count();
-                let result = reader.read_file(&log_file.file, capacity, &mut |position, _| {
+            let (postfix_queue, json_log_effects) = (PostfixQueue::default(), EffectsByProviderId::default());
+            let mut reader =
+                LogReader { log_index, since, time_parser: &time_parser, summary, postfix_queue, json_log_effects };
+            for log_file in files.iter().filter(|file| !file.is_before_period) {
+                let max_effects = MAX_EFFECTS - effects.count();
+                let result = reader.read_file(&log_file.file, max_effects, &mut |position, _| {
                     on_progress(bytes_read + position, total_bytes)
                 });
                 result.map_err(|error| format!("{}: {error}", log_file.path.display()))?;
@@ -132,8 +133,8 @@ fn open_log_file(path: &Path, since: UnixMs, time_parser: &LogTimeParser) -> io:
     let mut head = Vec::new();
     rewound_reader(&file)?.take(4_096).read_to_end(&mut head)?;
     let starts_at = String::from_utf8_lossy(&head).lines().find_map(|line| Some(time_parser.parse(line)?.0));
-    let is_old = UnixMs((metadata.mtime() + 1) * 1_000) < since;
-    Ok((starts_at, LogFile { path: path.to_owned(), file, size_bytes: metadata.len(), is_old }))
+    let is_before_period = UnixMs((metadata.mtime() + 1) * 1_000) < since;
+    Ok((starts_at, LogFile { path: path.to_owned(), file, size_bytes: metadata.len(), is_before_period }))
 }
 
 /// Returns a reader from the start of the file, decompressing gzip if needed.
@@ -150,7 +151,7 @@ fn rewound_reader(mut file: &File) -> io::Result<Box<dyn BufRead + '_>> {
 }
 
 impl LogReader<'_> {
-    fn read_file(&mut self, mut file: &File, capacity: usize, on_progress: ProgressCallback<'_>) -> io::Result<()> {
+    fn read_file(&mut self, mut file: &File, max_effects: usize, on_progress: ProgressCallback<'_>) -> io::Result<()> {
         let (mut reader, mut line) = (rewound_reader(file)?, Vec::new());
         loop {
             line.clear();
@@ -165,7 +166,7 @@ impl LogReader<'_> {
                 self.summary.line_count += 1;
                 self.summary.unrecognized_line_count += u64::from(self.read_line(text.trim()).is_none());
             }
-            if self.queue.count() + self.messages.0.len() > capacity {
+            if self.postfix_queue.count() + self.json_log_effects.0.len() > max_effects {
                 return Err(io::Error::other(format!(
                     "the logs contain more than {MAX_EFFECTS} messages; specify fewer files"
                 )));
@@ -185,14 +186,14 @@ impl LogReader<'_> {
             let all_parsed = events.iter().all(Option::is_some);
             for event in events.into_iter().flatten() {
                 if self.observe_time(event.at) {
-                    self.messages.add_event(self.log_index, event);
+                    self.json_log_effects.add_event(self.log_index, event);
                 }
             }
             return all_parsed.then_some(());
         }
         let (at, rest) = self.time_parser.parse(line)?;
         if self.observe_time(at) {
-            self.queue.add_line(self.log_index, at, rest);
+            self.postfix_queue.add_line(self.log_index, at, rest);
         }
         Some(())
     }
@@ -206,8 +207,8 @@ impl LogReader<'_> {
     }
 
     fn finish(mut self, effects: &mut EffectIndex) {
-        self.summary.foreign_count = self.queue.foreign_count;
-        for effect in self.queue.into_effects().chain(self.messages.0.into_values()) {
+        self.summary.foreign_count = self.postfix_queue.foreign_count;
+        for effect in self.postfix_queue.into_effects().chain(self.json_log_effects.0.into_values()) {
             let is_foreign = effect.needs_key && effect.key.is_none();
             *(if is_foreign { &mut self.summary.foreign_count } else { &mut self.summary.effect_count }) += 1;
             effects.add(effect);

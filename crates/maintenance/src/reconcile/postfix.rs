@@ -31,11 +31,11 @@ impl LogTimeParser {
         let (time, rest) = rest.split_once(' ')?;
         let latest_time = super::to_timestamp(self.now.plus(Duration::from_secs(2 * 24 * 3_600)));
         let year = self.zone.to_datetime(latest_time).year();
-        let in_year = |year: i16| {
+        let parse_in_year = |year: i16| {
             let date = strtime::parse("%Y %b %d", format!("{year} {first_word} {day}")).ok()?.to_date().ok()?;
             self.zone.to_timestamp(date.to_datetime(time.parse().ok()?)).ok().filter(|at| *at <= latest_time)
         };
-        Some((UnixMs(in_year(year).or_else(|| in_year(year - 1))?.as_millisecond()), rest))
+        Some((UnixMs(parse_in_year(year).or_else(|| parse_in_year(year - 1))?.as_millisecond()), rest))
     }
 }
 
@@ -172,7 +172,7 @@ mod tests {
 
     /// Builds a log in which one message is forwarded along `hops`, each a pair of source and destination queue ids,
     /// and returns its effects.
-    fn effects_of(hops: impl IntoIterator<Item = (usize, usize)>) -> Vec<Effect> {
+    fn effects_of_hops(hops: impl IntoIterator<Item = (usize, usize)>) -> Vec<Effect> {
         let (mut queue, key) = (PostfixQueue::default(), derive_key(KeyKind::Delivery, &[b"message"]));
         for (id, next_id) in hops {
             for line in [
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_message_that_passes_many_queues_is_one_effect_with_all_its_ids() {
-        let effects = effects_of((0..20).map(|id| (id, id + 1)));
+        let effects = effects_of_hops((0..20).map(|id| (id, id + 1)));
         assert_eq!(effects.len(), 1);
         assert_eq!(effects[0].ids[0], "Q19");
         let mut ids = effects[0].ids.clone();
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn a_message_whose_queue_ids_form_a_cycle_is_one_effect() {
-        let effects = effects_of([(0, 1), (1, 2), (2, 3), (3, 4), (4, 1)]);
+        let effects = effects_of_hops([(0, 1), (1, 2), (2, 3), (3, 4), (4, 1)]);
         assert_eq!(effects.iter().map(|effect| effect.ids.len()).collect::<Vec<_>>(), [5]);
     }
 }

@@ -71,17 +71,10 @@ fn parse_event(json: &Value) -> Option<ProviderLogEvent> {
     let is_auto_reply =
         is_ses_auto_reply(&json["bounce"], json["bounce"]["bouncedRecipients"].as_array().into_iter().flatten());
     let has_failed_status = status.as_str().is_some_and(|text| FAILED_STATUSES.contains(&text.to_lowercase().as_str()));
-    let failed = (has_failed_status && !is_auto_reply) || is_ses_unsent_complaint(&json["complaint"]);
-    let (key, to) = (key.map(str::to_owned), to.as_str().map(AddressDigest::from_address));
-    Some(ProviderLogEvent {
-        id: id.to_owned(),
-        at: parse_time(time)?,
-        key,
-        address_digest: to,
-        has_failed: failed,
-        needs_key,
-    })
-    .filter(|parsed| is_safe_id(&parsed.id))
+    let has_failed = (has_failed_status && !is_auto_reply) || is_ses_unsent_complaint(&json["complaint"]);
+    let (key, address_digest) = (key.map(str::to_owned), to.as_str().map(AddressDigest::from_address));
+    Some(ProviderLogEvent { id: id.to_owned(), at: parse_time(time)?, key, address_digest, has_failed, needs_key })
+        .filter(|parsed| is_safe_id(&parsed.id))
 }
 
 /// Parses a time given as seconds since 1970, RFC 3339 or RFC 2822.
@@ -100,20 +93,13 @@ pub struct EffectsByProviderId(pub BTreeMap<String, Effect>);
 
 impl EffectsByProviderId {
     pub fn add_event(&mut self, log_index: usize, event: ProviderLogEvent) {
-        let ProviderLogEvent { id, at, key, address_digest: to, has_failed: failed, needs_key } = event;
-        let new_effect = Effect {
-            log_index,
-            ids: vec![id.clone()],
-            key: None,
-            address_digest: to,
-            at,
-            has_failed: failed,
-            needs_key,
-        };
+        let ProviderLogEvent { id, at, key, address_digest, has_failed, needs_key } = event;
+        let new_effect =
+            Effect { log_index, ids: vec![id.clone()], key: None, address_digest, at, has_failed, needs_key };
         let effect = self.0.entry(id).or_insert(new_effect);
         (effect.key, effect.address_digest) =
-            (effect.key.or(key.as_deref().and_then(extract_key)), effect.address_digest.or(to));
+            (effect.key.or(key.as_deref().and_then(extract_key)), effect.address_digest.or(address_digest));
         (effect.at, effect.has_failed, effect.needs_key) =
-            (effect.at.min(at), effect.has_failed || failed, effect.needs_key || needs_key);
+            (effect.at.min(at), effect.has_failed || has_failed, effect.needs_key || needs_key);
     }
 }

@@ -77,8 +77,8 @@ impl ReconcileStore {
         Ok(self.load_runs().await?.open_runs)
     }
 
-    /// Asks a node with the `scheduler` role to compare a time range. Repeated requests while it is open are merged.
-    /// Returns `false` if too many runs are open.
+    /// Queues a comparison of a time range for a node with the `scheduler` role. A request for a range that already has
+    /// an open run adds nothing. Returns `false` if too many runs are open.
     pub async fn request_run(&self, range: TimeRange, requested_by: &str) -> Result<bool, StoreError> {
         let run = ReconcileRun {
             range,
@@ -133,7 +133,7 @@ impl Reconciler {
             () = self.renew_lease_until_lost(&run) => return Ok(()),
         };
         let report = result.unwrap_or_else(|error| ReconcileReport { error: Some(error), ..empty_report });
-        let id = report_document_key(&report).key.to_string();
+        let report_id = report_document_key(&report).key.to_string();
         self.store.save_report(&report).await?;
         // The schedule must not skip a time range, so its failed run stays open and is retried when the lease expires.
         if report.error.is_none() || run.requested_by != SCHEDULE_REQUESTER {
@@ -141,8 +141,8 @@ impl Reconciler {
         }
         let findings = report.finding_counts.iter().map(|(kind, count)| (kind.name(), *count)).collect();
         self.telemetry.record(&TelemetryEvent::Maintenance(match report.error {
-            Some(error) => MaintenanceEvent::ReconciliationFailed { report: id, error },
-            None => MaintenanceEvent::Reconciled { report: id, findings },
+            Some(error) => MaintenanceEvent::ReconciliationFailed { report: report_id, error },
+            None => MaintenanceEvent::Reconciled { report: report_id, findings },
         }));
         Ok(())
     }
@@ -156,9 +156,10 @@ impl Reconciler {
             let cutoff = now.minus(self.delay).0;
             let until = UnixMs(cutoff - cutoff % interval.as_millis().max(1) as i64);
             // Start no earlier than the record retention period allows.
-            let oldest = until.minus(interval.max((self.store.policy)().record_retention));
-            let from =
-                runs.scheduled_until.map_or(until.minus(interval), |scheduled_until| scheduled_until.max(oldest));
+            let earliest_start = until.minus(interval.max((self.store.policy)().record_retention));
+            let from = runs
+                .scheduled_until
+                .map_or(until.minus(interval), |scheduled_until| scheduled_until.max(earliest_start));
             if from < until {
                 let range = TimeRange::new(from, until);
                 runs.open_runs.push(ReconcileRun {

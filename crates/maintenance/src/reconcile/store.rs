@@ -40,10 +40,10 @@ pub(super) fn global_key(kind: &str) -> Key {
 /// whichever node finishes it.
 pub(super) fn report_document_key(report: &ReconcileReport) -> DocumentKey {
     let (from, until) = (report.range.from.to_string(), report.range.until.to_string());
-    let mut bytes =
+    let mut key_bytes =
         *derive_key(KeyKind::Document, &[&report.requested_by, &from, &until].map(|part| part.as_bytes())).as_bytes();
-    bytes[..8].copy_from_slice(&(!report.requested_at.as_millisecond()).to_be_bytes());
-    DocumentKey::in_list(global_key("reports"), Key::from_bytes(bytes))
+    key_bytes[..8].copy_from_slice(&(!report.requested_at.as_millisecond()).to_be_bytes());
+    DocumentKey::in_list(global_key("reports"), Key::from_bytes(key_bytes))
 }
 
 pub struct ReconcileStore {
@@ -109,11 +109,15 @@ impl IntentSource for ReconcileStore {
         let (policy, now) = ((self.policy)(), self.clock.now());
         let protection_for =
             |name: &str| policy.providers.get(name).map(|provider| provider.adapter.duplicate_protection());
-        let deduplicates = |name: &str| {
+        let provider_deduplicates = |name: &str| {
             matches!(protection_for(name), Some(DuplicateProtection::IdempotencyKey(_) | DuplicateProtection::Collapse))
         };
         Ok(IntentPage {
-            intents: page.records.iter().map(|record| Intent::from_record(record, now, &deduplicates)).collect(),
+            intents: page
+                .records
+                .iter()
+                .map(|record| Intent::from_record(record, now, &provider_deduplicates))
+                .collect(),
             next: page.next_cursor,
         })
     }

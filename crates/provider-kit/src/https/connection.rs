@@ -37,7 +37,7 @@ pub(super) struct HttpsConnection {
     close_signal: Notify,
     /// An atomic instead of a lock, because every request reads it for every connection of the pool.
     is_closed: AtomicBool,
-    closed: Notify,
+    on_closed: Notify,
 }
 
 pub(super) enum RequestSender {
@@ -119,7 +119,7 @@ impl HttpsConnection {
             needs_ping: AtomicBool::new(false),
             close_signal: Notify::new(),
             is_closed: AtomicBool::new(false),
-            closed: Notify::new(),
+            on_closed: Notify::new(),
         }
     }
 
@@ -143,16 +143,16 @@ impl HttpsConnection {
     /// Marks the connection as closed. Call this after its driver is dropped, when nothing more can be written.
     pub fn mark_closed(&self) {
         self.is_closed.store(true, Ordering::SeqCst);
-        self.closed.notify_waiters();
+        self.on_closed.notify_waiters();
     }
 
     /// Closes the connection and waits until nothing more can be written.
     pub async fn close_and_wait(&self) {
         // Subscribe before checking, so that a close in between is not missed.
-        let closed = self.closed.notified();
+        let on_closed = self.on_closed.notified();
         self.close_signal.notify_one();
         if !self.is_closed() {
-            closed.await;
+            on_closed.await;
         }
     }
 

@@ -93,7 +93,8 @@ impl HttpsError {
     }
 }
 
-/// Lease check that is called before each try, right before the first byte that could have an effect is written.
+/// Checks that the worker still holds the delivery's lease. Called on each try, right before the first byte that could
+/// have an effect is written.
 pub type CommitFn<'a> = &'a (dyn Fn() -> Result<(), LeaseLostError> + Send + Sync);
 
 /// Maximum number of times a request is sent. It is only retried when it was definitely not accepted.

@@ -14,7 +14,7 @@ use super::dial::OriginKey;
 use super::exchange::{ExchangeError, exchange};
 use super::{ClientShared, HttpsError, HttpsResponse, HttpsSettings};
 
-/// Delay before opening another connection after one failed, as long as others are still usable.
+/// Delay between a failed connection attempt and the next. Applies only while the pool has a usable connection.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct OriginPool {
@@ -22,7 +22,7 @@ pub(super) struct OriginPool {
     shared: Arc<ClientShared>,
     state: Mutex<OriginPoolState>,
     /// Notified when a stream is released or a connection is added or removed.
-    changed: Notify,
+    capacity_changed: Notify,
 }
 
 #[derive(Default)]
@@ -46,11 +46,11 @@ impl OriginPoolState {
 
     fn may_open_connection(&self, settings: &HttpsSettings) -> bool {
         let usable_count = self.usable_connection_count();
-        let delay_elapsed =
+        let is_reconnect_delay_over =
             self.last_failure.as_ref().is_none_or(|(_, failed_at)| failed_at.elapsed() >= RECONNECT_DELAY);
         usable_count + usize::from(self.pending_connect_count) < usize::from(settings.max_connections.max(1))
             && (self.pending_connect_count == 0 || self.is_http1)
-            && (usable_count == 0 || delay_elapsed)
+            && (usable_count == 0 || is_reconnect_delay_over)
     }
 }
 
@@ -73,7 +73,7 @@ struct ConnectPermit(Arc<OriginPool>);
 
 impl OriginPool {
     pub fn new(origin: OriginKey, shared: Arc<ClientShared>) -> Self {
-        Self { origin, shared, state: Mutex::default(), changed: Notify::new() }
+        Self { origin, shared, state: Mutex::default(), capacity_changed: Notify::new() }
     }
 
     fn lock(&self) -> MutexGuard<'_, OriginPoolState> {
@@ -89,20 +89,20 @@ impl OriginPool {
     ) -> Result<StreamSlot, HttpsError> {
         let initial_failure_count = self.lock().failure_count;
         loop {
-            let mut step = self.next_step(avoided_connection, initial_failure_count);
-            if matches!(step, AcquireStep::Wait) {
-                let changed = self.changed.notified();
-                tokio::pin!(changed);
-                changed.as_mut().enable();
+            let mut acquire_step = self.next_step(avoided_connection, initial_failure_count);
+            if matches!(acquire_step, AcquireStep::Wait) {
+                let capacity_changed = self.capacity_changed.notified();
+                tokio::pin!(capacity_changed);
+                capacity_changed.as_mut().enable();
                 // Check again, because a change made before this waiter was registered does not wake it.
-                step = self.next_step(avoided_connection, initial_failure_count);
-                if matches!(step, AcquireStep::Wait) {
-                    let wait_result = timeout_at(deadline, changed).await;
+                acquire_step = self.next_step(avoided_connection, initial_failure_count);
+                if matches!(acquire_step, AcquireStep::Wait) {
+                    let wait_result = timeout_at(deadline, capacity_changed).await;
                     wait_result
                         .map_err(|_| HttpsError::NotAccepted { code: ReasonCode::TimedOutBefore, detail: None })?;
                 }
             }
-            match step {
+            match acquire_step {
                 AcquireStep::Acquired(slot) => {
                     if slot.connection.check_alive(&self.shared.settings).await {
                         return Ok(slot);
@@ -147,7 +147,7 @@ impl OriginPool {
                 if best_connection.has_capacity(settings) {
                     // Capacity for several streams appeared at once (the server raised its limit) but only one waiter
                     // was woken, so wake the next.
-                    self.changed.notify_one();
+                    self.capacity_changed.notify_one();
                 }
                 AcquireStep::Acquired(slot)
             }
@@ -189,7 +189,7 @@ impl OriginPool {
             connection.mark_closed();
             if let Some(pool) = pool.upgrade() {
                 pool.lock().connections.retain(|pooled_connection| !pooled_connection.is_closed());
-                pool.changed.notify_waiters();
+                pool.capacity_changed.notify_waiters();
             }
         });
         slot
@@ -228,7 +228,7 @@ impl ConnectPermit {
 impl Drop for ConnectPermit {
     fn drop(&mut self) {
         self.0.lock().pending_connect_count -= 1;
-        self.0.changed.notify_waiters();
+        self.0.capacity_changed.notify_waiters();
     }
 }
 
@@ -251,6 +251,6 @@ impl StreamSlot {
 impl Drop for StreamSlot {
     fn drop(&mut self) {
         self.connection.release_stream();
-        self.pool.changed.notify_one();
+        self.pool.capacity_changed.notify_one();
     }
 }

@@ -268,18 +268,21 @@ async fn internal_hosts_are_not_called() {
 
 #[tokio::test]
 async fn least_recently_used_origin_is_evicted() {
-    let (first, second, third) = (
+    let (first_server, second_server, third_server) = (
         ScriptedServer::start(&[RESPOND_OK]).await,
         ScriptedServer::start(&[RESPOND_OK]).await,
         ScriptedServer::start(&[RESPOND_OK]).await,
     );
     let client = client(HttpsSettings { max_origins: 2, ..settings() });
-    for server in [&first, &second, &first, &third, &first, &second] {
+    for server in [&first_server, &second_server, &first_server, &third_server, &first_server, &second_server] {
         assert!(response_body(post_hello(&client, &server.url()).await).is_some());
     }
-    assert_eq!((first.connection_count(), second.connection_count(), third.connection_count()), (1, 2, 1));
+    assert_eq!(
+        (first_server.connection_count(), second_server.connection_count(), third_server.connection_count()),
+        (1, 2, 1)
+    );
     assert_eq!(format!("{client:?}"), "Https(2 origins)");
-    second.disconnected.notified().await;
+    second_server.disconnected.notified().await;
 }
 
 #[tokio::test]
@@ -343,16 +346,16 @@ async fn http_2_works_with_prior_knowledge() {
 
 #[test]
 fn invalid_tls_settings_name_their_key() {
-    let invalid_key = |settings| HttpsClient::new(settings).err().map(|error| error.key);
-    let setting = |invalid_key, text: &str| SettingValue { key: invalid_key, text: text.into() };
-    let identity = |chain: &str, invalid_key: &str| ClientIdentity {
+    let error_key = |settings| HttpsClient::new(settings).err().map(|error| error.key);
+    let setting = |key, text: &str| SettingValue { key, text: text.into() };
+    let identity = |chain: &str, key_pem: &str| ClientIdentity {
         chain: setting("certificate", chain),
-        key: setting("key_file", invalid_key),
+        key: setting("key_file", key_pem),
     };
-    assert_eq!(invalid_key(settings()), None);
-    assert_eq!(invalid_key(HttpsSettings { extra_roots: Some(setting("ca", "nothing")), ..settings() }), Some("ca"));
-    let generated = rcgen::generate_simple_self_signed(["client.test".to_owned()]).unwrap();
-    let (chain, private_key) = (generated.cert.pem(), generated.signing_key.serialize_pem());
+    assert_eq!(error_key(settings()), None);
+    assert_eq!(error_key(HttpsSettings { extra_roots: Some(setting("ca", "nothing")), ..settings() }), Some("ca"));
+    let self_signed = rcgen::generate_simple_self_signed(["client.test".to_owned()]).unwrap();
+    let (chain, private_key) = (self_signed.cert.pem(), self_signed.signing_key.serialize_pem());
     let other_key = rcgen::KeyPair::generate().unwrap().serialize_pem();
     for (identity, expected) in [
         (identity(&chain, &private_key), None),
@@ -360,6 +363,6 @@ fn invalid_tls_settings_name_their_key() {
         (identity(&chain, "x"), Some("key_file")),
         (identity(&chain, &other_key), Some("certificate")),
     ] {
-        assert_eq!(invalid_key(HttpsSettings { identity: Some(identity), ..settings() }), expected);
+        assert_eq!(error_key(HttpsSettings { identity: Some(identity), ..settings() }), expected);
     }
 }

@@ -24,8 +24,8 @@ pub(super) fn client_config(settings: &HttpsSettings) -> Result<ClientConfig, Co
             roots.add(certificate).map_err(invalid_root)?;
         }
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider)
+    let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ClientConfig::builder_with_provider(crypto_provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| config_error("url", format!("TLS is not available: {error}")))?
         .with_root_certificates(roots);

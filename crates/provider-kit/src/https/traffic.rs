@@ -298,17 +298,17 @@ mod tests {
     async fn goaway_last_stream_id_only_decreases() {
         let traffic = Arc::new(TrafficState::new());
         let (local, _remote) = tokio::io::duplex(64);
-        let mut tracked = TrackedStream::http2(local, traffic.clone());
+        let mut tracked_stream = TrackedStream::http2(local, traffic.clone());
         assert!(!traffic.is_going_away() && !traffic.is_excluded_by_goaway(u32::MAX) && !traffic.was_opened(1));
-        tracked.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]));
+        tracked_stream.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]));
         assert!(traffic.is_going_away() && !traffic.is_excluded_by_goaway(9));
-        tracked.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0, 0, 0, 7, 0, 0, 0, 0]));
-        tracked.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0, 0, 0, 11, 0, 0, 0, 0]));
+        tracked_stream.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0, 0, 0, 7, 0, 0, 0, 0]));
+        tracked_stream.on_read(&encode_frame(GOAWAY_FRAME_TYPE, 0, &[0, 0, 0, 11, 0, 0, 0, 0]));
         assert!(traffic.is_excluded_by_goaway(9) && !traffic.is_excluded_by_goaway(7));
-        let outgoing = [vec![0; PREFACE_LEN], encode_frame(HEADERS_FRAME_TYPE, 5, b"x")].concat();
-        tracked.on_write([&outgoing[..30], &outgoing[30..]].into_iter(), PREFACE_LEN + 8);
+        let outgoing_bytes = [vec![0; PREFACE_LEN], encode_frame(HEADERS_FRAME_TYPE, 5, b"x")].concat();
+        tracked_stream.on_write([&outgoing_bytes[..30], &outgoing_bytes[30..]].into_iter(), PREFACE_LEN + 8);
         assert!(!traffic.was_opened(5), "a partial frame header must not open a stream");
-        tracked.on_write(std::iter::once(&outgoing[PREFACE_LEN + 8..]), 2);
+        tracked_stream.on_write(std::iter::once(&outgoing_bytes[PREFACE_LEN + 8..]), 2);
         assert!(traffic.was_opened(5) && !traffic.was_opened(7));
         assert_eq!(traffic.bytes_written(), 34);
     }

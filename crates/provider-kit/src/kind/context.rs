@@ -95,8 +95,8 @@ mod tests {
     #[test]
     fn retained_state_holds_one_value_per_type() {
         let state = RetainedState::default();
-        let first = state.get_or_default::<String>();
+        let first_string = state.get_or_default::<String>();
         assert_eq!(*state.get_or_default::<u8>(), 0);
-        assert!(Arc::ptr_eq(&first, &state.get_or_default::<String>()));
+        assert!(Arc::ptr_eq(&first_string, &state.get_or_default::<String>()));
     }
 }

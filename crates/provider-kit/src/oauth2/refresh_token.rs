@@ -16,19 +16,20 @@ use crate::setting::reread_secret;
 pub(super) struct RefreshTokens(Mutex<Vec<Weak<RefreshToken>>>);
 
 impl RefreshTokens {
+    /// Returns the shared token for this configuration, creating it if no provider uses it yet.
     pub fn get(&self, config: &OAuth2Config) -> Arc<RefreshToken> {
-        let configured: SecretString =
+        let configured_token: SecretString =
             config.refresh_token.as_ref().map_or("", |token| token.expose_secret().trim()).into();
-        let is_same = |token: &Arc<RefreshToken>| {
+        let matches_config = |token: &Arc<RefreshToken>| {
             token.file == config.refresh_token_file
-                && (token.file.is_some() || token.lock().stored.expose_secret() == configured.expose_secret())
+                && (token.file.is_some() || token.lock().stored.expose_secret() == configured_token.expose_secret())
         };
         let mut tokens = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         tokens.retain(|token| token.strong_count() > 0);
-        if let Some(token) = tokens.iter().filter_map(Weak::upgrade).find(is_same) {
+        if let Some(token) = tokens.iter().filter_map(Weak::upgrade).find(matches_config) {
             return token;
         }
-        let state = TokenState { latest: configured.clone(), stored: configured, save_error: None };
+        let state = TokenState { latest: configured_token.clone(), stored: configured_token, save_error: None };
         let token = Arc::new(RefreshToken { file: config.refresh_token_file.clone(), state: Mutex::new(state) });
         tokens.push(Arc::downgrade(&token));
         token
@@ -64,8 +65,8 @@ impl RefreshToken {
 
     /// Switches to a token that the server has issued, and saves it to the file if there is one.
     pub async fn rotate(&self, replacement: SecretString) {
-        let previous = std::mem::replace(&mut self.lock().latest, replacement.clone());
-        let is_new = previous.expose_secret() != replacement.expose_secret();
+        let previous_token = std::mem::replace(&mut self.lock().latest, replacement.clone());
+        let is_new = previous_token.expose_secret() != replacement.expose_secret();
         let Some(file) = self.file.clone().filter(|_| is_new) else { return };
         let contents = replacement.clone();
         let result = tokio::task::spawn_blocking(move || replace_file(&file, contents.expose_secret())).await;
@@ -89,16 +90,16 @@ impl RefreshToken {
 /// Replaces a file atomically and durably, keeping its owner and permissions. Fails if the file is read-only.
 fn replace_file(path: &Path, line: &str) -> io::Result<()> {
     let path = fs::canonicalize(path)?;
-    let original = fs::metadata(&path)?;
-    if original.permissions().readonly() {
+    let original_metadata = fs::metadata(&path)?;
+    if original_metadata.permissions().readonly() {
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the file is read-only"));
     }
     let temporary_path = path.with_added_extension(format!("{}.tmp", std::process::id()));
     // A crashed process with the same id may have left its temporary file behind.
     fs::remove_file(&temporary_path).ok();
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary_path)?;
-    let result = fchown(&file, Some(original.uid()), Some(original.gid()))
-        .and_then(|()| file.set_permissions(original.permissions()))
+    let result = fchown(&file, Some(original_metadata.uid()), Some(original_metadata.gid()))
+        .and_then(|()| file.set_permissions(original_metadata.permissions()))
         .and_then(|()| writeln!(file, "{line}"))
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary_path, &path));

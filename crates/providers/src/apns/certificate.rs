@@ -99,9 +99,11 @@ mod tests {
         let single_app =
             ApnsCertificate::from_der(&generate_der(|params| set_bundle_id(params, "com.example.shop"))).unwrap();
         assert_eq!(single_app.topics, ["com.example.shop"]);
-        let name = |name: &str| [&[UTF8_STRING, u8::try_from(name.len()).unwrap()], name.as_bytes()].concat();
-        let kind = |kind: &str| [&[SEQUENCE, u8::try_from(kind.len() + 2).unwrap()][..], &name(kind)].concat();
-        let topics_der = [name("com.a"), kind("app"), name("com.a.voip"), kind("voip")].concat();
+        let encode_name = |name: &str| [&[UTF8_STRING, u8::try_from(name.len()).unwrap()], name.as_bytes()].concat();
+        let encode_kind =
+            |kind: &str| [&[SEQUENCE, u8::try_from(kind.len() + 2).unwrap()][..], &encode_name(kind)].concat();
+        let topics_der =
+            [encode_name("com.a"), encode_kind("app"), encode_name("com.a.voip"), encode_kind("voip")].concat();
         let topics_der = [&[SEQUENCE, u8::try_from(topics_der.len()).unwrap()][..], &topics_der].concat();
         let extension = CustomExtension::from_oid_content(&[1, 2, 840, 113_635, 100, 6, 3, 6], topics_der);
         let multi_topic =

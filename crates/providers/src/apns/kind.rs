@@ -84,19 +84,22 @@ mod tests {
     fn certificate_expiry_is_reported_with_its_date() {
         const DAY_MS: i64 = 24 * 60 * 60 * 1000;
         let expires_at = UnixMs(1_924_992_000_000);
-        let check = |check, remaining_ms: i64| {
+        let with_expiry_in = |probe_result, remaining_ms: i64| {
             with_certificate_expiry(
-                check,
+                probe_result,
                 Some(CertificateExpiry::new(expires_at, UnixMs(expires_at.0 - remaining_ms))),
             )
         };
         let (reachable, unreachable) = (|| Ok("reachable".to_owned()), || Err("unreachable".to_owned()));
         assert_eq!(with_certificate_expiry(reachable(), None), reachable());
-        assert_eq!(check(reachable(), 90 * DAY_MS), Ok("reachable; the certificate is valid until 2031-01-01".into()));
+        assert_eq!(
+            with_expiry_in(reachable(), 90 * DAY_MS),
+            Ok("reachable; the certificate is valid until 2031-01-01".into())
+        );
         let expiry_warning = "reachable, but the certificate expires on 2031-01-01: renew it";
-        assert_eq!(check(reachable(), DAY_MS), Err(expiry_warning.into()));
-        assert_eq!(check(unreachable(), DAY_MS), unreachable());
+        assert_eq!(with_expiry_in(reachable(), DAY_MS), Err(expiry_warning.into()));
+        assert_eq!(with_expiry_in(unreachable(), DAY_MS), unreachable());
         let expired_message = "unreachable; the certificate expired on 2031-01-01: renew it and reload";
-        assert_eq!(check(unreachable(), -DAY_MS), Err(expired_message.into()));
+        assert_eq!(with_expiry_in(unreachable(), -DAY_MS), Err(expired_message.into()));
     }
 }

@@ -125,6 +125,7 @@ impl ApnsProvider {
         }
     }
 
+    /// Sends the request. If Apple rejects the JWT as expired and it can be renewed, sends it once more with a new JWT.
     async fn send_authenticated(
         &self,
         request: &ApnsRequest,

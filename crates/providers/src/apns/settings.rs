@@ -67,6 +67,7 @@ impl ApnsSettings {
     }
 }
 
+/// Returns the value, or appends the error to `errors` and returns `None`.
 fn collect_error<T>(result: Result<T, ConfigError>, errors: &mut Vec<ConfigError>) -> Option<T> {
     result.map_err(|error| errors.push(error)).ok()
 }
@@ -95,8 +96,9 @@ fn zero_limit_errors(config: &ApnsConfig) -> Vec<ConfigError> {
 /// Validates that the topic is a bundle id: letters, digits, hyphens and dots (Apple, `CFBundleIdentifier`).
 fn validate_topic(config: &ApnsConfig) -> Result<String, ConfigError> {
     let topic = &config.topic;
-    let part = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    if topic.len() > 155 || !topic.split('.').all(part) {
+    let is_valid_part =
+        |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    if topic.len() > 155 || !topic.split('.').all(is_valid_part) {
         return Err(config_error("topic", "must be the app's bundle id, such as \"com.example.shop\""));
     }
     // Catch an App ID copied from Apple's site, which is prefixed with the team id.

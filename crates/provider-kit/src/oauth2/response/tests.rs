@@ -1,5 +1,4 @@
-use belfry_domain::ReasonCode as W;
-use belfry_domain::outcome::OutcomeKind as K;
+use belfry_domain::outcome::OutcomeKind;
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::RETRY_AFTER;
@@ -14,7 +13,7 @@ fn build_response(status: u16, body: &str) -> HttpsResponse {
     HttpsResponse { status: StatusCode::from_u16(status).unwrap(), headers: HeaderMap::new(), body }
 }
 
-fn failure_kind_and_code(response: &HttpsResponse) -> (K, W) {
+fn failure_kind_and_code(response: &HttpsResponse) -> (OutcomeKind, ReasonCode) {
     let Err(outcome) = parse_response(response, NOW) else { panic!("expected an error, got a token") };
     (outcome.kind(), outcome.reason().code)
 }
@@ -36,28 +35,33 @@ fn token_and_lifetime_are_parsed() {
     for invalid_body in ["", "{}", r#"{"id_token":"x"}"#, r#"{"access_token":"x","token_type":"MAC"}"#, "<html>"] {
         assert_eq!(
             failure_kind_and_code(&build_response(200, invalid_body)),
-            (K::NotAccepted, W::TryLater),
+            (OutcomeKind::NotAccepted, ReasonCode::TryLater),
             "{invalid_body}"
         );
     }
     assert_eq!(
         failure_kind_and_code(&HttpsResponse { body: None, ..build_response(200, "") }),
-        (K::NotAccepted, W::TryLater)
+        (OutcomeKind::NotAccepted, ReasonCode::TryLater)
     );
 }
 
 #[test]
 fn error_responses_map_to_outcomes() {
     for (status, body, kind, code) in [
-        (400, r#"{"error":"invalid_grant","error_description":"a secret"}"#, K::Throttled, W::CredentialRefused),
-        (401, r#"{"error":"invalid_client"}"#, K::Throttled, W::CredentialRefused),
-        (403, "<html>", K::Throttled, W::CredentialRefused),
-        (404, "", K::Throttled, W::CredentialRefused),
-        (302, "", K::NotAccepted, W::TryLater),
-        (408, "", K::NotAccepted, W::TryLater),
-        (429, "", K::NotAccepted, W::TryLater),
-        (500, r#"{"error":"internal_failure"}"#, K::NotAccepted, W::TryLater),
-        (503, "", K::NotAccepted, W::TryLater),
+        (
+            400,
+            r#"{"error":"invalid_grant","error_description":"a secret"}"#,
+            OutcomeKind::Throttled,
+            ReasonCode::CredentialRefused,
+        ),
+        (401, r#"{"error":"invalid_client"}"#, OutcomeKind::Throttled, ReasonCode::CredentialRefused),
+        (403, "<html>", OutcomeKind::Throttled, ReasonCode::CredentialRefused),
+        (404, "", OutcomeKind::Throttled, ReasonCode::CredentialRefused),
+        (302, "", OutcomeKind::NotAccepted, ReasonCode::TryLater),
+        (408, "", OutcomeKind::NotAccepted, ReasonCode::TryLater),
+        (429, "", OutcomeKind::NotAccepted, ReasonCode::TryLater),
+        (500, r#"{"error":"internal_failure"}"#, OutcomeKind::NotAccepted, ReasonCode::TryLater),
+        (503, "", OutcomeKind::NotAccepted, ReasonCode::TryLater),
     ] {
         assert_eq!(failure_kind_and_code(&build_response(status, body)), (kind, code), "{status} {body}");
     }
@@ -66,7 +70,7 @@ fn error_responses_map_to_outcomes() {
     else {
         panic!("expected an error, got a token")
     };
-    let reason = Reason::with_detail(W::CredentialRefused, "token endpoint: 400 invalid_grant");
+    let reason = Reason::with_detail(ReasonCode::CredentialRefused, "token endpoint: 400 invalid_grant");
     assert_eq!(
         outcome,
         Outcome::Throttled { retry_after: AUTH_FAILURE_DELAY, scope: ThrottleScope::Credential, reason }
@@ -76,22 +80,22 @@ fn error_responses_map_to_outcomes() {
 #[test]
 fn invalid_grant_with_a_different_server_time_is_clock_skew() {
     for (date, code) in [
-        ("Tue, 14 Nov 2023 22:13:20 GMT", W::CredentialRefused),
-        ("Tue, 14 Nov 2023 22:14:20 GMT", W::CredentialRefused),
-        ("Tue, 14 Nov 2023 22:14:21 GMT", W::ClockSkew),
-        ("Tue, 14 Nov 2023 22:12:19 GMT", W::ClockSkew),
-        ("yesterday", W::CredentialRefused),
+        ("Tue, 14 Nov 2023 22:13:20 GMT", ReasonCode::CredentialRefused),
+        ("Tue, 14 Nov 2023 22:14:20 GMT", ReasonCode::CredentialRefused),
+        ("Tue, 14 Nov 2023 22:14:21 GMT", ReasonCode::ClockSkew),
+        ("Tue, 14 Nov 2023 22:12:19 GMT", ReasonCode::ClockSkew),
+        ("yesterday", ReasonCode::CredentialRefused),
     ] {
         let mut response = build_response(400, r#"{"error":"invalid_grant"}"#);
         response.headers.insert(DATE, date.parse().unwrap());
-        assert_eq!(failure_kind_and_code(&response), (K::Throttled, code), "{date}");
+        assert_eq!(failure_kind_and_code(&response), (OutcomeKind::Throttled, code), "{date}");
         response.body = Some(Bytes::from_static(br#"{"error":"invalid_client"}"#));
-        assert_eq!(failure_kind_and_code(&response), (K::Throttled, W::CredentialRefused), "{date}");
+        assert_eq!(failure_kind_and_code(&response), (OutcomeKind::Throttled, ReasonCode::CredentialRefused), "{date}");
     }
 }
 
 #[test]
-fn retry_after_is_passed_on() {
+fn retry_after_is_copied_to_the_outcome() {
     let mut response = build_response(503, "");
     response.headers.insert(RETRY_AFTER, "120".parse().unwrap());
     let Err(Outcome::NotAccepted { retry_after, .. }) = parse_response(&response, NOW) else {

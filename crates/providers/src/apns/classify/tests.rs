@@ -24,7 +24,7 @@ fn response_with_reason(status: u16, reason: &str) -> ApnsResponse {
 }
 
 /// Formats an outcome as one line.
-fn summarize(outcome: &Outcome) -> String {
+fn format_outcome(outcome: &Outcome) -> String {
     let code = outcome.reason().code.name();
     match outcome {
         Outcome::Throttled { retry_after: throttle_delay, scope, .. } => {
@@ -77,7 +77,7 @@ fn every_apns_reason_is_classified() {
     );
     for (status, reason, expected) in rows {
         let outcome = classify(&response_with_reason(status, reason), TopicKind::App);
-        assert_eq!(summarize(&outcome), expected, "{reason}");
+        assert_eq!(format_outcome(&outcome), expected, "{reason}");
         assert_eq!(outcome.reason().detail.as_deref(), Some(format!("{status} {reason}").as_str()));
     }
 }
@@ -105,13 +105,13 @@ fn response_without_a_reason_is_classified_by_status() {
     for (status, expected) in rows {
         for body in [None, Some(""), Some("{}"), Some("<html>"), Some("[1]"), Some(r#"{"reason":7}"#)] {
             let outcome = classify(&parse_response(status, HeaderMap::new(), body), TopicKind::App);
-            assert_eq!(summarize(&outcome), expected, "{status} {body:?}");
+            assert_eq!(format_outcome(&outcome), expected, "{status} {body:?}");
             let expected_text = (status != 200).then(|| status.to_string());
             assert_eq!(outcome.reason().detail, expected_text);
         }
         let unknown_reason_outcome = classify(&response_with_reason(status, "Whatever"), TopicKind::App);
         assert_eq!(
-            summarize(&unknown_reason_outcome),
+            format_outcome(&unknown_reason_outcome),
             expected,
             "an unknown reason must not change the outcome: {status}"
         );
@@ -132,7 +132,7 @@ fn reason_applies_only_within_its_status_class() {
         (200, "BadDeviceToken", "accepted ok"),
     ] {
         assert_eq!(
-            summarize(&classify(&response_with_reason(status, reason), TopicKind::App)),
+            format_outcome(&classify(&response_with_reason(status, reason), TopicKind::App)),
             expected,
             "{status} {reason}"
         );
@@ -148,7 +148,11 @@ fn rejected_service_topic_does_not_throttle_other_messages() {
         ("MissingTopic", "throttled credential 60s setup_refused"),
         ("BadDeviceToken", "refused bad_token"),
     ] {
-        assert_eq!(summarize(&classify(&response_with_reason(400, reason), TopicKind::Service)), expected, "{reason}");
+        assert_eq!(
+            format_outcome(&classify(&response_with_reason(400, reason), TopicKind::Service)),
+            expected,
+            "{reason}"
+        );
     }
 }
 
@@ -157,15 +161,15 @@ fn apns_id_timestamp_and_retry_after_are_parsed() {
     let accepted_outcome = classify(&response_with_body(200, ""), TopicKind::App);
     let provider_ref = Some("eabeae54-14a8-11e5-b60b-1697f925ec7b".to_owned());
     assert_eq!(accepted_outcome, Outcome::Accepted { provider_ref, reason: Reason::new(ReasonCode::Ok) });
-    let since = |timestamp: &str| {
+    let parse_since = |timestamp: &str| {
         let body = format!(r#"{{"reason":"Unregistered","timestamp":{timestamp}}}"#);
         match classify(&response_with_body(410, &body), TopicKind::App) {
             Outcome::RecipientGone { since, .. } => since,
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(since("1700000000123"), Some(UnixMs(1_700_000_000_123)), "milliseconds");
-    assert_eq!((since("0"), since("-5"), since("null")), (None, None, None));
+    assert_eq!(parse_since("1700000000123"), Some(UnixMs(1_700_000_000_123)), "milliseconds");
+    assert_eq!((parse_since("0"), parse_since("-5"), parse_since("null")), (None, None, None));
     let mut headers = HeaderMap::new();
     headers.insert("retry-after", "7".parse().unwrap());
     for (status, reason, expected) in [
@@ -174,7 +178,7 @@ fn apns_id_timestamp_and_retry_after_are_parsed() {
         (429, "Other", "throttled recipient 7s rate_limited"),
     ] {
         let response = parse_response(status, headers.clone(), Some(&format!(r#"{{"reason":"{reason}"}}"#)));
-        assert_eq!(summarize(&classify(&response, TopicKind::App)), expected);
+        assert_eq!(format_outcome(&classify(&response, TopicKind::App)), expected);
     }
     let shutdown_response = parse_response(503, headers, Some(r#"{"reason":"Shutdown"}"#));
     let expected_reason = Reason::with_detail(ReasonCode::TryLater, "503 Shutdown");
@@ -225,7 +229,7 @@ fn transport_errors_map_to_outcomes() {
         (HttpsError::Unknown { code: ReasonCode::TimedOutAfter }, "unknown timed_out_after"),
         (HttpsError::Unknown { code: ReasonCode::CutAfter }, "unknown cut_after"),
     ] {
-        assert_eq!(summarize(&error.to_outcome()), expected);
+        assert_eq!(format_outcome(&error.to_outcome()), expected);
     }
 }
 
