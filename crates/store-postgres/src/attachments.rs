@@ -29,12 +29,12 @@ fn decode_id(bytes: &[u8]) -> Result<AttachmentId> {
 /// Links the entries to their attachments, and stores the attachments that are new.
 pub(crate) async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry]) -> Result<()> {
     let mut contents: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
-    let (mut ids, mut created_at, mut expires_at, mut attachment_ids) = (vec![], vec![], vec![], vec![]);
+    let (mut notification_ids, mut created_at, mut expires_at, mut attachment_ids) = (vec![], vec![], vec![], vec![]);
     for entry in entries {
         let Some(content) = &entry.content else { continue };
         let notification = &entry.row.record.notification;
         for attachment in &content.attachments {
-            ids.push(notification.id.0.as_bytes().as_slice());
+            notification_ids.push(notification.id.0.as_bytes().as_slice());
             created_at.push(notification.created_at.0);
             expires_at.push(entry.content_expires_at.0);
             attachment_ids.push(attachment.id.as_bytes().as_slice());
@@ -54,7 +54,7 @@ pub(crate) async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEnt
         transaction.execute(sql::INSERT_ATTACHMENT, &[(&id, Type::BYTEA), (&content, Type::BYTEA)]).await?;
     }
     let params: [Param<'_>; 4] = [
-        (&ids, Type::BYTEA_ARRAY),
+        (&notification_ids, Type::BYTEA_ARRAY),
         (&created_at, Type::INT8_ARRAY),
         (&expires_at, Type::INT8_ARRAY),
         (&attachment_ids, Type::BYTEA_ARRAY),

@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 const FORMAT_PLAIN: u8 = 0;
 /// Format byte of compressed text: its length (four bytes, big endian), then an LZ4 block that uses [`DICTIONARY`].
 const FORMAT_LZ4: u8 = 1;
-/// The compression dictionary: text that most records share. It must never change; a new one needs a new format byte.
+/// The compression dictionary: text that most records share. It must never change; changes need a new format byte.
 const DICTIONARY: &[u8] = include_bytes!("dictionary-1.txt");
 /// Maximum length of a text that is compressed. A greater length in a compressed value means corruption.
 const MAX_COMPRESSED_TEXT_BYTES: usize = 64 << 20;
@@ -73,7 +73,7 @@ pub(crate) fn encode_duplicates(duplicates: &[DuplicateRequest]) -> Result<Optio
     (!stored.is_empty()).then(|| encode_json(&stored)).transpose()
 }
 
-/// Decodes a record's log of duplicate requests, omitting those whose entry point only a newer version knows.
+/// Decodes a record's log of duplicate requests, omitting entries whose entry point this build does not know.
 pub(crate) fn decode_duplicates(bytes: Option<&[u8]>) -> Result<Vec<DuplicateRequest>> {
     let stored: Vec<StoredDuplicate> = bytes.map(decode_json).transpose()?.unwrap_or_default();
     let to_request = |(at, entry_point, requested_by): StoredDuplicate| {

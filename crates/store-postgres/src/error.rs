@@ -7,7 +7,7 @@ use tokio_postgres::error::SqlState;
 
 /// The SQLSTATE classes whose messages are safe to show, because they describe only the server, the connection or the
 /// schema. Other classes may quote a stored value.
-const CLASSES_WITHOUT_VALUES: [&str; 11] = ["08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "55", "57"];
+const SAFE_SQLSTATE_CLASSES: [&str; 11] = ["08", "0A", "25", "28", "3D", "3F", "40", "42", "53", "55", "57"];
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
@@ -38,7 +38,7 @@ impl From<tokio_postgres::Error> for Error {
 impl From<Error> for StoreError {
     fn from(error: Error) -> Self {
         match error {
-            Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe(&error))),
+            Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe_driver_error(&error))),
             Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}")),
             Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres")),
             Error::IdentityChanged => {
@@ -52,12 +52,12 @@ impl From<Error> for StoreError {
 }
 
 /// Describes a driver error. Leaves out the server's detail fields, which quote rows.
-fn describe(error: &tokio_postgres::Error) -> String {
+fn describe_driver_error(error: &tokio_postgres::Error) -> String {
     let Some(db_error) = error.as_db_error() else {
         return error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));
     };
     let code = db_error.code().code();
-    if CLASSES_WITHOUT_VALUES.iter().any(|class| code.starts_with(class)) {
+    if SAFE_SQLSTATE_CLASSES.iter().any(|class| code.starts_with(class)) {
         format!("{} (SQLSTATE {code})", db_error.message())
     } else {
         format!("a statement failed with SQLSTATE {code}; see the server's log")

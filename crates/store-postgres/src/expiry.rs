@@ -32,31 +32,31 @@ impl PostgresHistory {
 
     async fn drop_expired_partitions(&self, ExpireRequest { now, keep_rows }: ExpireRequest) -> Result<()> {
         let transaction = self.begin(Priority::Background).await?;
-        let contents = partitions::list_expired(&transaction, CONTENTS, now).await?;
-        let records = partitions::list_expired(&transaction, RECORDS, now).await?;
-        let keys = partitions::list_expired(&transaction, RECORD_KEYS, now).await?;
+        let content_partitions = partitions::list_expired(&transaction, CONTENTS, now).await?;
+        let record_partitions = partitions::list_expired(&transaction, RECORDS, now).await?;
+        let key_partitions = partitions::list_expired(&transaction, RECORD_KEYS, now).await?;
         transaction.execute(sql::DELETE_EXPIRED_PERIODS, &[(&now.0, Type::INT8)]).await?;
         transaction.commit().await?;
 
-        for partition in contents {
+        for partition in content_partitions {
             partition.try_drop(&self.pool, false).await?;
         }
-        let mut remaining_days = Vec::new();
-        for partition in records {
+        let mut undropped_days = Vec::new();
+        for partition in record_partitions {
             if !partition.try_drop(&self.pool, keep_rows).await? {
-                remaining_days.push(partition.day);
+                undropped_days.push(partition.day);
             }
         }
-        for partition in keys {
-            if !remaining_days.contains(&partition.day) {
+        for partition in key_partitions {
+            if !undropped_days.contains(&partition.day) {
                 partition.try_drop(&self.pool, false).await?;
             }
         }
         Ok(())
     }
 
-    /// Deletes one batch each of expired contents, erasure markers and attachment uses. Returns whether more rows may
-    /// be left. Does nothing while another node is doing the same.
+    /// Deletes one batch each of expired contents, erasure markers and attachment references. Returns whether more rows
+    /// may be left. Does nothing while another node holds the expiry lock.
     async fn delete_expired_batch(&self, now: UnixMs) -> Result<bool> {
         let transaction = self.begin(Priority::Background).await?;
         let mut has_more = false;
@@ -75,9 +75,10 @@ impl PostgresHistory {
         Ok(has_more)
     }
 
+    /// Takes a lease on up to `limit` expired rows, so that only one node archives them, and returns those rows.
     pub(crate) async fn lease_expired_rows(&self, now: UnixMs, lease: Duration, limit: u16) -> Result<Vec<HistoryRow>> {
-        let (until, limit) = (now.plus(lease), i64::from(limit));
-        let params: [Param<'_>; 3] = [(&now.0, Type::INT8), (&until.0, Type::INT8), (&limit, Type::INT8)];
+        let (lease_end, limit) = (now.plus(lease), i64::from(limit));
+        let params: [Param<'_>; 3] = [(&now.0, Type::INT8), (&lease_end.0, Type::INT8), (&limit, Type::INT8)];
         Ok(readable_rows(&self.query(Priority::Background, sql::LEASE_EXPIRED, &params).await?))
     }
 }

@@ -37,6 +37,7 @@ impl PostgresHistory {
         identity.ok_or(Error::Corrupt("the database's identity"))
     }
 
+    /// Assigns the database to `installation`. Returns `false` if a concurrent change to its identity prevented that.
     pub(crate) async fn bind_identity(&self, probed_identity: &HistoryIdentity, installation: &str) -> Result<bool> {
         let new_identity =
             HistoryIdentity { database: probed_identity.database.clone(), installation: Some(installation.to_owned()) };

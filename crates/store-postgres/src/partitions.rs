@@ -63,7 +63,7 @@ impl Partition {
     /// has rows and `keep_rows` is set.
     pub async fn try_drop(self, pool: &Pool, keep_rows: bool) -> Result<bool> {
         let transaction = pool.begin(Priority::Background).await?;
-        match self.drop_in(&transaction, keep_rows).await {
+        match self.drop_in_transaction(&transaction, keep_rows).await {
             Ok(is_gone) => transaction.commit().await.map(|()| is_gone),
             Err(error) if error.has_code(&SqlState::LOCK_NOT_AVAILABLE) => Ok(false),
             // Another node has already dropped the partition.
@@ -72,16 +72,16 @@ impl Partition {
         }
     }
 
-    async fn drop_in(self, transaction: &Transaction<'_>, keep_rows: bool) -> Result<bool> {
+    async fn drop_in_transaction(self, transaction: &Transaction<'_>, keep_rows: bool) -> Result<bool> {
         let (table, name) = (self.table, self.name());
-        let any_row = format!("SELECT 1 FROM {name} LIMIT 1");
-        // Check for rows before locking, to avoid a needless lock, and again afterwards, in case one was just inserted.
-        if keep_rows && !transaction.query(&any_row, &[]).await?.is_empty() {
+        let select_any_row = format!("SELECT 1 FROM {name} LIMIT 1");
+        // Check for rows before locking, to avoid a needless lock, and again afterwards, in case of a recent insert.
+        if keep_rows && !transaction.query(&select_any_row, &[]).await?.is_empty() {
             return Ok(false);
         }
         let lock = format!("SET LOCAL lock_timeout = {DROP_LOCK_TIMEOUT_MS}; LOCK TABLE ONLY {table}, {name}");
         transaction.execute_script(&lock).await?;
-        if keep_rows && !transaction.query(&any_row, &[]).await?.is_empty() {
+        if keep_rows && !transaction.query(&select_any_row, &[]).await?.is_empty() {
             return Ok(false);
         }
         transaction.execute_script(&format!("DROP TABLE {name}")).await?;
@@ -105,11 +105,12 @@ pub(crate) async fn list_expired(
     Ok(partitions)
 }
 
-/// The partitions that this process has seen to exist. May be stale, because any node may drop one at any time.
+/// The partitions that this process has seen to exist. May be stale, because any node may drop a partition.
 #[derive(Default)]
 pub(crate) struct PartitionCache(Mutex<BTreeSet<Partition>>);
 
 impl PartitionCache {
+    /// Creates those of the `needed` partitions that do not exist yet.
     pub async fn ensure(&self, pool: &Pool, needed: &BTreeSet<Partition>) -> Result<()> {
         for partition in needed {
             if !self.contains(*partition) {

@@ -17,10 +17,11 @@ use crate::options::{InvalidOption, PostgresOptions};
 use crate::sql;
 use crate::tls::{self, SslMode};
 
-/// Settings for every transaction. They force index scans and nested loops, for which every statement is written. The
-/// planner would often choose otherwise for a partition that has no statistics yet, or for a very common key. They also
-/// make commits wait for the disk whatever the server's default, because a record is deleted from the live store once
-/// it is committed here.
+/// Settings for every transaction. They force index scans and nested loops, which every statement is designed for. The
+/// planner would often pick another plan for a partition that has no statistics yet, or for a very common key.
+///
+/// The settings also make commits wait for the disk whatever the server's default, because a record is deleted from the
+/// live store once it is committed here.
 const TRANSACTION_SETTINGS: &str = "
     SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_sort = off;
     SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; SET LOCAL enable_material = off;
@@ -62,8 +63,8 @@ pub(crate) struct Pool {
     tls: MakeRustlsConnect,
     timeout: Duration,
     begin_statements: String,
-    slots: Semaphore,
-    background_slots: Semaphore,
+    permits: Semaphore,
+    background_permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
 }
 
@@ -81,21 +82,21 @@ impl Pool {
                 "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout_ms}; \
                  SET LOCAL idle_in_transaction_session_timeout = {timeout_ms}; {TRANSACTION_SETTINGS}"
             ),
-            slots: Semaphore::new(options.max_connections),
-            background_slots: Semaphore::new(options.max_connections / 2),
+            permits: Semaphore::new(options.max_connections),
+            background_permits: Semaphore::new(options.max_connections / 2),
             idle: Mutex::default(),
         })
     }
 
     pub async fn begin(&self, priority: Priority) -> Result<Transaction<'_>> {
         let begin = async {
-            let background_slot = match priority {
+            let background_permit = match priority {
                 Priority::Request => None,
-                Priority::Background => self.background_slots.acquire().await.ok(),
+                Priority::Background => self.background_permits.acquire().await.ok(),
             };
-            let slot = self.slots.acquire().await.ok();
+            let permit = self.permits.acquire().await.ok();
             let connection = self.begin_on_any_connection().await?;
-            Ok::<_, Error>(Transaction { pool: self, connection, _slots: [slot, background_slot] })
+            Ok::<_, Error>(Transaction { pool: self, connection, _permits: [permit, background_permit] })
         };
         tokio::time::timeout(self.timeout, begin).await.map_err(|_| Error::Timeout("a connection"))?
     }
@@ -108,8 +109,8 @@ impl Pool {
                 return Ok(connection);
             }
         }
-        let (first_mode, second_mode) = self.ssl_mode.attempts();
-        let connection = match (self.connect(first_mode).await, second_mode) {
+        let (first_mode, fallback_mode) = self.ssl_mode.attempts();
+        let connection = match (self.connect(first_mode).await, fallback_mode) {
             (Err(error), Some(mode)) if error.has_code(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
                 self.connect(mode).await.map_err(|_| error)?
             }
@@ -140,12 +141,12 @@ impl Pool {
     }
 }
 
-/// An open transaction. Only [`Self::commit`] returns the connection to the pool. After an error or a cancellation it
-/// is closed, which rolls the transaction back.
+/// An open transaction. Only [`Self::commit`] returns the connection to the pool. After an error or a cancellation the
+/// connection is closed, which rolls the transaction back.
 pub(crate) struct Transaction<'a> {
     pool: &'a Pool,
     connection: Connection,
-    _slots: [Option<SemaphorePermit<'a>>; 2],
+    _permits: [Option<SemaphorePermit<'a>>; 2],
 }
 
 impl Transaction<'_> {

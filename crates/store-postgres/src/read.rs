@@ -31,12 +31,13 @@ pub(crate) fn readable_rows(rows: &[Row]) -> Vec<HistoryRow> {
 
 /// Returns the most recently created row of each id. An id has several rows if it was reused.
 pub(crate) fn latest_by_id(rows: &[Row]) -> Result<BTreeMap<NotificationId, &Row>> {
-    let mut by_creation = BTreeMap::new();
+    let mut rows_by_creation_time = BTreeMap::new();
     for row in rows {
-        by_creation.insert((codec::decode_id(row.try_get("id")?)?, row.try_get::<_, i64>("created_at")?), row);
+        rows_by_creation_time
+            .insert((codec::decode_id(row.try_get("id")?)?, row.try_get::<_, i64>("created_at")?), row);
     }
     let mut latest = BTreeMap::new();
-    for ((id, _), row) in by_creation {
+    for ((id, _), row) in rows_by_creation_time {
         latest.insert(id, row);
     }
     Ok(latest)

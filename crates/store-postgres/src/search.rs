@@ -28,30 +28,30 @@ pub(crate) const fn second_of(accepted_at_ms: i64) -> i64 {
 
 /// Returns the first and last accept times that the query allows.
 fn time_range(query: &SearchQuery) -> (i64, i64) {
-    let last = query.accepted_until.map_or(i64::MAX, |until| until.0.saturating_sub(1));
-    (query.accepted_from.map_or(i64::MIN, |from| from.0), last)
+    let last_ms = query.accepted_until.map_or(i64::MAX, |until| until.0.saturating_sub(1));
+    (query.accepted_from.map_or(i64::MIN, |from| from.0), last_ms)
 }
 
 /// Returns the lowest and highest positions that can match. The range may be empty.
 async fn position_range(transaction: &Transaction<'_>, query: &SearchQuery) -> Result<(i64, i64)> {
-    let below_cursor = query.after.and_then(|after| i64::try_from(after).ok()).map_or(i64::MAX, |after| after - 1);
+    let cursor_limit = query.after.and_then(|after| i64::try_from(after).ok()).map_or(i64::MAX, |after| after - 1);
     if query.accepted_from.is_none() && query.accepted_until.is_none() {
-        return Ok((0, below_cursor));
+        return Ok((0, cursor_limit));
     }
     let (first_ms, last_ms) = time_range(query);
     let bounds = [period_of(first_ms), period_of(last_ms), second_of(first_ms), second_of(last_ms)];
     let params: [Param<'_>; 4] = std::array::from_fn(|index| (&bounds[index] as _, Type::INT8));
     let row = transaction.query_one(sql::POSITIONS_OF_TIME_RANGE, &params).await?;
     let (lowest, highest): (Option<i64>, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
-    Ok((lowest.unwrap_or(0), highest.unwrap_or(-1).min(below_cursor)))
+    Ok((lowest.unwrap_or(0), highest.unwrap_or(-1).min(cursor_limit)))
 }
 
 /// Builds a page from up to `limit + 1` results of [`sql::search`].
 fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<HistoryPage> {
     let has_extra_row = rows.len() > limit;
     rows.truncate(limit);
-    let Some(last) = rows.last() else { return Ok(HistoryPage::default()) };
-    let (last_position, reached_scan_limit): (i64, bool) = (last.try_get("position")?, last.try_get(4)?);
+    let Some(last_row) = rows.last() else { return Ok(HistoryPage::default()) };
+    let (last_position, reached_scan_limit): (i64, bool) = (last_row.try_get("position")?, last_row.try_get(4)?);
     let mut matches = readable_rows(&rows);
     matches.retain(|row| query.matches(&row.record));
     let next_cursor = (has_extra_row || reached_scan_limit).then_some(last_position.cast_unsigned());
@@ -61,8 +61,9 @@ fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<Hist
 impl PostgresHistory {
     pub(crate) async fn search_page(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
         let terms = Terms::of_query(query);
-        let excluded: Vec<i64> = query.excluded_classes.iter().map(|class| terms.class_attribute(class)).collect();
-        let (candidates, index_key) = match terms.keys.first() {
+        let excluded_attributes: Vec<i64> =
+            query.excluded_classes.iter().map(|class| terms.class_attribute(class)).collect();
+        let (candidates_sql, index_key) = match terms.keys.first() {
             Some(key) => (sql::CANDIDATES_BY_KEY, *key),
             None => (sql::CANDIDATES_BY_OWNER, terms.owner),
         };
@@ -80,12 +81,12 @@ impl PostgresHistory {
             (&scan_limit, Type::INT8),
             (&terms.keys, Type::INT8_ARRAY),
             (&terms.attributes, Type::INT8_ARRAY),
-            (&excluded, Type::INT8_ARRAY),
+            (&excluded_attributes, Type::INT8_ARRAY),
             (&first_ms, Type::INT8),
             (&last_ms, Type::INT8),
             (&row_limit, Type::INT8),
         ];
-        let rows = transaction.query(&sql::search(candidates), &params).await?;
+        let rows = transaction.query(&sql::search(candidates_sql), &params).await?;
         transaction.commit().await?;
         to_page(query, rows, usize::from(limit))
     }

@@ -44,6 +44,7 @@ pub(crate) const RECEIPT_OVERDUE: &str = "
     WHERE receipt_due_at <= $1 AND NOT is_restored ORDER BY receipt_due_at LIMIT $2";
 
 // The filter on `expires_at` is outside the WHERE clause so that only the partial index can be chosen.
+/// Counts the deliveries that need an operator: those with an unknown outcome, and parked ones.
 pub(crate) const ATTENTION_COUNTS: &str = "
     SELECT coalesce(sum(unknown_count) FILTER (WHERE expires_at > $1), 0),
            min(oldest_unknown_at) FILTER (WHERE expires_at > $1),
@@ -65,6 +66,7 @@ pub(crate) const CANDIDATES_BY_OWNER: &str = "
     SELECT position, revision, expires_at, body, created_at, keys, attributes FROM belfry_records
     WHERE owner = $1 AND position BETWEEN $2 AND $3 AND expires_at > $4 ORDER BY position DESC LIMIT $5";
 
+/// The candidates of a search with an indexed filter; see [`search`].
 pub(crate) const CANDIDATES_BY_KEY: &str = "
     SELECT k.position, r.revision, k.expires_at, r.body, r.created_at, r.keys, r.attributes
     FROM (
@@ -119,7 +121,7 @@ pub(crate) const INSERT_CONTENTS: &str = "
     INSERT INTO belfry_contents (id, created_at, expires_at, attachments, inputs)
     SELECT unnest($1), unnest($2), unnest($3), unnest($4), unnest($5)";
 
-// Sorted, so that concurrent writers lock the periods in the same order.
+// Widens each period's position range. Sorted, so that concurrent writers lock the periods in the same order.
 pub(crate) const EXTEND_PERIODS: &str = "
     INSERT INTO belfry_accept_periods AS p
     SELECT period, min(position), max(position), max(expires_at)
@@ -177,6 +179,7 @@ pub(crate) const INSERT_ERASURES: &str = "
         state = CASE WHEN excluded.created_at >= e.created_at THEN excluded.state ELSE e.state END,
         fingerprint = CASE WHEN excluded.created_at >= e.created_at THEN excluded.fingerprint ELSE e.fingerprint END";
 
+/// Leases up to `$3` rows that have expired by `$1` until `$2`, and returns them.
 pub(crate) const LEASE_EXPIRED: &str = "
     WITH due AS MATERIALIZED (
         SELECT id, created_at, expires_at FROM belfry_records

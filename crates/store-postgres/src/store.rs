@@ -65,8 +65,8 @@ impl PostgresHistory {
     }
 }
 
-/// Runs the call, unless its batch is empty.
-async fn unless_empty<I, T: Default>(
+/// Runs `call`, or returns the default value if `batch` is empty.
+async fn run_unless_empty<I, T: Default>(
     batch: &[I],
     call: impl Future<Output = error::Result<T>>,
 ) -> Result<T, StoreError> {
@@ -89,23 +89,23 @@ impl HistoryStore for PostgresHistory {
     }
 
     async fn upsert(&self, entries: &[HistoryEntry]) -> Result<Vec<UpsertResult>, StoreError> {
-        unless_empty(entries, self.upsert_entries(entries)).await
+        run_unless_empty(entries, self.upsert_entries(entries)).await
     }
 
     async fn get(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
-        unless_empty(ids, self.read_rows(ids)).await
+        run_unless_empty(ids, self.read_rows(ids)).await
     }
 
     async fn get_by_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
-        unless_empty(ids, self.read_rows_by_delivery(ids)).await
+        run_unless_empty(ids, self.read_rows_by_delivery(ids)).await
     }
 
     async fn get_entries(&self, ids: &[NotificationId]) -> Result<Vec<Option<HistoryEntry>>, StoreError> {
-        unless_empty(ids, self.read_entries(ids)).await
+        run_unless_empty(ids, self.read_entries(ids)).await
     }
 
     async fn record_duplicates(&self, batch: &[MovedDuplicate]) -> Result<Vec<Option<HistoryRow>>, StoreError> {
-        unless_empty(batch, self.count_duplicates(batch)).await
+        run_unless_empty(batch, self.count_duplicates(batch)).await
     }
 
     async fn search(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage, StoreError> {
@@ -117,7 +117,7 @@ impl HistoryStore for PostgresHistory {
     }
 
     async fn mark_restored(&self, rows: &[RowVersion]) -> Result<(), StoreError> {
-        unless_empty(rows, self.mark_rows_restored(rows)).await
+        run_unless_empty(rows, self.mark_rows_restored(rows)).await
     }
 
     async fn list_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<HistoryRow>, StoreError> {
@@ -129,11 +129,11 @@ impl HistoryStore for PostgresHistory {
     }
 
     async fn block(&self, markers: &[ErasureMarker]) -> Result<(), StoreError> {
-        unless_empty(markers, self.store_markers(markers)).await
+        run_unless_empty(markers, self.store_markers(markers)).await
     }
 
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<(), StoreError> {
-        unless_empty(markers, self.erase_rows(markers)).await
+        run_unless_empty(markers, self.erase_rows(markers)).await
     }
 
     async fn expire(&self, request: ExpireRequest) -> Result<(), StoreError> {
@@ -145,7 +145,7 @@ impl HistoryStore for PostgresHistory {
     }
 
     async fn delete(&self, rows: &[RowVersion]) -> Result<(), StoreError> {
-        unless_empty(rows, self.delete_rows(rows)).await
+        run_unless_empty(rows, self.delete_rows(rows)).await
     }
 
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage, StoreError> {

@@ -11,16 +11,16 @@ use belfry_domain::{ChannelKind, DeliveryId, sha256_of_parts};
 const INDEXED_STATES: [StateName; 4] = [StateName::Parked, StateName::Unknown, StateName::Failed, StateName::Bounced];
 
 fn hash(parts: &[&[u8]]) -> i64 {
-    first_eight_bytes(&sha256_of_parts(&[], parts.iter().copied()))
+    truncate_to_i64(&sha256_of_parts(&[], parts.iter().copied()))
 }
 
-fn first_eight_bytes(bytes: &[u8]) -> i64 {
+fn truncate_to_i64(bytes: &[u8]) -> i64 {
     bytes.first_chunk::<8>().map_or(0, |chunk| i64::from_be_bytes(*chunk))
 }
 
 /// Returns the search key of a delivery id. The id is already a hash, so its first bytes are used as they are.
 pub(crate) fn delivery_key(id: DeliveryId) -> i64 {
-    first_eight_bytes(id.0.as_bytes())
+    truncate_to_i64(id.0.as_bytes())
 }
 
 /// Returns the search key of an SMS address. Unlike most keys, it does not depend on the owner.

@@ -42,7 +42,7 @@ impl FromStr for SslMode {
 }
 
 impl SslMode {
-    /// Returns the driver's mode for the first attempt, and for a second one if `pg_hba.conf` rejects the first.
+    /// Returns the driver's mode for the first attempt, and the fallback mode if `pg_hba.conf` rejects that attempt.
     pub fn attempts(self) -> (DriverMode, Option<DriverMode>) {
         match self {
             Self::Disable => (DriverMode::Disable, None),
@@ -65,10 +65,11 @@ pub(crate) fn parse_roots(ca_pem: &str) -> Result<RootCertStore, InvalidOption> 
 /// Builds the TLS connector. As in libpq, a configured CA is checked in every mode, and the host name only with
 /// `verify-full`.
 pub(crate) fn connector(mode: SslMode, ca_pem: Option<&str>) -> Result<MakeRustlsConnect, InvalidOption> {
-    let checks_name = mode == SslMode::VerifyFull;
-    let roots = ca_pem.map(parse_roots).transpose()?.or_else(|| checks_name.then(system_roots));
+    let verifies_hostname = mode == SslMode::VerifyFull;
+    let roots = ca_pem.map(parse_roots).transpose()?.or_else(|| verifies_hostname.then(system_roots));
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Verifier { roots, checks_name, algorithms: provider.signature_verification_algorithms };
+    let verifier =
+        CertificateVerifier { roots, verifies_hostname, algorithms: provider.signature_verification_algorithms };
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring supports the default TLS versions")
@@ -87,14 +88,14 @@ fn system_roots() -> RootCertStore {
 }
 
 #[derive(Debug)]
-struct Verifier {
+struct CertificateVerifier {
     /// Without roots, the connection is encrypted but the server is not authenticated.
     roots: Option<RootCertStore>,
-    checks_name: bool,
+    verifies_hostname: bool,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for CertificateVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -106,7 +107,7 @@ impl ServerCertVerifier for Verifier {
         if let Some(roots) = &self.roots {
             let certificate = ParsedCertificate::try_from(end_entity)?;
             verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, self.algorithms.all)?;
-            if self.checks_name {
+            if self.verifies_hostname {
                 verify_server_name(&certificate, server_name)?;
             }
         }

@@ -1,4 +1,4 @@
-//! Lists the tombstones of all records, and then of all erasure markers, to rebuild a live store that has lost them.
+//! Lists the tombstones of all records, and then of all erasure markers, to rebuild a live store after data loss.
 
 use belfry_core::ports::history::{RebuiltTombstone, TombstonePage};
 use belfry_domain::notification::Tombstone;
@@ -14,7 +14,7 @@ use crate::{codec, sql};
 const PAGE_ROWS: u16 = 2_000;
 /// Marks a cursor into the erasure markers. A cursor is `erasures:ID`, or `EXPIRY_TIME:ID` while listing records. `ID`
 /// is the last id listed, or empty if there is none yet.
-const ERASURES: &str = "erasures";
+const ERASURES_STAGE: &str = "erasures";
 
 fn decode_tombstone(row: &Row) -> Result<Tombstone> {
     let corrupt = || Error::Corrupt("a tombstone");
@@ -33,20 +33,20 @@ fn last_of_full_page(rows: &[Row]) -> Option<&Row> {
 
 impl PostgresHistory {
     pub(crate) async fn tombstone_page(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage> {
-        let Some(cursor) = after else { return self.record_tombstones(i64::MIN, &[], now).await };
+        let Some(cursor) = after else { return self.list_record_tombstones(i64::MIN, &[], now).await };
         let invalid = || Error::Corrupt("a cursor");
         let (stage, id) = cursor.split_once(':').ok_or_else(invalid)?;
         let after_id = match id {
             "" => Vec::new(),
             id => id.parse::<NotificationId>().map_err(|_| invalid())?.0.as_bytes().to_vec(),
         };
-        if stage == ERASURES {
-            return self.erasure_tombstones(&after_id, now).await;
+        if stage == ERASURES_STAGE {
+            return self.list_erasure_tombstones(&after_id, now).await;
         }
-        self.record_tombstones(stage.parse().map_err(|_| invalid())?, &after_id, now).await
+        self.list_record_tombstones(stage.parse().map_err(|_| invalid())?, &after_id, now).await
     }
 
-    async fn record_tombstones(&self, after_expiry: i64, after_id: &[u8], now: UnixMs) -> Result<TombstonePage> {
+    async fn list_record_tombstones(&self, after_expiry: i64, after_id: &[u8], now: UnixMs) -> Result<TombstonePage> {
         let limit = i64::from(PAGE_ROWS);
         let params: [Param<'_>; 3] = [(&after_expiry, Type::INT8), (&after_id, Type::BYTEA), (&limit, Type::INT8)];
         let rows = self.query(Priority::Background, sql::RECORD_TOMBSTONES, &params).await?;
@@ -61,12 +61,12 @@ impl PostgresHistory {
         tombstones.retain(|rebuilt| rebuilt.tombstone.dedup_until > now);
         let next_cursor = match last_of_full_page(&rows) {
             Some(row) => format!("{}:{}", row.try_get::<_, i64>("expires_at")?, decode_tombstone(row)?.id),
-            None => format!("{ERASURES}:"),
+            None => format!("{ERASURES_STAGE}:"),
         };
         Ok(TombstonePage { tombstones, next_cursor: Some(next_cursor) })
     }
 
-    async fn erasure_tombstones(&self, after_id: &[u8], now: UnixMs) -> Result<TombstonePage> {
+    async fn list_erasure_tombstones(&self, after_id: &[u8], now: UnixMs) -> Result<TombstonePage> {
         let limit = i64::from(PAGE_ROWS);
         let params: [Param<'_>; 2] = [(&after_id, Type::BYTEA), (&limit, Type::INT8)];
         let rows = self.query(Priority::Background, sql::ERASURE_TOMBSTONES, &params).await?;
@@ -80,7 +80,10 @@ impl PostgresHistory {
                 });
             }
         }
-        let last = last_of_full_page(&rows).map(decode_tombstone).transpose()?;
-        Ok(TombstonePage { tombstones, next_cursor: last.map(|tombstone| format!("{ERASURES}:{}", tombstone.id)) })
+        let last_tombstone = last_of_full_page(&rows).map(decode_tombstone).transpose()?;
+        Ok(TombstonePage {
+            tombstones,
+            next_cursor: last_tombstone.map(|tombstone| format!("{ERASURES_STAGE}:{}", tombstone.id)),
+        })
     }
 }

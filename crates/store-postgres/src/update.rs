@@ -64,7 +64,7 @@ impl RowSelection {
         transaction.query(statement, &params).await
     }
 
-    /// Deletes the rows with their keys and content. Returns their attachment uses, for
+    /// Deletes the rows with their keys and content. Returns their attachment references, for
     /// [`attachments::delete_if_unused`].
     pub async fn delete(&self, transaction: &Transaction<'_>) -> Result<Vec<Row>> {
         self.run(transaction, sql::DELETE_RECORDS, &[]).await
@@ -114,7 +114,7 @@ async fn insert_markers(
     transaction.execute(sql::INSERT_ERASURES, &params).await.map(drop)
 }
 
-/// A row and its log of duplicate requests, while new duplicates are added.
+/// A row and its log of duplicate requests, held in memory while a batch of new duplicates is added.
 struct RowWithDuplicates {
     row: HistoryRow,
     log: Vec<DuplicateRequest>,

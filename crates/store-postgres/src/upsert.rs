@@ -97,6 +97,7 @@ impl<'a> RecordColumns<'a> {
         transaction.execute(sql::INSERT_RECORDS, &params).await.map(drop)
     }
 
+    /// Adds the records to the tables that map accept times to positions, which time range searches use.
     async fn extend_periods(&self, transaction: &Transaction<'_>) -> Result<()> {
         let periods: Vec<i64> = self.created_at.iter().copied().map(search::period_of).collect();
         let params: [Param<'_>; 3] =
@@ -140,8 +141,8 @@ async fn insert_contents(transaction: &Transaction<'_>, entries: &[&HistoryEntry
     attachments::insert(transaction, entries).await
 }
 
-/// Inserts entries that have no row. `deleted_uses` are the attachment uses of the rows that the entries replace;
-/// attachments that are now unused are deleted.
+/// Inserts entries that have no stored row. `deleted_uses` are the attachment uses of the rows that the entries
+/// replace; attachments that are now unused are deleted.
 async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry], deleted_uses: &[Row]) -> Result<()> {
     if entries.is_empty() {
         return Ok(());
@@ -168,8 +169,11 @@ fn needed_partitions(entries: &[HistoryEntry]) -> BTreeSet<Partition> {
     partitions
 }
 
-/// Returns, for each id that has an erasure marker, the latest creation time that it blocks.
-async fn erasures(transaction: &Transaction<'_>, ids: &[NotificationId]) -> Result<BTreeMap<NotificationId, UnixMs>> {
+/// Returns, for each id that has an erasure marker, the latest record creation time that the marker blocks.
+async fn load_erasure_cutoffs(
+    transaction: &Transaction<'_>,
+    ids: &[NotificationId],
+) -> Result<BTreeMap<NotificationId, UnixMs>> {
     let encoded_ids = codec::encode_ids(ids);
     let mut erasures = BTreeMap::new();
     for row in transaction.query(sql::ERASURES_BY_ID, &[(&encoded_ids, Type::BYTEA_ARRAY)]).await? {
@@ -201,7 +205,7 @@ impl PostgresHistory {
         let ids: Vec<NotificationId> = entries.iter().map(|entry| entry.row.record.notification.id).collect();
         let transaction = self.begin(Priority::Background).await?;
         let stored_rows = lock_rows(&transaction, &ids).await?;
-        let erasures = erasures(&transaction, &ids).await?;
+        let erasures = load_erasure_cutoffs(&transaction, &ids).await?;
 
         let (mut results, mut new_entries) = (Vec::new(), Vec::new());
         let (mut outdated_rows, mut rows_moved_again) = (RowSelection::default(), RowSelection::default());

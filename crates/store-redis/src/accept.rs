@@ -72,8 +72,8 @@ pub(super) async fn run_shard_batches(
         fill_batch(&mut receiver, &mut pending).await;
         let Some(store) = store.upgrade() else { return };
         while !pending.is_empty() {
-            let batch: Vec<ShardAcceptRequest> = pending.drain(..batch_len(&pending)).collect();
-            store.accept_requests(shard, batch).await;
+            let batch: Vec<ShardAcceptRequest> = pending.drain(..next_batch_len(&pending)).collect();
+            store.store_batch_and_reply(shard, batch).await;
         }
     }
 }
@@ -97,7 +97,7 @@ async fn fill_batch(receiver: &mut mpsc::Receiver<ShardAcceptRequest>, pending: 
 }
 
 /// Returns how many requests fit into one round trip, at least one.
-fn batch_len(requests: &[ShardAcceptRequest]) -> usize {
+fn next_batch_len(requests: &[ShardAcceptRequest]) -> usize {
     let (mut item_count, mut byte_count) = (0, 0);
     let fits = |request: &&ShardAcceptRequest| {
         item_count += request.items.len();
@@ -192,9 +192,9 @@ impl RedisStore {
         let mut results: Vec<(usize, AcceptItemResult)> =
             input_indexes.into_iter().zip(shard_results.into_iter().flatten()).collect();
         results.sort_by_key(|(index, _)| *index);
-        // Raise collapse versions after storing the records. A caller that crashes in between retries the accept, and
-        // duplicates reach this step too.
-        self.raise_collapse_versions(groups_to_raise(&results, groups_per_notification)).await?;
+        // Update each collapse group's newest version after storing the records. A caller that crashes in between
+        // retries the accept, and duplicates reach this step too.
+        self.raise_collapse_versions(collapse_groups_to_update(&results, groups_per_notification)).await?;
         let claims = offer.map_or_else(Vec::new, |offer| {
             let mut fences = vec![None; offer.deliveries.len()];
             for delivery in results.iter().flat_map(|(_, result)| &result.waiting_deliveries) {
@@ -215,8 +215,8 @@ impl RedisStore {
         response.await.map_err(|_| closing_error())?
     }
 
-    async fn accept_requests(&self, shard: u16, mut requests: Vec<ShardAcceptRequest>) {
-        let result = self.accept_items(shard, &mut requests).await;
+    async fn store_batch_and_reply(&self, shard: u16, mut requests: Vec<ShardAcceptRequest>) {
+        let result = self.run_accept_script(shard, &mut requests).await;
         let mut results = match result {
             Ok(results) => results.into_iter(),
             Err(error) => {
@@ -235,7 +235,7 @@ impl RedisStore {
         }
     }
 
-    async fn accept_items(
+    async fn run_accept_script(
         &self,
         shard: u16,
         requests: &mut [ShardAcceptRequest],
@@ -264,13 +264,14 @@ impl RedisStore {
     ) -> Result<Vec<Result<AcceptItemResult>>> {
         let now = self.clock.now();
         self.shards[usize::from(shard)].recent_writes.record_accepts(now, items.iter().map(|item| item.id));
-        let [position, item_replies, claims] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
+        let [position, item_replies, granted_claims] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
         self.observe_position(u64::try_from(replies::parse_i64(&position)?).unwrap_or(0));
         let item_replies = replies::into_list(item_replies)?;
         if item_replies.len() != items.len() {
             return Err(corrupt("a script reply"));
         }
-        let mut claims = codec::read_claim_fences(&replies::into_bytes(claims)?)?.into_iter().peekable();
+        let mut granted_claims =
+            codec::read_claim_fences(&replies::into_bytes(granted_claims)?)?.into_iter().peekable();
         let mut results = Vec::with_capacity(items.len());
         for (item, reply) in items.into_iter().zip(item_replies) {
             let mut result = parse_accept_reply(item.id, reply);
@@ -278,7 +279,7 @@ impl RedisStore {
                 *waiting_deliveries = std::mem::take(&mut item.waiting_deliveries);
                 for delivery in waiting_deliveries {
                     if let Some(claimant) = &item.claimant
-                        && let Some((_, fence)) = claims.next_if(|(id, _)| *id == delivery.id)
+                        && let Some((_, fence)) = granted_claims.next_if(|(id, _)| *id == delivery.id)
                     {
                         self.record_granted_claim((shard, now), claimant, delivery, fence);
                     }
@@ -286,16 +287,16 @@ impl RedisStore {
             }
             results.push(result);
         }
-        let created = results.iter().flatten().flat_map(|result| &result.waiting_deliveries);
-        let queued = created.filter(|delivery| delivery.fence.is_none());
+        let new_deliveries = results.iter().flatten().flat_map(|result| &result.waiting_deliveries);
+        let queued = new_deliveries.filter(|delivery| delivery.fence.is_none());
         self.notify_enqueued(shard, queued.map(|delivery| (&delivery.lane, delivery.must_run_alone, delivery.due_at)));
         Ok(results)
     }
 }
 
-/// Returns the collapse groups of the new notifications and of the duplicates' originals, each with the time until
-/// which it is needed. `requested_groups` has the same order as `results`.
-fn groups_to_raise(
+/// Returns the collapse groups of the new notifications and of the duplicates' originals, each with the end of its
+/// deduplication window. `requested_groups` has the same order as `results`.
+fn collapse_groups_to_update(
     results: &[(usize, AcceptItemResult)],
     requested_groups: Vec<(Vec<Option<CollapseGroup>>, UnixMs)>,
 ) -> Vec<(CollapseGroup, UnixMs)> {
@@ -345,10 +346,10 @@ pub(super) fn read_record(values: Vec<Value>) -> Result<Option<(NotificationReco
         duplicate_count: notification_entry.duplicate_count,
     };
     let mut groups = Vec::new();
-    for value in values {
-        let value = codec::read_delivery(&replies::into_bytes(value)?)?;
-        record.deliveries.push(value.delivery);
-        groups.extend(value.collapse);
+    for delivery_entry in values {
+        let delivery_entry = codec::read_delivery(&replies::into_bytes(delivery_entry)?)?;
+        record.deliveries.push(delivery_entry.delivery);
+        groups.extend(delivery_entry.collapse);
     }
     Ok(Some((record, groups)))
 }

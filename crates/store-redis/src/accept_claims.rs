@@ -1,5 +1,6 @@
-//! Claiming a delivery as it is accepted: the steps that the accept script cannot do. Withdraws claim offers that would
-//! overtake work in other shards, and records the granted claims for failover recovery.
+//! Claiming a delivery as it is accepted: the steps that the accept script cannot do. A claim offer is a worker's
+//! request to claim new deliveries in the write that stores them. This module withdraws offers that would overtake work
+//! in other shards, and records the granted claims for failover recovery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +12,9 @@ use belfry_domain::{DeliveryId, Lane, UnixMs};
 use crate::codec::{self, Result};
 use crate::store::RedisStore;
 
-/// How long a delivery may be overdue in one shard before new deliveries in the others queue up behind it. Shards are
-/// served in turn, so their order is approximate anyway. Without this margin, a busy node would always find some shard
-/// with a delivery that is about to be claimed.
+/// How long a delivery may be overdue in one shard before new deliveries in other shards must queue too. Shards are
+/// served round-robin, so their order is approximate anyway. Without this margin, a busy node would always find some
+/// shard with a delivery that is about to be claimed.
 const CROSS_SHARD_TOLERANCE: Duration = Duration::from_millis(100);
 
 /// The first byte of an offered delivery's lane in the accept script's arguments. It replaces the usual `n` (normal).
@@ -96,12 +97,12 @@ impl RedisStore {
                 continue;
             }
             let lane: &Lane = lane;
-            let is_behind = match last_checked {
-                Some((checked_lane, is_behind)) if checked_lane == lane => is_behind,
+            let is_behind_backlog = match last_checked {
+                Some((checked_lane, is_behind_backlog)) if checked_lane == lane => is_behind_backlog,
                 _ => has_backlog(lane),
             };
-            last_checked = Some((lane, is_behind));
-            if is_behind {
+            last_checked = Some((lane, is_behind_backlog));
+            if is_behind_backlog {
                 *offer_position = None;
             }
         }

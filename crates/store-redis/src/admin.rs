@@ -1,4 +1,4 @@
-//! Stores the installation's layout, its secret and template snapshots.
+//! Stores the installation's layout (schema version and shard count), its secret and template snapshots.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -21,7 +21,7 @@ const TEMPLATE_PURGE_BATCH_SIZE: u64 = 128;
 const MAX_SHARDS: u16 = 256;
 
 impl RedisStore {
-    /// Runs an admin script operation without checking that the installation is the one this node started on.
+    /// Runs an admin script operation without checking that Redis still holds this node's original installation.
     pub(super) async fn run_admin_unchecked(
         &self,
         operation: &str,
@@ -84,9 +84,9 @@ fn parse_layout(layout_version: &Value, shard_count: &Value) -> Result<(u64, u16
 #[async_trait]
 impl InstallationStore for RedisStore {
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> Result<[u8; 32]> {
-        let stored = self.run_installation_op("secret", vec![candidate.to_vec()], WaitFor::Durable).await?;
-        let stored = replies::into_bytes(stored.ok_or_else(|| corrupt("the secret"))?)?;
-        let secret: [u8; 32] = stored.try_into().map_err(|_| corrupt("the secret"))?;
+        let stored_secret = self.run_installation_op("secret", vec![candidate.to_vec()], WaitFor::Durable).await?;
+        let stored_secret = replies::into_bytes(stored_secret.ok_or_else(|| corrupt("the secret"))?)?;
+        let secret: [u8; 32] = stored_secret.try_into().map_err(|_| corrupt("the secret"))?;
         Ok(*self.secret.get_or_init(|| secret))
     }
 

@@ -1,7 +1,7 @@
 //! Stores API keys and their index by tenant.
 //!
-//! Older nodes create keys without indexing them, also during a rolling upgrade. So every read of the index first
-//! compares its size with the number of keys, and adds what is missing.
+//! Nodes on older releases create keys without indexing them, even during a rolling upgrade. So every read of the index
+//! first compares the index's size with the number of keys, and adds the missing keys.
 
 use std::sync::atomic::Ordering;
 
@@ -23,6 +23,7 @@ use crate::store::{RedisStore, decimal_arg, signed_arg};
 const BACKFILL_BATCH_SIZE: u64 = 500;
 
 impl RedisStore {
+    /// Looks up an API key and returns its stored JSON together with the decoded key.
     async fn load_api_key(&self, operation: &str, lookup_value: &str) -> Result<Option<(Vec<u8>, ApiKey)>> {
         let initialized_flag = u64::from(self.initialized.load(Ordering::SeqCst));
         let script_reply = self

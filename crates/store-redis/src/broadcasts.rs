@@ -44,7 +44,7 @@ fn active_member(owner_digest: &[u8; NAME_DIGEST_LEN], id: BroadcastId) -> Vec<u
     [owner_digest.as_slice(), id.0.as_bytes()].concat()
 }
 
-fn digest_owner(owner: &Owner) -> [u8; NAME_DIGEST_LEN] {
+fn hash_owner(owner: &Owner) -> [u8; NAME_DIGEST_LEN] {
     hash_parts(&[&owner.tenant, &owner.environment])
 }
 
@@ -57,7 +57,7 @@ fn parse_cursor(text: &str) -> Option<(u16, Vec<u8>)> {
 #[async_trait]
 impl BroadcastStore for RedisStore {
     async fn create_broadcast(&self, broadcast: &Broadcast, content: &str) -> Result<CreateBroadcastResult> {
-        let (owner_digest, encoded) = (digest_owner(&broadcast_owner(broadcast)), encode_broadcast(broadcast)?);
+        let (owner_digest, encoded) = (hash_owner(&broadcast_owner(broadcast)), encode_broadcast(broadcast)?);
         let max_broadcasts = decimal_arg(MAX_BROADCASTS as u64);
         let args =
             vec![broadcast.id.0.as_bytes().to_vec(), encoded.clone(), content.as_bytes().to_vec(), max_broadcasts];
@@ -77,7 +77,7 @@ impl BroadcastStore for RedisStore {
     }
 
     async fn write_broadcast(&self, updated: &Broadcast) -> Result<bool> {
-        let owner_digest = digest_owner(&broadcast_owner(updated));
+        let owner_digest = hash_owner(&broadcast_owner(updated));
         let active_flag = if updated.is_active() { b"1" } else { b"0" };
         let args = vec![
             updated.id.0.as_bytes().to_vec(),
@@ -91,7 +91,7 @@ impl BroadcastStore for RedisStore {
     }
 
     async fn remove_broadcast(&self, broadcast: &Broadcast) -> Result<bool> {
-        let owner_digest = digest_owner(&broadcast_owner(broadcast));
+        let owner_digest = hash_owner(&broadcast_owner(broadcast));
         let args = vec![
             broadcast.id.0.as_bytes().to_vec(),
             encode_rev(broadcast.rev),
@@ -102,18 +102,18 @@ impl BroadcastStore for RedisStore {
     }
 
     async fn get_broadcast(&self, owner: &Owner, id: BroadcastId) -> Result<Option<Broadcast>> {
-        let keys = vec![self.key_names.broadcasts(&digest_owner(owner))];
+        let keys = vec![self.key_names.broadcasts(&hash_owner(owner))];
         let args = vec![id.0.as_bytes().to_vec()];
         let stored_value = replies::into_bytes(self.run_broadcast_script("one", keys, args, WaitFor::Executed).await?)?;
         if stored_value.is_empty() { Ok(None) } else { decode_broadcast(&stored_value).map(Some) }
     }
 
     async fn get_broadcast_content(&self, owner: &Owner, id: BroadcastId) -> Result<Option<String>> {
-        self.read_broadcast_text(self.key_names.broadcast_content(&digest_owner(owner), id)).await
+        self.read_broadcast_text(self.key_names.broadcast_content(&hash_owner(owner), id)).await
     }
 
     async fn list_broadcasts(&self, owner: &Owner) -> Result<Vec<Broadcast>> {
-        let keys = vec![self.key_names.broadcasts(&digest_owner(owner))];
+        let keys = vec![self.key_names.broadcasts(&hash_owner(owner))];
         let stored_values =
             replies::into_list(self.run_broadcast_script("all", keys, Vec::new(), WaitFor::Executed).await?)?;
         let mut broadcasts: Vec<Broadcast> = stored_values
@@ -164,16 +164,17 @@ impl BroadcastStore for RedisStore {
     }
 
     async fn clear_rows(&self, broadcast: BroadcastId, upload: u32, chunks: Range<u32>) -> Result<()> {
-        let mut by_shard: BTreeMap<u16, Vec<Vec<u8>>> = BTreeMap::new();
+        let mut keys_by_shard: BTreeMap<u16, Vec<Vec<u8>>> = BTreeMap::new();
         for chunk in chunks.take(MAX_CHUNKS_PER_DELETE as usize) {
-            let location = ChunkId { broadcast, upload_number: upload, chunk_index: chunk };
-            by_shard
-                .entry(self.key_names.shard_of_chunk(location))
+            let chunk_id = ChunkId { broadcast, upload_number: upload, chunk_index: chunk };
+            keys_by_shard
+                .entry(self.key_names.shard_of_chunk(chunk_id))
                 .or_default()
-                .push(self.key_names.audience_chunk(location));
+                .push(self.key_names.audience_chunk(chunk_id));
         }
-        let calls =
-            by_shard.into_values().map(|keys| self.run_broadcast_script("clear", keys, Vec::new(), WaitFor::Executed));
+        let calls = keys_by_shard
+            .into_values()
+            .map(|keys| self.run_broadcast_script("clear", keys, Vec::new(), WaitFor::Executed));
         futures::future::try_join_all(calls).await.map(drop)
     }
 }
@@ -185,6 +186,7 @@ impl RedisStore {
         vec![self.key_names.broadcasts(owner_digest), active_set, self.key_names.broadcast_content(owner_digest, id)]
     }
 
+    /// Returns `(active set member, encoded broadcast)` pairs, starting at `range_start`.
     async fn active_broadcasts_in_shard(
         &self,
         shard: u16,

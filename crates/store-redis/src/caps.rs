@@ -1,9 +1,9 @@
 //! Ledgers that count usage against frequency caps. Each is a sorted set whose members are reservations (12 bytes),
 //! scored by their latest time. Ledgers are spread over the shards but take no part in a shard's counters or failover
-//! recovery. Redis expires a ledger once none of its entries count.
+//! recovery. Redis expires a ledger once none of its entries counts towards the cap.
 //!
 //! Outside a Cluster, one script call handles many requests. On a Cluster each reservation is a separate call, made in
-//! order; if one is refused, the earlier ones are released.
+//! order; if a reservation is refused, the earlier ones are released.
 
 use std::collections::BTreeMap;
 
@@ -100,16 +100,16 @@ impl CapStore for RedisStore {
 /// Splits the batch into chunks that each fit into one script call.
 fn split_batch(batch: &[ReserveRequest]) -> Vec<&[ReserveRequest]> {
     let mut chunks = Vec::new();
-    let (mut start, mut ledger_count) = (0, 0);
+    let (mut chunk_start, mut ledger_count) = (0, 0);
     for (index, request) in batch.iter().enumerate() {
         ledger_count += request.limits.len();
-        if ledger_count > MAX_LEDGERS_PER_CALL && index > start {
-            chunks.push(&batch[start..index]);
-            (start, ledger_count) = (index, request.limits.len());
+        if ledger_count > MAX_LEDGERS_PER_CALL && index > chunk_start {
+            chunks.push(&batch[chunk_start..index]);
+            (chunk_start, ledger_count) = (index, request.limits.len());
         }
     }
-    if start < batch.len() {
-        chunks.push(&batch[start..]);
+    if chunk_start < batch.len() {
+        chunks.push(&batch[chunk_start..]);
     }
     chunks
 }
@@ -200,10 +200,10 @@ fn parse_reservation_reply(reply: Value, now: UnixMs) -> Result<ReserveResult> {
     if matches!(reply, Value::Int(1)) {
         return Ok(ReserveResult::Reserved);
     }
-    let [index, until, in_flight_until] = replies::into_array(reply)?;
+    let [index, available_time, in_flight_until] = replies::into_array(reply)?;
     let index = usize::try_from(replies::parse_i64(&index)?).map_err(|_| corrupt("the index of a full cap ledger"))?;
     let cap_full = CapFull {
-        available_at: UnixMs(replies::parse_i64(&until)?),
+        available_at: UnixMs(replies::parse_i64(&available_time)?),
         in_flight_until: replies::parse_score(&in_flight_until)?.map(UnixMs),
     };
     Ok(ReserveResult::Full { index, full: cap_full, now })

@@ -16,7 +16,7 @@ use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
 /// A claim script takes no more deliveries once it has read this many bytes.
 const MAX_CLAIM_BYTES: u64 = 256 << 10;
 
-/// Maximum number of times one claim request polls a shard that may have work and keeps being woken.
+/// Maximum polls of one shard per claim request, when new deliveries keep invalidating the shard's cached due times.
 const MAX_POLLS_PER_SHARD: usize = 3;
 
 /// How many more deliveries a claim request may take: in total, per lane and per provider.
@@ -152,9 +152,10 @@ impl RedisStore {
             };
             !progress.has_failed(*shard) && request.lanes.iter().any(is_unknown)
         };
-        let unknown_shards: Vec<u16> = all_shards.filter(needs_due_time).collect();
-        for (shard, result) in
-            self.claim_from_shards(request, unknown_shards.into_iter().map(|shard| (shard, &empty_quota)), false).await
+        let shards_missing_due_time: Vec<u16> = all_shards.filter(needs_due_time).collect();
+        for (shard, result) in self
+            .claim_from_shards(request, shards_missing_due_time.into_iter().map(|shard| (shard, &empty_quota)), false)
+            .await
         {
             progress.record(shard, result, &mut quota);
         }
@@ -177,7 +178,7 @@ impl RedisStore {
             let claims = shard.claims_to_retry(&request.worker, request.claim_alone).into_iter();
             claims.filter(|claim| claim.nonce != request.nonce).map(move |claim| (index, claim))
         });
-        // Deliveries that must be claimed alone are also recovered one at a time.
+        // Isolated deliveries, which may be what crashes a worker, are claimed and recovered one at a time.
         let limit = if request.claim_alone { 1 } else { usize::MAX };
         let calls = unconfirmed_claims.take(limit).map(|(shard, UnconfirmedClaim { nonce, .. })| {
             let (request, empty_quota) = (ClaimRequest { nonce, ..request.clone() }, &empty_quota);
@@ -188,6 +189,7 @@ impl RedisStore {
         }
     }
 
+    /// Builds the batch and backs off from the shards that failed. Returns a shard's error if no shard responded.
     async fn finish_claim(&self, request: &ClaimRequest, progress: ClaimProgress) -> Result<ClaimBatch> {
         let ClaimProgress { mut claims, any_shard_responded, failed_shards } = progress;
         for (shard, error) in failed_shards {
@@ -198,13 +200,12 @@ impl RedisStore {
         }
         let lane_index = |claim: &Claim| request.lanes.iter().position(|(lane, _)| *lane == claim.delivery.lane);
         claims.sort_by_key(|(claim, _)| lane_index(claim));
-        let claims = self.attach_newest_versions(claims).await;
+        let claims = self.attach_newest_collapse_versions(claims).await;
         Ok(ClaimBatch { claims, next_due: self.next_due(request) })
     }
 
-    /// Returns the shards that may have due work in these lanes, each with whether it is known to have some. Those
-    /// known to have work come first; both groups are in round-robin order from the shard after the one last claimed
-    /// from.
+    /// Returns `(shard, is_known_due)` for each shard that may have due work in these lanes. Shards with known due work
+    /// come first. Each group is in round-robin order, starting at `next_claim_shard`.
     fn candidate_shards(
         &self,
         request: &ClaimRequest,
@@ -244,7 +245,7 @@ impl RedisStore {
         progress: &mut ClaimProgress,
     ) {
         // Poll a shard once if it is known to have due work, and at most `MAX_POLLS_PER_SHARD` times if it only may
-        // have some. Without that limit, accepts that keep waking a shard would delay the claims already made.
+        // have some. Otherwise a stream of new deliveries would keep this loop polling and delay returning the claims.
         let (mut polled_shards, mut drained_shards) = (Vec::new(), Vec::new());
         loop {
             let lanes_with_quota: Vec<usize> =
@@ -330,7 +331,7 @@ impl RedisStore {
         let reply =
             self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed }).await;
         let reply = reply.inspect_err(|_| shard_state.record_unconfirmed_claim(unconfirmed_claim.clone()))?;
-        let [now, fences, values, due_times] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
+        let [now, fences, claim_rows, due_times] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
         shard_state.confirm_claim(&unconfirmed_claim);
         self.observe_store_time(UnixMs(replies::parse_i64(&now)?));
         shard_state.cache_due_states(
@@ -338,20 +339,21 @@ impl RedisStore {
             self.clock.monotonic(),
             parse_due_times(&lanes, request.claim_alone, due_times)?,
         );
-        let (fences, values) = (codec::read_claim_fences(&replies::into_bytes(fences)?)?, replies::into_rows(values)?);
-        if fences.len() != values.len() {
+        let (fences, claim_rows) =
+            (codec::read_claim_fences(&replies::into_bytes(fences)?)?, replies::into_rows(claim_rows)?);
+        if fences.len() != claim_rows.len() {
             return Err(corrupt("a script reply"));
         }
         let mut decoded_claims = Vec::with_capacity(fences.len());
-        for ((id, fence), values) in fences.into_iter().zip(values) {
+        for ((id, fence), row) in fences.into_iter().zip(claim_rows) {
             // Skip an unreadable delivery. Failing here would leave the others claimed with it stuck until their leases
             // expire.
             decoded_claims
-                .extend(self.skip_unreadable(id, decode_claim(id, ClaimToken { fence, nonce: request.nonce }, values)));
+                .extend(self.skip_unreadable(id, decode_claim(id, ClaimToken { fence, nonce: request.nonce }, row)));
         }
         if !is_retry {
-            // A script that was rerun after a disconnect also returns claims that were already passed to the worker
-            // since this request began. Drop those.
+            // The Redis client resends the script after a disconnect, and the second run can also return claims that
+            // the worker has received since this request began. Drop the claims that the worker already holds.
             decoded_claims.retain(|(claim, _)| !shard_state.recent_writes.holds_claim(claim.delivery.id, claim.token));
         }
         let claims = decoded_claims;
@@ -363,9 +365,9 @@ impl RedisStore {
         Ok(claims)
     }
 
-    /// Adds each collapse group's newest version to the claims. The claims are already stored, so a failed lookup only
-    /// flags the affected ones.
-    async fn attach_newest_versions(&self, claims: Vec<ShardClaim>) -> Vec<Claim> {
+    /// Attaches the newest version in each claim's collapse group, so that the worker can skip superseded deliveries.
+    /// The claims are already stored, so a failed lookup only sets `newest_version_unavailable` on the affected claims.
+    async fn attach_newest_collapse_versions(&self, claims: Vec<ShardClaim>) -> Vec<Claim> {
         let groups: Vec<String> = claims.iter().filter_map(|(_, group)| Some(group.as_ref()?.group.clone())).collect();
         let newest_versions =
             if groups.is_empty() { HashMap::new() } else { self.newest_collapse_versions(groups).await };
@@ -380,7 +382,7 @@ impl RedisStore {
         claims.into_iter().map(attach).collect()
     }
 
-    /// Returns the earliest due time among the lanes in which no shard has due work already.
+    /// Returns the earliest future due time, ignoring lanes that may have work due now.
     fn next_due(&self, request: &ClaimRequest) -> Option<UnixMs> {
         let now = self.clock.now();
         let lane_due_at = |lane: &Lane| {
@@ -397,16 +399,16 @@ impl RedisStore {
     }
 }
 
-/// Parses the earliest due time of each lane.
+/// Parses the earliest due time of each lane, keyed by `(lane, is_isolated)`.
 fn parse_due_times(
     lanes: &[&Lane],
-    claim_alone: bool,
+    is_isolated: bool,
     due_times: redis::Value,
 ) -> Result<Vec<((Lane, bool), LaneDueState)>> {
     let parse_lane = |(lane, earliest): (&&Lane, redis::Value)| {
         let earliest =
             replies::parse_score(&earliest)?.map_or(LaneDueState::Empty, |due| LaneDueState::DueAt(UnixMs(due)));
-        Ok((((*lane).clone(), claim_alone), earliest))
+        Ok((((*lane).clone(), is_isolated), earliest))
     };
     lanes.iter().zip(replies::into_list(due_times)?).map(parse_lane).collect()
 }

@@ -106,17 +106,17 @@ async fn a_new_slot_opens_after_the_previous_one_ends(h: Harness) {
 }
 
 async fn a_full_slot_is_due_at_once_and_the_next_item_opens_another(h: Harness) {
-    let join_max_two = |number, ms| JoinSlotRequest {
+    let request_with_max_two_items = |number, ms| JoinSlotRequest {
         rules: DigestRules { window: WINDOW, max_items: 2 },
         ..join_request(1, number, ms)
     };
-    assert_eq!(h.join_slot(join_max_two(1, 0)).await, slot(1, WINDOW_MS));
+    assert_eq!(h.join_slot(request_with_max_two_items(1, 0)).await, slot(1, WINDOW_MS));
     assert_eq!(h.due_slots(0).await.slots, []);
-    assert_eq!(h.join_slot(join_max_two(2, 10)).await, slot(1, WINDOW_MS));
+    assert_eq!(h.join_slot(request_with_max_two_items(2, 10)).await, slot(1, WINDOW_MS));
     assert_eq!(h.due_slots(9).await.slots, []);
     assert_eq!(h.due_slots(10).await.slots, [due_slot(1, WINDOW_MS)]);
     // The next item opens a distinct slot, even with the same timestamp as the first.
-    assert_eq!(h.join_slot(join_max_two(3, 0)).await, slot(1, WINDOW_MS + 1));
+    assert_eq!(h.join_slot(request_with_max_two_items(3, 0)).await, slot(1, WINDOW_MS + 1));
     assert_eq!(h.slot_items(slot(1, WINDOW_MS)).await, item_ids([1, 2]));
     assert_eq!(h.slot_items(slot(1, WINDOW_MS + 1)).await, item_ids([3]));
 }

@@ -40,11 +40,11 @@ async fn only_waiting_deliveries_of_the_lane_are_found(h: Harness) {
     assert_eq!(h.claim_batch(claim_request(1, 9)).await.claims.len(), 1);
     h.create(in_lane(due_in(intent(&h, "elsewhere"), 1), &Lane::new("main", Priority::Low))).await;
     let intents = [("ended", 2), ("alone", 3), ("waits", 4)].map(|(key, ms)| due_in(intent(&h, key), ms));
-    let [to_cancel, suspect, _] = intents.each_ref().map(|new_intent| new_intent.deliveries[0].clone());
+    let [to_cancel, poison_suspect, _] = intents.each_ref().map(|new_intent| new_intent.deliveries[0].clone());
     h.store.accept(intents.into()).await.unwrap();
-    let suspect = Delivery { expired_leases: 9, ..next_revision(&suspect, suspect.state) };
-    assert!(suspect.must_run_alone());
-    h.store.apply(vec![ended(&h, &to_cancel, State::Cancelled), suspect]).await.unwrap();
+    let poison_suspect = Delivery { expired_leases: 9, ..next_revision(&poison_suspect, poison_suspect.state) };
+    assert!(poison_suspect.must_run_alone());
+    h.store.apply(vec![ended(&h, &to_cancel, State::Cancelled), poison_suspect]).await.unwrap();
     assert_eq!(due_offsets(&h, (-1, 1_000), 9).await, [3, 4]);
 }
 

@@ -47,17 +47,17 @@ fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
 
 #[tokio::test]
 async fn only_one_database_is_paired_when_nodes_race() {
-    let (installation, first, second) =
+    let (installation, first_history, second_history) =
         (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
     // Simulates a race in which every node read the live store before any of them wrote to it.
-    installation.pairing(None).pair(None, &first).await.unwrap();
-    installation.pairing(None).pair(None, &first).await.unwrap();
-    expect_refusal(installation.pairing(None).pair(None, &second).await, "is not the one");
-    installation.connect(&first, None).await.unwrap();
+    installation.pairing(None).pair(None, &first_history).await.unwrap();
+    installation.pairing(None).pair(None, &first_history).await.unwrap();
+    expect_refusal(installation.pairing(None).pair(None, &second_history).await, "is not the one");
+    installation.connect(&first_history, None).await.unwrap();
 }
 
 #[tokio::test]
-async fn an_adoption_code_permits_one_change_of_one_installation() {
+async fn an_adoption_code_is_valid_for_one_installation_and_one_database_change() {
     let (installation, lost_history, empty_history) =
         (Installation::new(1), MemoryHistory::with_id("a"), MemoryHistory::with_id("b"));
     installation.connect(&lost_history, None).await.unwrap();
@@ -97,7 +97,7 @@ async fn an_abandoned_database_is_refused_and_an_empty_one_replaces_it() {
 }
 
 #[tokio::test]
-async fn with_the_wrong_database_only_moved_records_are_affected_even_before_the_first_probe() {
+async fn a_wrong_database_affects_only_moved_records_even_before_the_first_probe() {
     let clock = ManualClock::new();
     let (live, wrong_history) = (SqliteStore::in_memory(clock.clone()), Arc::new(MemoryHistory::with_id("b")));
     let paired_harness = Harness::with_history(live.clone(), Arc::new(MemoryHistory::with_id("a")), &clock);

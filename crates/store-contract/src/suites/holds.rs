@@ -1,4 +1,5 @@
-//! Contract tests for [`belfry_core::ports::holds::HoldStore`], including that every claim respects a hold.
+//! Contract tests for [`belfry_core::ports::holds::HoldStore`], including that every claim respects a hold. A hold is
+//! placed after a backup is restored, and blocks the deliveries that were due by then.
 
 use belfry_core::ports::deliveries::{ClaimRequest, NewNotification, ReclaimRequest, WriteResult};
 use belfry_domain::class::Class;
@@ -14,7 +15,7 @@ use crate::harness::{Harness, START};
 
 on_every_store!(
     deliveries_due_before_a_hold_are_not_claimed_until_its_release,
-    the_first_hold_stays_until_exactly_that_hold_is_released,
+    a_hold_keeps_its_timestamp_and_is_released_only_by_that_timestamp,
     deliveries_due_after_a_hold_are_still_claimed,
     an_in_flight_delivery_stays_held_when_its_claim_is_reclaimed,
     a_delivery_requeued_by_an_operator_is_not_held,
@@ -26,13 +27,13 @@ on_every_store!(
 
 /// Reads all held deliveries in pages of `limit`.
 pub(super) async fn list_all_on_hold(h: &Harness, limit: u16) -> Vec<Delivery> {
-    let (mut deliveries, mut after) = (Vec::new(), None::<String>);
+    let (mut deliveries, mut cursor) = (Vec::new(), None::<String>);
     loop {
-        let page = h.store.list_on_hold(after.as_deref(), limit).await.unwrap();
+        let page = h.store.list_on_hold(cursor.as_deref(), limit).await.unwrap();
         assert!(page.deliveries.len() <= usize::from(limit));
         deliveries.extend(page.deliveries);
-        after = page.next_cursor;
-        if after.is_none() {
+        cursor = page.next_cursor;
+        if cursor.is_none() {
             return deliveries;
         }
     }
@@ -60,7 +61,7 @@ async fn deliveries_due_before_a_hold_are_not_claimed_until_its_release(h: Harne
     assert_eq!(claim_all(&h, 3).await.len(), 2);
 }
 
-async fn the_first_hold_stays_until_exactly_that_hold_is_released(h: Harness) {
+async fn a_hold_keeps_its_timestamp_and_is_released_only_by_that_timestamp(h: Harness) {
     h.create(intent(&h, "a")).await;
     let first_hold = h.store.place_hold(h.now()).await.unwrap();
     h.clock.step(5_000);
@@ -124,11 +125,15 @@ async fn an_in_flight_delivery_stays_held_when_its_claim_is_reclaimed(h: Harness
     h.clock.step(LEASE_MS);
     let observed = h.store.list_active_claims(10).await.unwrap().remove(0);
     assert!(observed.is_expired);
-    let next = after_lease_expiry(&h, &claim.delivery);
-    assert_eq!(h.reclaim(ReclaimRequest { next: next.clone(), observed }).await, WriteResult::Done);
-    assert_eq!((next.state, next.due_at), (State::Queued, START), "the delivery must keep its position in the queue");
+    let reclaimed = after_lease_expiry(&h, &claim.delivery);
+    assert_eq!(h.reclaim(ReclaimRequest { next: reclaimed.clone(), observed }).await, WriteResult::Done);
+    assert_eq!(
+        (reclaimed.state, reclaimed.due_at),
+        (State::Queued, START),
+        "the delivery must keep its position in the queue"
+    );
     assert!(claim_all(&h, 2).await.is_empty());
-    assert_eq!(list_all_on_hold(&h, 10).await.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), [next.id]);
+    assert_eq!(list_all_on_hold(&h, 10).await.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), [reclaimed.id]);
     h.store.lift_hold(hold_time).await.unwrap();
     assert_eq!(claim_all(&h, 3).await.len(), 1);
 }
@@ -146,7 +151,7 @@ fn lanes() -> [Lane; 3] {
     [main_lane(), Lane::new("other", Priority::High), Lane::new("other", Priority::Low)]
 }
 
-/// Creates deliveries across several lanes, tenants and due times, some of which must run alone.
+/// Creates deliveries across several lanes, tenants and due times, including some isolated deliveries.
 async fn create_varied_deliveries(h: &Harness) -> Vec<Delivery> {
     let mut deliveries = Vec::new();
     for index in 0..24 {
@@ -223,21 +228,21 @@ async fn paging_misses_no_held_delivery_while_some_are_cancelled(h: Harness) {
     h.store.place_hold(h.now()).await.unwrap();
     // While paging, cancel deliveries of some tenants and none of another.
     let should_cancel = |delivery: &Delivery| delivery.tenant != "other" && delivery.slot == "to";
-    let mut after = None::<String>;
+    let mut cursor = None::<String>;
     for _ in 0..1_000 {
-        let page = h.store.list_on_hold(after.as_deref(), 2).await.unwrap();
+        let page = h.store.list_on_hold(cursor.as_deref(), 2).await.unwrap();
         for delivery in page.deliveries.iter().filter(|delivery| should_cancel(delivery)) {
             assert_eq!(h.apply(&ended(&h, delivery, State::Cancelled)).await, WriteResult::Done);
         }
-        after = page.next_cursor;
-        if after.is_none() {
+        cursor = page.next_cursor;
+        if cursor.is_none() {
             break;
         }
     }
-    assert_eq!(after, None, "paging must terminate");
+    assert_eq!(cursor, None, "paging must terminate");
     let mut remaining = list_all_on_hold(&h, 100).await;
     remaining.sort_by_key(|delivery| delivery.id);
     assert_eq!(remaining, deliveries.into_iter().filter(|delivery| !should_cancel(delivery)).collect::<Vec<_>>());
-    let all_lanes = ClaimRequest { lanes: lanes().map(|lane| (lane, 100)).to_vec(), ..claim_request(9, 0) };
-    assert!(h.claim_batch(all_lanes).await.claims.is_empty());
+    let all_lanes_request = ClaimRequest { lanes: lanes().map(|lane| (lane, 100)).to_vec(), ..claim_request(9, 0) };
+    assert!(h.claim_batch(all_lanes_request).await.claims.is_empty());
 }

@@ -17,7 +17,7 @@ pub fn template_with_files(text: &str) -> TemplateSnapshot {
 
 on_every_store!(
     the_first_caller_sets_the_installation_secret,
-    a_template_reads_back_by_its_version,
+    a_template_round_trips_by_version,
     a_version_in_use_is_not_purged,
     attachments_shared_by_template_versions_are_stored_once,
 );
@@ -31,7 +31,7 @@ async fn the_first_caller_sets_the_installation_secret(h: Harness) {
     assert_eq!(h.store.get_or_init_secret([3; 32]).await.unwrap(), secret);
 }
 
-async fn a_template_reads_back_by_its_version(h: Harness) {
+async fn a_template_round_trips_by_version(h: Harness) {
     assert_eq!(h.store.get_template("v1").await.unwrap(), None);
     h.store.save_template("v1", &template_with_files("files of one")).await.unwrap();
     h.store.save_template("v2", &template_with_files("files of two")).await.unwrap();

@@ -10,7 +10,7 @@ use crate::fixture::{ended, intent, next_revision, requeued};
 use crate::harness::{Harness, in_redis};
 
 on_every_record_store!(
-    a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it,
+    a_seen_receipt_is_journaled_once_and_only_for_seen_sinks,
     each_outcome_is_stored_once_per_sink_until_it_is_published,
     a_sink_that_no_node_registers_is_dropped
 );
@@ -54,7 +54,7 @@ async fn each_outcome_is_stored_once_per_sink_until_it_is_published(h: Harness) 
     assert_eq!(h.unpublished_states("b").await, ["queued", "failed", "queued"]);
 }
 
-async fn a_seen_receipt_is_stored_once_and_only_in_the_journals_for_it(h: Harness) {
+async fn a_seen_receipt_is_journaled_once_and_only_for_seen_sinks(h: Harness) {
     h.register_sinks(&["a", "a:seen"]).await;
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;

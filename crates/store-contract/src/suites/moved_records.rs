@@ -44,13 +44,13 @@ with_every_record_moved!(
     a_journal_entry_finds_its_moved_record,
     an_erasure_also_deletes_the_expired_row_of_a_reused_id,
     a_rebuild_keeps_the_record_that_reuses_an_erased_id,
-    a_slow_mover_cannot_undo_a_later_change,
+    a_delayed_move_cannot_overwrite_a_later_change,
 );
 
 /// A record retention that is longer than the deduplication window.
 const LONG_RETENTION: Duration = Duration::from_secs(20 * 86_400);
 
-fn in_memory_with(history: &Arc<MemoryHistory>) -> Harness {
+fn harness_with_history(history: &Arc<MemoryHistory>) -> Harness {
     let clock = ManualClock::new();
     Harness::with_history(SqliteStore::in_memory(clock.clone()), history.clone(), &clock)
 }
@@ -86,7 +86,7 @@ fn parts(h: &Harness) -> &HistoryParts {
     h.history_parts().unwrap()
 }
 
-fn step(h: &Harness, duration: Duration) {
+fn advance_clock(h: &Harness, duration: Duration) {
     h.clock.step(duration.as_millis().try_into().unwrap());
 }
 
@@ -94,7 +94,7 @@ async fn is_live(h: &Harness, key: &str) -> bool {
     h.store.read(&acme(), notification_id(key)).await.unwrap().is_some()
 }
 
-async fn found_ids(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> {
+async fn search_ids(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> {
     let mut ids = Vec::new();
     loop {
         let page = h.records().search(query.clone()).await.unwrap();
@@ -138,14 +138,14 @@ async fn a_write_restores_the_record_with_its_content(h: Harness) {
     assert_eq!(h.records().queue_depths().await.unwrap().parked_count, 0);
     assert_eq!(h.store.get_attachments(id, vec![blob.id]).await.unwrap(), [Some(b"invoice".to_vec())]);
     let in_state = |state| SearchQuery { state: Some(state), ..query_by_recipient("anna") };
-    assert_eq!(found_ids(&h, in_state(StateName::Parked)).await, [], "the outdated row must not match");
-    assert_eq!(found_ids(&h, in_state(StateName::Queued)).await, [id]);
-    assert_eq!(found_ids(&h, query_all(acme())).await, [id]);
+    assert_eq!(search_ids(&h, in_state(StateName::Parked)).await, [], "the outdated row must not match");
+    assert_eq!(search_ids(&h, in_state(StateName::Queued)).await, [id]);
+    assert_eq!(search_ids(&h, query_all(acme())).await, [id]);
 
     let claim = h.claim_one(2).await;
     assert_eq!(claim.inputs, Some(inputs));
     h.settle(&claim, &ended(&h, &claim.delivery, State::Delivered)).await;
-    assert_eq!(found_ids(&h, in_state(StateName::Delivered)).await, [id]);
+    assert_eq!(search_ids(&h, in_state(StateName::Delivered)).await, [id]);
     assert!(!is_live(&h, "k").await);
 }
 
@@ -166,11 +166,11 @@ async fn one_cursor_pages_through_both_stores(h: Harness) {
         h.clock.step(1);
     }
     for limit in [1, 2, 5, 14, 100] {
-        assert_eq!(found_ids(&h, SearchQuery { limit, ..query_all(acme()) }).await, ids, "{limit}");
+        assert_eq!(search_ids(&h, SearchQuery { limit, ..query_all(acme()) }).await, ids, "{limit}");
     }
     let first_page = h.records().search(SearchQuery { limit: 4, ..query_all(acme()) }).await.unwrap();
     h.finish_and_move(&query_all(acme())).await;
-    let rest = found_ids(&h, SearchQuery { after: first_page.next_cursor, ..query_all(acme()) }).await;
+    let rest = search_ids(&h, SearchQuery { after: first_page.next_cursor, ..query_all(acme()) }).await;
     assert_eq!(rest, ids[first_page.records.len()..], "a cursor stays valid when records move");
 }
 
@@ -193,20 +193,20 @@ async fn content_and_record_expire_separately(h: Harness) {
         h.claim_and_finish(nonce, state).await;
     }
     let keep_content = Duration::from_millis(KEEP_CONTENT_MS);
-    step(&h, keep_content);
+    advance_clock(&h, keep_content);
     assert_eq!(h.records().get_inputs(notification_id("sent")).await.unwrap(), None);
     assert!(h.records().get_inputs(notification_id("failed")).await.unwrap().is_some());
 
     // The deduplication window has closed by now, but a repeated request is a duplicate while the record exists.
-    step(&h, LONG_RETENTION - keep_content - Duration::from_millis(1));
+    advance_clock(&h, LONG_RETENTION - keep_content - Duration::from_millis(1));
     let purge_request = || PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 100 };
     h.records().purge(purge_request()).await.unwrap();
     assert!(matches!(h.accept(intent(&h, "sent")).await, AcceptResult::Duplicate(_)));
     h.clock.step(1);
-    assert_eq!((h.load_record("sent").await, found_ids(&h, query_all(acme())).await), (None, vec![]));
+    assert_eq!((h.load_record("sent").await, search_ids(&h, query_all(acme())).await), (None, vec![]));
     assert_eq!(h.records().search_including_expired(query_all(acme())).await.unwrap().records.len(), 2);
 
-    step(&h, Duration::from_secs(2 * 86_400));
+    advance_clock(&h, Duration::from_secs(2 * 86_400));
     h.records().purge(purge_request()).await.unwrap();
     parts(&h).combined.expire_once().await.unwrap();
     assert_eq!(parts(&h).history.get(&[notification_id("sent")]).await.unwrap(), [None]);
@@ -233,14 +233,14 @@ async fn an_erased_record_cannot_be_stored_again(h: Harness) {
     h.apply(&delivered).await;
     assert_eq!(h.records().tombstone_records(vec![outdated_version]).await.unwrap(), [false]);
 
-    let slow_movers_copy = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
-    let version = RecordVersion::from_record(&slow_movers_copy.row.record);
+    let stale_entry = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+    let version = RecordVersion::from_record(&stale_entry.row.record);
     for _ in 0..2 {
         assert_eq!(h.records().tombstone_records(vec![version]).await.unwrap(), [true]);
     }
-    assert_eq!(parts(&h).history.upsert(&[slow_movers_copy]).await.unwrap(), [UpsertResult::Erased]);
+    assert_eq!(parts(&h).history.upsert(&[stale_entry]).await.unwrap(), [UpsertResult::Erased]);
     assert_eq!(parts(&h).history.get_entries(&ids).await.unwrap(), [None]);
-    assert_eq!(found_ids(&h, query_by_recipient("anna")).await, []);
+    assert_eq!(search_ids(&h, query_by_recipient("anna")).await, []);
     assert_eq!(h.apply(&next_revision(&delivered, State::Bounced)).await, WriteResult::NotFound);
     assert!(matches!(h.accept(intent(&h, "k")).await, AcceptResult::Tombstoned(_)));
 }
@@ -249,13 +249,13 @@ async fn a_search_deletes_the_row_of_an_interrupted_erasure(h: Harness) {
     let ids = [notification_id("k")];
     h.create(to_recipient(intent(&h, "k"), "anna")).await;
     h.claim_and_finish(1, State::Delivered).await;
-    let slow_movers_copy = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
-    let mut tombstone = slow_movers_copy.row.moved_tombstone().tombstone;
-    tombstone.dedup_until = slow_movers_copy.row.record.notification.dedup_until;
+    let stale_entry = parts(&h).history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+    let mut tombstone = stale_entry.row.moved_tombstone().tombstone;
+    tombstone.dedup_until = stale_entry.row.record.notification.dedup_until;
     assert_eq!(h.store.erase_moved(vec![tombstone]).await.unwrap(), [true]);
 
-    assert_eq!(found_ids(&h, query_by_recipient("anna")).await, []);
-    assert_eq!(parts(&h).history.upsert(&[slow_movers_copy]).await.unwrap(), [UpsertResult::Erased]);
+    assert_eq!(search_ids(&h, query_by_recipient("anna")).await, []);
+    assert_eq!(parts(&h).history.upsert(&[stale_entry]).await.unwrap(), [UpsertResult::Erased]);
     assert_eq!(parts(&h).history.get_entries(&ids).await.unwrap(), [None]);
 }
 
@@ -284,7 +284,7 @@ async fn an_erasure_also_deletes_the_expired_row_of_a_reused_id(h: Harness) {
     finish_with_short_window(&h, 2, "bert").await;
     h.records().search_including_expired(query_by_recipient("anna")).await.unwrap();
     assert_eq!(parts(&h).history.search(&query_by_recipient("anna"), UnixMs(0)).await.unwrap().rows, []);
-    assert_eq!(found_ids(&h, query_by_recipient("bert")).await, [notification_id("k")]);
+    assert_eq!(search_ids(&h, query_by_recipient("bert")).await, [notification_id("k")]);
 }
 
 async fn a_rebuild_keeps_the_record_that_reuses_an_erased_id(h: Harness) {
@@ -297,26 +297,26 @@ async fn a_rebuild_keeps_the_record_that_reuses_an_erased_id(h: Harness) {
     assert_eq!(h.load_record("k").await.unwrap().notification.recipient.as_deref(), Some("bert"));
 }
 
-async fn a_slow_mover_cannot_undo_a_later_change(h: Harness) {
+async fn a_delayed_move_cannot_overwrite_a_later_change(h: Harness) {
     h.create(intent(&h, "k")).await;
     let failed = h.claim_and_finish(1, State::Failed).await;
-    let slow_copy = parts(&h).history.get_entries(&[failed.notification]).await.unwrap().remove(0).unwrap();
+    let stale_entry = parts(&h).history.get_entries(&[failed.notification]).await.unwrap().remove(0).unwrap();
     let finish_slow_move = async || {
-        parts(&h).history.upsert(std::slice::from_ref(&slow_copy)).await.unwrap();
-        assert_eq!(h.store.replace_with_moved(vec![slow_copy.row.moved_tombstone()]).await.unwrap(), [false]);
+        parts(&h).history.upsert(std::slice::from_ref(&stale_entry)).await.unwrap();
+        assert_eq!(h.store.replace_with_moved(vec![stale_entry.row.moved_tombstone()]).await.unwrap(), [false]);
     };
     h.apply(&requeued(&h, &failed)).await;
     finish_slow_move().await;
     let delivered = h.claim_and_finish(2, State::Delivered).await;
     finish_slow_move().await;
     assert_eq!(h.load_delivery(&failed).await, delivered);
-    assert_eq!(found_ids(&h, query_all(acme())).await, [failed.notification]);
+    assert_eq!(search_ids(&h, query_all(acme())).await, [failed.notification]);
 }
 
 #[tokio::test]
 async fn an_outage_affects_only_moved_records() {
     let history = Arc::new(MemoryHistory::default());
-    let h = in_memory_with(&history);
+    let h = harness_with_history(&history);
     h.create(intent(&h, "moved")).await;
     let parked = h.claim_and_finish(1, PARKED).await;
     let version = RecordVersion::from_record(&h.load_record("moved").await.unwrap());
@@ -334,7 +334,7 @@ async fn an_outage_affects_only_moved_records() {
     let results = store.accept(vec![intent(&h, "moved"), intent(&h, "new")]).await.unwrap();
     assert!(matches!(results[..], [AcceptResult::Tombstoned(_), AcceptResult::Created]));
     let queued = SearchQuery { state: Some(StateName::Queued), ..query_all(acme()) };
-    assert_eq!(found_ids(&h, queued).await, [notification_id("new")]);
+    assert_eq!(search_ids(&h, queued).await, [notification_id("new")]);
     let claim = h.claim_one(2).await;
     assert_eq!(h.settle_in_place(&claim, &ended(&h, &claim.delivery, State::Accepted)).await, WriteResult::Done);
     assert!(parts(&h).mover.move_once().await.is_err() && is_live(&h, "new").await);
@@ -347,7 +347,7 @@ async fn an_outage_affects_only_moved_records() {
     assert!(matches!(h.accept(intent(&h, "moved")).await, AcceptResult::Duplicate(_)));
 }
 
-/// An erasure first makes the moved tombstone an ordinary one, and only then deletes the history row. Until the
+/// An erasure first converts the moved tombstone to an ordinary one, and only then deletes the history row. Until the
 /// tombstone changes, a restore that has already read the row can put the record back in the live store. If the row
 /// were gone by then, a retry of the erasure would find nothing to erase.
 #[tokio::test]
@@ -355,7 +355,7 @@ async fn an_interrupted_erasure_keeps_the_row_while_the_record_can_be_restored()
     // Fail each of the erasure's three history store calls in turn: read the row, write the marker, delete the row.
     for successful_calls in 0..3 {
         let history = Arc::new(MemoryHistory::default());
-        let h = in_memory_with(&history);
+        let h = harness_with_history(&history);
         h.create(to_recipient(intent(&h, "k"), "anna")).await;
         let accepted = h.claim_and_finish(1, State::Accepted).await;
         // Restores the record, and does not move it again.
@@ -369,7 +369,7 @@ async fn an_interrupted_erasure_keeps_the_row_while_the_record_can_be_restored()
         assert_eq!(is_live(&h, "k").await, successful_calls < 2);
 
         history.set_available(true);
-        if !found_ids(&h, query_by_recipient("anna")).await.is_empty() {
+        if !search_ids(&h, query_by_recipient("anna")).await.is_empty() {
             assert_eq!(h.records().tombstone_records(vec![version]).await.unwrap(), [true]);
         }
         assert!(history.entries().is_empty() && !is_live(&h, "k").await);
@@ -380,7 +380,7 @@ async fn an_interrupted_erasure_keeps_the_row_while_the_record_can_be_restored()
 #[tokio::test]
 async fn a_rebuild_gives_a_restored_backup_the_tombstones_of_moved_and_erased_records() {
     let history = Arc::new(MemoryHistory::default());
-    let (original, backup) = (in_memory_with(&history), in_memory_with(&history));
+    let (original, backup) = (harness_with_history(&history), harness_with_history(&history));
     backup.create(intent(&backup, "erased")).await;
     let claim = backup.claim_one(1).await;
     backup.settle_in_place(&claim, &ended(&backup, &claim.delivery, State::Delivered)).await;
@@ -397,19 +397,19 @@ async fn a_rebuild_gives_a_restored_backup_the_tombstones_of_moved_and_erased_re
     assert!(matches!(backup.accept(intent(&backup, "later")).await, AcceptResult::Duplicate(_)));
     backup.create(intent(&backup, "new")).await;
     let one_per_page = SearchQuery { limit: 1, ..query_all(acme()) };
-    assert_eq!(found_ids(&backup, one_per_page).await, ["new", "later"].map(notification_id));
+    assert_eq!(search_ids(&backup, one_per_page).await, ["new", "later"].map(notification_id));
 }
 
 #[tokio::test]
 async fn an_expired_row_stays_until_it_is_archived() {
     let history = Arc::new(MemoryHistory::default());
-    let h = in_memory_with(&history).with_retention(LONG_RETENTION, Archive::On);
+    let h = harness_with_history(&history).with_retention(LONG_RETENTION, Archive::On);
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
     let record = h.load_record("k").await.unwrap();
     let (archive, lease) = (h.archive_source(), Duration::from_secs(10));
     for (elapsed, expected_count) in [(lease, 0), (LONG_RETENTION, 1), (Duration::ZERO, 0), (lease, 1)] {
-        step(&h, elapsed);
+        advance_clock(&h, elapsed);
         parts(&h).combined.expire_once().await.unwrap();
         let request = PurgeRequest { now: h.now(), record_retention: LONG_RETENTION, limit: 10 };
         let leased_records = archive.purge_keeping_records(request, lease).await.unwrap().records;

@@ -15,7 +15,7 @@ on_every_store!(
     only_messages_after_a_sequence_number_are_listed,
     the_oldest_messages_are_dropped_beyond_the_limit,
     older_messages_are_listed_before_a_sequence_number,
-    clearing_is_by_owner_and_address,
+    clearing_is_scoped_by_owner_and_address,
     sequence_numbers_are_never_reused,
 );
 
@@ -77,7 +77,7 @@ async fn the_oldest_messages_are_dropped_beyond_the_limit(h: Harness) {
     assert_eq!(list_messages(&h, None, None, 100).await.len(), 1);
 }
 
-async fn clearing_is_by_owner_and_address(h: Harness) {
+async fn clearing_is_scoped_by_owner_and_address(h: Harness) {
     for to in ["a@x.example", "A@x.example", "b@x.example"] {
         add_message(&h, outbox_message("acme", to)).await;
         add_message(&h, outbox_message("other", to)).await;

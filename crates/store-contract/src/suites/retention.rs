@@ -17,7 +17,7 @@ use crate::moved::Archive;
 
 on_every_record_store!(
     an_expired_record_is_leased_for_archiving_and_stays_until_tombstoned,
-    records_awaiting_archive_block_no_others_and_a_normal_purge_deletes_them,
+    records_leased_for_archiving_are_skipped_but_can_still_be_purged,
     a_failed_record_is_offered_for_archiving_once_its_window_has_closed,
     any_ended_record_can_be_tombstoned_at_any_age,
     an_unfinished_or_changed_record_is_not_tombstoned,
@@ -81,7 +81,7 @@ async fn an_expired_record_is_leased_for_archiving_and_stays_until_tombstoned(h:
     );
 }
 
-async fn records_awaiting_archive_block_no_others_and_a_normal_purge_deletes_them(h: Harness) {
+async fn records_leased_for_archiving_are_skipped_but_can_still_be_purged(h: Harness) {
     let h = h.with_retention(RETENTION, Archive::On);
     for (nonce, key) in (1..).zip(["a", "b", "c"]) {
         h.create(intent(&h, key)).await;

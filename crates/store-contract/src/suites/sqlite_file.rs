@@ -90,9 +90,9 @@ async fn leases_of_a_dead_process_expire_on_open_and_keep_their_tokens() {
         (observed_claim.token, observed_claim.is_expired, observed_claim.lease_until),
         (claim.token, true, clock.now())
     );
-    let next_state = requeued(&after_crash, &claim.delivery);
+    let requeued_delivery = requeued(&after_crash, &claim.delivery);
     assert_eq!(
-        after_crash.reclaim(ReclaimRequest { next: next_state, observed: observed_claim }).await,
+        after_crash.reclaim(ReclaimRequest { next: requeued_delivery, observed: observed_claim }).await,
         WriteResult::Done
     );
     assert_eq!(after_crash.claim_one(2).await.token.fence, claim.token.fence + 1);
@@ -117,16 +117,16 @@ async fn a_lease_that_expired_before_opening_keeps_its_expiry_time() {
 }
 
 #[tokio::test]
-async fn a_second_opening_is_refused_until_the_first_is_closed() {
+async fn the_file_cannot_be_opened_again_until_it_is_closed() {
     let (dir, clock) = (tempfile::tempdir().unwrap(), ManualClock::new());
     let store = SqliteStore::open(&dir.path().join("belfry.db"), clock.clone()).unwrap();
     let error = open_error(dir.path());
     assert!(error.contains("another Belfry process has") && error.contains("belfry.db"), "{error}");
-    let first_opening = Harness::with_store(store.clone(), &clock);
-    first_opening.create(intent(&first_opening, "k")).await;
+    let first_store = Harness::with_store(store.clone(), &clock);
+    first_store.create(intent(&first_store, "k")).await;
     store.close().await;
-    let second_opening = open_store(dir.path(), &clock).unwrap();
-    assert!(second_opening.load_record("k").await.is_some());
+    let reopened_store = open_store(dir.path(), &clock).unwrap();
+    assert!(reopened_store.load_record("k").await.is_some());
 }
 
 #[tokio::test]

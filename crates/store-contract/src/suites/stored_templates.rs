@@ -20,9 +20,9 @@ use crate::fixture::acme;
 use crate::harness::{Harness, START};
 
 on_every_store!(
-    a_publication_reaches_every_node_and_only_its_owner,
+    a_published_version_is_visible_on_every_node_but_only_to_its_owner,
     stale_changes_conflict_and_repeated_ones_succeed,
-    the_history_is_bounded_and_listed,
+    version_history_is_bounded_and_templates_are_listed,
 );
 
 const UNCONDITIONAL: Change<'static> = Change { author: "ada", expected: None };
@@ -46,6 +46,7 @@ impl Clock for SteppedClock {
     }
 }
 
+/// Builds one node's template service, with its own cache, on the shared store.
 fn node(h: &Harness, clock: &Arc<SteppedClock>) -> Arc<StoredTemplates> {
     let folder = watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
     StoredTemplates::new(
@@ -67,49 +68,51 @@ async fn live_version(node: &StoredTemplates, owner: &Owner) -> Option<String> {
     node.live(owner, "note").await.unwrap().map(|catalog| catalog.freeze("note", None).unwrap().version)
 }
 
-async fn a_publication_reaches_every_node_and_only_its_owner(h: Harness) {
+async fn a_published_version_is_visible_on_every_node_but_only_to_its_owner(h: Harness) {
     let clock = Arc::new(SteppedClock::default());
     let (writer, reader) = (node(&h, &clock), node(&h, &clock));
-    let first = save(&writer, "note", "one", UNCONDITIONAL).await.unwrap();
-    let second = save(&writer, "note", "two", UNCONDITIONAL).await.unwrap();
+    let first_version = save(&writer, "note", "one", UNCONDITIONAL).await.unwrap();
+    let second_version = save(&writer, "note", "two", UNCONDITIONAL).await.unwrap();
     assert_eq!(live_version(&reader, &acme()).await, None, "a draft is not live");
-    for version in [&first, &second, &first] {
+    for version in [&first_version, &second_version, &first_version] {
         writer.publish(&acme(), "note", version, UNCONDITIONAL).await.unwrap().unwrap();
         assert_eq!(live_version(&writer, &acme()).await.as_ref(), Some(version));
         assert_ne!(live_version(&reader, &acme()).await.as_ref(), Some(version), "the reader uses its cache");
         clock.0.fetch_add(MAX_STALENESS.as_secs(), Ordering::SeqCst);
         assert_eq!(live_version(&reader, &acme()).await.as_ref(), Some(version));
     }
-    for other in [Owner { tenant: "other".into(), ..acme() }, Owner { environment: "staging".into(), ..acme() }] {
-        assert_eq!(live_version(&reader, &other).await, None);
+    for other_owner in [Owner { tenant: "other".into(), ..acme() }, Owner { environment: "staging".into(), ..acme() }] {
+        assert_eq!(live_version(&reader, &other_owner).await, None);
         assert_eq!(
-            reader.publish(&other, "note", &first, UNCONDITIONAL).await.unwrap(),
+            reader.publish(&other_owner, "note", &first_version, UNCONDITIONAL).await.unwrap(),
             Err(WriteError::UnknownVersion)
         );
     }
     writer.purge(&acme(), "note").await.unwrap();
     assert_eq!(live_version(&writer, &acme()).await, None);
-    let frozen = node(&h, &clock).frozen(&second).await.unwrap().expect("accepted notifications keep their version");
-    assert!(frozen.has_version(&second));
+    let frozen =
+        node(&h, &clock).frozen(&second_version).await.unwrap().expect("accepted notifications keep their version");
+    assert!(frozen.has_version(&second_version));
 }
 
 async fn stale_changes_conflict_and_repeated_ones_succeed(h: Harness) {
     let node = node(&h, &Arc::default());
-    let from_nothing = Change { expected: Some(None), ..UNCONDITIONAL };
-    let first = save(&node, "note", "one", from_nothing).await.unwrap();
-    let conflict = WriteError::Conflict { current: Some(first.clone()) };
-    assert_eq!(save(&node, "note", "one", from_nothing).await, Ok(first.clone()));
-    assert_eq!(save(&node, "note", "two", from_nothing).await, Err(conflict.clone()));
-    let second = save(&node, "note", "two", Change { expected: Some(Some(&first)), ..UNCONDITIONAL }).await.unwrap();
-    for previous in [None, Some(first.clone())] {
-        assert_eq!(node.publish(&acme(), "note", &first, from_nothing).await.unwrap(), Ok(previous));
+    let if_absent = Change { expected: Some(None), ..UNCONDITIONAL };
+    let first_version = save(&node, "note", "one", if_absent).await.unwrap();
+    let conflict = WriteError::Conflict { current: Some(first_version.clone()) };
+    assert_eq!(save(&node, "note", "one", if_absent).await, Ok(first_version.clone()));
+    assert_eq!(save(&node, "note", "two", if_absent).await, Err(conflict.clone()));
+    let second_version =
+        save(&node, "note", "two", Change { expected: Some(Some(&first_version)), ..UNCONDITIONAL }).await.unwrap();
+    for previous in [None, Some(first_version.clone())] {
+        assert_eq!(node.publish(&acme(), "note", &first_version, if_absent).await.unwrap(), Ok(previous));
     }
-    assert_eq!(node.publish(&acme(), "note", &second, from_nothing).await.unwrap(), Err(conflict));
+    assert_eq!(node.publish(&acme(), "note", &second_version, if_absent).await.unwrap(), Err(conflict));
     let record = node.record(&acme(), "note").await.unwrap().unwrap();
     assert_eq!((record.versions.len(), record.publications.len()), (2, 1));
 }
 
-async fn the_history_is_bounded_and_listed(h: Harness) {
+async fn version_history_is_bounded_and_templates_are_listed(h: Harness) {
     let node = node(&h, &Arc::default());
     save(&node, "note", "oldest", UNCONDITIONAL).await.unwrap();
     let oldest = node.record(&acme(), "note").await.unwrap().unwrap().versions.remove(0);
@@ -121,9 +124,9 @@ async fn the_history_is_bounded_and_listed(h: Harness) {
     save(&node, "receipt", "an override", UNCONDITIONAL).await.unwrap();
     let (mut names, mut cursor) = (Vec::new(), None);
     loop {
-        let (entries, next) = node.list(&acme(), cursor.as_ref(), 2).await.unwrap();
+        let (entries, next_cursor) = node.list(&acme(), cursor.as_ref(), 2).await.unwrap();
         names.extend(entries.into_iter().map(|entry| entry.name));
-        cursor = next.map(|cursor| cursor.to_string().parse().unwrap());
+        cursor = next_cursor.map(|cursor| cursor.to_string().parse().unwrap());
         if cursor.is_none() {
             break;
         }

@@ -17,7 +17,7 @@ on_every_record_store!(
     the_latest_duplicates_are_stored_and_purged_with_their_record,
     notifications_are_found_by_event_id_and_trace_id,
     a_provider_ref_finds_its_deliveries_in_any_assignment_order,
-    lifting_a_full_cap_admits_exactly_one_more,
+    lifting_a_full_cap_allows_exactly_one_more_reservation,
     waiting_deliveries_are_listed_by_provider,
 );
 
@@ -109,7 +109,7 @@ async fn a_provider_ref_finds_its_deliveries_in_any_assignment_order(h: Harness)
     );
 }
 
-async fn lifting_a_full_cap_admits_exactly_one_more(h: Harness) {
+async fn lifting_a_full_cap_allows_exactly_one_more_reservation(h: Harness) {
     let cap = CapLimit { ledger_key: derive_key(KeyKind::Cap, &[b"cap"]), limit: 2, window: Duration::from_secs(60) };
     let try_reserve = async |reservation_index: u8| {
         h.clock.step(1_000);

@@ -26,7 +26,7 @@ on_every_store!(
 /// Names that are prefixes of each other, in ascending order.
 const NAMES: [&str; 5] = ["B", "a", "a-1", "a.b", "a~"];
 
-fn numbered(prefix: &str, count: usize) -> Vec<String> {
+fn numbered_names(prefix: &str, count: usize) -> Vec<String> {
     (0..count).map(|number| format!("{prefix}{number:05}")).collect()
 }
 
@@ -169,19 +169,19 @@ async fn random_changes_match_a_set_model(h: Harness) {
 
 async fn topics_and_mutes_are_scoped_by_tenant_and_environment(h: Harness) {
     h.subscribe("news", &["ann".into()]).await;
-    for other in [Owner { tenant: "other".into(), ..acme() }, Owner { environment: "test".into(), ..acme() }] {
-        h.store.set_topic_muted(&other, "ann", "news", true).await.unwrap();
+    for other_owner in [Owner { tenant: "other".into(), ..acme() }, Owner { environment: "test".into(), ..acme() }] {
+        h.store.set_topic_muted(&other_owner, "ann", "news", true).await.unwrap();
         assert_eq!(h.all_subscribers("news", 10).await, [Subscriber { recipient: "ann".into(), is_muted: false }]);
-        assert_eq!(h.store.list_topics(&other, None, 10).await, Ok(TopicPage::default()));
-        assert_eq!(h.store.list_subscribers(&other, "news", None, 10).await, Ok(TopicPage::default()));
-        assert_eq!(h.store.delete_topic(&other, "news").await, Ok(0));
-        h.store.erase_recipient_topics(&other, "ann").await.unwrap();
+        assert_eq!(h.store.list_topics(&other_owner, None, 10).await, Ok(TopicPage::default()));
+        assert_eq!(h.store.list_subscribers(&other_owner, "news", None, 10).await, Ok(TopicPage::default()));
+        assert_eq!(h.store.delete_topic(&other_owner, "news").await, Ok(0));
+        h.store.erase_recipient_topics(&other_owner, "ann").await.unwrap();
     }
     assert_eq!(h.store.count_subscribers(&acme(), "news").await, Ok(1));
 }
 
 async fn paging_returns_each_initial_subscriber_once_despite_concurrent_changes(h: Harness) {
-    let initial_subscribers = numbered("user-", 600);
+    let initial_subscribers = numbered_names("user-", 600);
     h.subscribe("news", &initial_subscribers).await;
     let subscribers = read_all(async |after: Option<String>| {
         if let Some(last_read) = &after {
@@ -200,7 +200,7 @@ async fn paging_returns_each_initial_subscriber_once_despite_concurrent_changes(
 async fn a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_purge(h: Harness) {
     // Enough subscribers for more than one removal batch on each of four shards. The last recipients are the last to be
     // purged.
-    let recipients = numbered("user-", 2_500);
+    let recipients = numbered_names("user-", 2_500);
     let (former_subscriber, resubscriber) = (recipients[2_498].as_str(), recipients[2_499].as_str());
     h.subscribe("news", &recipients).await;
     h.subscribe("sport", &recipients[2_498..]).await;
@@ -221,7 +221,7 @@ async fn a_large_topic_is_deleted_at_once_and_its_name_can_be_reused_before_the_
 }
 
 async fn removing_a_recipient_ends_more_subscriptions_than_fit_in_one_batch(h: Harness) {
-    let (topics, ann) = (numbered("doc-", usize::from(REMOVAL_BATCH_SIZE) + 1), ["ann".to_owned()]);
+    let (topics, ann) = (numbered_names("doc-", usize::from(REMOVAL_BATCH_SIZE) + 1), ["ann".to_owned()]);
     for batch in topics.chunks(32) {
         futures::future::join_all(batch.iter().map(|topic| h.subscribe(topic, &ann))).await;
     }
@@ -233,9 +233,9 @@ async fn removing_a_recipient_ends_more_subscriptions_than_fit_in_one_batch(h: H
 }
 
 #[tokio::test]
-async fn erasure_reaches_a_deleted_topic_and_the_purge_leaves_nothing() {
+async fn erasure_covers_deleted_topics_and_the_purge_removes_their_subscribers() {
     for h in [harness::in_a_file(), harness::in_redis()] {
-        let recipients = numbered("user-", 2_500);
+        let recipients = numbered_names("user-", 2_500);
         h.subscribe("news", &recipients).await;
         h.store.set_topic_muted(&acme(), "user-02499", "news", true).await.unwrap();
         h.store.delete_topic(&acme(), "news").await.unwrap();

@@ -30,14 +30,14 @@ mod ordering {
     on_every_store_of_one_shard!(the_longest_overdue_records_are_leased_first);
 }
 
-const GROUP: Key = workflow_key(9, 9);
+const COUNTER_GROUP: Key = workflow_key(9, 9);
 
 fn at(offset_ms: i64) -> UnixMs {
     UnixMs(START.0 + offset_ms)
 }
 
 fn with_counter(writes: Vec<RecordWrite>, name: &str, delta: i64) -> Transaction {
-    Transaction { writes, counters: vec![CounterChange { group: GROUP, name: name.into(), delta }] }
+    Transaction { writes, counters: vec![CounterChange { group: COUNTER_GROUP, name: name.into(), delta }] }
 }
 
 fn queued(write: RecordWrite, queue: WorkQueue, offset_ms: i64) -> RecordWrite {
@@ -67,7 +67,7 @@ impl Harness {
         self.store.take_due_records(requests, at(offset_ms), at(offset_ms + 1_000)).await.unwrap()
     }
 
-    async fn whole_list(&self, list: Key, is_in_one_partition: bool) -> Vec<ListEntry> {
+    async fn read_whole_list(&self, list: Key, is_in_one_partition: bool) -> Vec<ListEntry> {
         let mut entries: Vec<ListEntry> = Vec::new();
         loop {
             let query = ListQuery { list, is_in_one_partition, after: entries.last().copied(), limit: 5 };
@@ -82,41 +82,42 @@ impl Harness {
 }
 
 async fn a_transaction_is_atomic_and_idempotent(h: Harness) {
-    let (first, second, list) = (workflow_key(1, 1), workflow_key(1, 2), workflow_key(7, 7));
-    let create = with_counter(vec![workflow_write(first, 0, 1), workflow_write(second, 0, 1)], "open", 2);
+    let (first_key, second_key, list) = (workflow_key(1, 1), workflow_key(1, 2), workflow_key(7, 7));
+    let create = with_counter(vec![workflow_write(first_key, 0, 1), workflow_write(second_key, 0, 1)], "open", 2);
     for _ in ["first attempt", "retry after a lost reply"] {
         assert_eq!(h.commit(vec![create.clone()]).await, [Done]);
     }
     let valid_write = RecordWrite {
         join_lists: vec![ListMembership { list, position: 0 }],
-        ..queued(workflow_write(first, 1, 2), WorkQueue::Runs, 0)
+        ..queued(workflow_write(first_key, 1, 2), WorkQueue::Runs, 0)
     };
     // Three conflicts on the second record: it has another version than expected, it exists but is expected not to, and
     // it already equals the new value.
-    for (expected, next) in [(5, 2), (0, 2), (0, 1)] {
-        let writes = vec![valid_write.clone(), workflow_write(second, expected, next)];
+    for (expected_version, new_version) in [(5, 2), (0, 2), (0, 1)] {
+        let writes = vec![valid_write.clone(), workflow_write(second_key, expected_version, new_version)];
         assert_eq!(h.commit(vec![with_counter(writes, "open", 1)]).await, [Conflict]);
     }
-    assert_eq!(h.bodies(&[first, second]).await, [workflow_body(1), workflow_body(1)]);
-    assert_eq!(h.whole_list(list, false).await, []);
+    assert_eq!(h.bodies(&[first_key, second_key]).await, [workflow_body(1), workflow_body(1)]);
+    assert_eq!(h.read_whole_list(list, false).await, []);
     assert_eq!(h.take_due(&WorkQueue::ALL, 10, 0).await, DueRecords::default());
-    assert_eq!(h.store.get_counters(GROUP).await, Ok([("open".to_owned(), 2)].into()));
+    assert_eq!(h.store.get_counters(COUNTER_GROUP).await, Ok([("open".to_owned(), 2)].into()));
 
-    let delete = with_counter(vec![workflow_write(first, 1, 0), workflow_write(second, 1, 0)], "open", -2);
+    let delete = with_counter(vec![workflow_write(first_key, 1, 0), workflow_write(second_key, 1, 0)], "open", -2);
     assert_eq!(h.commit(vec![delete.clone(), delete]).await, [Done, Done]);
-    assert!(h.bodies(&[first, second]).await.iter().all(Vec::is_empty));
-    assert_eq!(h.store.get_counters(GROUP).await, Ok(BTreeMap::new()));
+    assert!(h.bodies(&[first_key, second_key]).await.iter().all(Vec::is_empty));
+    assert_eq!(h.store.get_counters(COUNTER_GROUP).await, Ok(BTreeMap::new()));
 }
 
 async fn transactions_are_independent_and_applied_in_order(h: Harness) {
     assert_eq!(h.commit(Vec::new()).await, []);
     let keys = [workflow_key(3, 1), workflow_key(0, 1), workflow_key(2, 1)];
     let writes = [(0, 0, 1), (1, 7, 2), (0, 1, 3), (2, 0, 4), (0, 1, 5)];
-    let transactions =
-        writes.map(|(index, expected, next)| with_counter(vec![workflow_write(keys[index], expected, next)], "n", 1));
+    let transactions = writes.map(|(index, expected_version, new_version)| {
+        with_counter(vec![workflow_write(keys[index], expected_version, new_version)], "n", 1)
+    });
     assert_eq!(h.commit(transactions.to_vec()).await, [Done, Conflict, Done, Done, Conflict]);
     assert_eq!(h.bodies(&keys).await, [3, 0, 4].map(workflow_body));
-    assert_eq!(h.store.get_counters(GROUP).await, Ok([("n".to_owned(), 3)].into()));
+    assert_eq!(h.store.get_counters(COUNTER_GROUP).await, Ok([("n".to_owned(), 3)].into()));
 }
 
 async fn only_one_of_several_concurrent_writers_wins(h: Harness) {
@@ -127,7 +128,7 @@ async fn only_one_of_several_concurrent_writers_wins(h: Harness) {
         (1..).zip(results).filter(|(_, result)| *result == Done).map(|(version, _)| version).collect();
     assert_eq!(winners.len(), 1);
     assert_eq!(h.bodies(&[key]).await, [workflow_body(winners[0])]);
-    assert_eq!(h.store.get_counters(GROUP).await, Ok([("n".to_owned(), 1)].into()));
+    assert_eq!(h.store.get_counters(COUNTER_GROUP).await, Ok([("n".to_owned(), 1)].into()));
 }
 
 async fn a_record_is_in_at_most_one_queue(h: Harness) {
@@ -156,14 +157,14 @@ async fn the_longest_overdue_records_are_leased_first(h: Harness) {
         .zip(queues_and_due_times)
         .map(|(key, (queue, due_ms))| queued(workflow_write(key, 0, 1), queue, due_ms));
     h.write_records(writes.collect()).await;
-    let first = h.take_due(&WorkQueue::ALL, 2, 100).await;
+    let first_batch = h.take_due(&WorkQueue::ALL, 2, 100).await;
     assert_eq!(
-        (sorted_keys(&first), first.next_due),
+        (sorted_keys(&first_batch), first_batch.next_due),
         (keys[1..].to_vec(), Some(at(30))),
         "each queue has its own limit"
     );
-    let second = h.take_due(&WorkQueue::ALL, 2, 200).await;
-    assert_eq!((sorted_keys(&second), second.next_due), (keys[..1].to_vec(), Some(at(1_100))));
+    let second_batch = h.take_due(&WorkQueue::ALL, 2, 200).await;
+    assert_eq!((sorted_keys(&second_batch), second_batch.next_due), (keys[..1].to_vec(), Some(at(1_100))));
     assert_eq!(sorted_keys(&h.take_due(&WorkQueue::ALL, 2, 1_100).await), keys[1..], "their leases have expired");
     h.write_records(vec![workflow_write(keys[1], 1, 2)]).await;
     assert_eq!(h.bodies(&keys[1..2]).await, [workflow_body(2)], "a lease does not change the stamp");
@@ -176,21 +177,21 @@ async fn lists_and_counters_match_a_model_across_partitions(h: Harness) {
     let mut counters = BTreeMap::<String, i64>::new();
     for step in 1..=60 {
         let key = workflow_key(rng.below(6) as u8, rng.below(2) as u16);
-        let [leave, join] = [(); 2].map(|()| POSITIONS[rng.below(4) as usize]);
+        let [old_position, new_position] = [(); 2].map(|()| POSITIONS[rng.below(4) as usize]);
         let write = RecordWrite {
-            leave_lists: vec![ListMembership { list, position: leave }],
-            join_lists: vec![ListMembership { list, position: join }],
+            leave_lists: vec![ListMembership { list, position: old_position }],
+            join_lists: vec![ListMembership { list, position: new_position }],
             ..workflow_write(key, versions.insert(key, step).unwrap_or(0), step)
         };
-        entries.remove(&ListEntry { position: leave, key });
-        entries.insert(ListEntry { position: join, key });
+        entries.remove(&ListEntry { position: old_position, key });
+        entries.insert(ListEntry { position: new_position, key });
         let (name, delta) = (format!("step.{}", rng.below(2)), rng.below(3) as i64 - 1);
         assert_eq!(h.commit(vec![with_counter(vec![write], &name, delta)]).await, [Done]);
         *counters.entry(name).or_default() += delta;
         counters.retain(|_, value| *value != 0);
-        assert_eq!(h.store.get_counters(GROUP).await.unwrap(), counters, "step {step}");
+        assert_eq!(h.store.get_counters(COUNTER_GROUP).await.unwrap(), counters, "step {step}");
         if step % 10 == 0 {
-            assert_eq!(h.whole_list(list, false).await, Vec::from_iter(entries.iter().copied()), "step {step}");
+            assert_eq!(h.read_whole_list(list, false).await, Vec::from_iter(entries.iter().copied()), "step {step}");
         }
     }
     assert_eq!(h.store.get_counters(list).await, Ok(BTreeMap::new()));
@@ -202,11 +203,11 @@ async fn a_list_in_one_partition_is_separate_from_similar_lists(h: Harness) {
         .map(|(number, position)| ListMembership { list: workflow_key(3, number), position });
     h.write_records(vec![RecordWrite { join_lists: memberships.to_vec(), ..workflow_write(key, 0, 1) }]).await;
     for ListMembership { list, position } in memberships {
-        assert_eq!(h.whole_list(list, true).await, [ListEntry { position, key }]);
+        assert_eq!(h.read_whole_list(list, true).await, [ListEntry { position, key }]);
     }
     h.write_records(vec![RecordWrite { leave_lists: memberships.to_vec(), ..workflow_write(key, 1, 0) }]).await;
     for membership in memberships {
-        assert_eq!(h.whole_list(membership.list, true).await, []);
+        assert_eq!(h.read_whole_list(membership.list, true).await, []);
     }
 }
 

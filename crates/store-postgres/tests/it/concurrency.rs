@@ -44,29 +44,29 @@ impl TableLock {
 async fn overlapping_calls() {
     let server = PostgresServer::start();
     let empty_database = || server.url_of(&server.create_database());
-    nodes_migrate_and_write_together(&empty_database()).await;
+    nodes_migrate_and_write_concurrently(&empty_database()).await;
     an_erasure_waits_for_an_upsert_and_deletes_its_row(&empty_database()).await;
     an_upsert_waits_for_an_erasure_and_is_blocked(&empty_database()).await;
     upserts_leave_connections_for_reads(&empty_database()).await;
     expiry_does_not_wait_for_a_long_read(&empty_database()).await;
 }
 
-async fn nodes_migrate_and_write_together(url: &str) {
-    let revision = |number: u64, revision: u64| -> HistoryEntry {
+async fn nodes_migrate_and_write_concurrently(url: &str) {
+    let entry_at_revision = |number: u64, revision: u64| -> HistoryEntry {
         let entry = entry_with(number, |entry| {
             (entry.row.revision, entry.row.expires_at) = (revision, at((10 + revision as i64 % 2) * DAY));
         });
         with_attachments(entry, &["shared"])
     };
     let write_as_node = |node: u64| async move {
-        let mut entries = [1, 2, 3].map(|number| revision(number, node));
+        let mut entries = [1, 2, 3].map(|number| entry_at_revision(number, node));
         entries.rotate_left(node as usize % 3);
         put(&open(url), &entries).await;
     };
     join_all((1..=6).map(write_as_node)).await;
     let store = open(url);
     assert_eq!(find(&store, |_| ()).await, [3, 2, 1]);
-    assert_eq!(load(&store, 2).await, Some(revision(2, 6)));
+    assert_eq!(load(&store, 2).await, Some(entry_at_revision(2, 6)));
 }
 
 async fn an_erasure_waits_for_an_upsert_and_deletes_its_row(url: &str) {

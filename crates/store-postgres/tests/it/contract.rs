@@ -23,7 +23,7 @@ use crate::fixture::{
 async fn run_contract<S: HistoryStore>(empty_store: impl Fn() -> S) {
     entries_round_trip(&empty_store()).await;
     the_higher_revision_wins(&empty_store()).await;
-    a_reused_id_finds_the_latest_row(&empty_store()).await;
+    lookup_of_a_reused_id_returns_the_latest_row(&empty_store()).await;
     duplicates_are_counted_if_the_request_matches(&empty_store()).await;
     restored_rows_are_excluded_from_attention_counts_until_moved_again(&empty_store()).await;
     erasure_deletes_rows_and_blocks_later_upserts(&empty_store()).await;
@@ -92,7 +92,7 @@ async fn entries_round_trip(store: &dyn HistoryStore) {
 }
 
 async fn the_higher_revision_wins(store: &dyn HistoryStore) {
-    let revision = |revision: u64, expiry_days: i64| {
+    let entry_at_revision = |revision: u64, expiry_days: i64| {
         let entry = entry_with(1, |entry| {
             (entry.row.revision, entry.row.expires_at) = (revision, at(expiry_days * DAY));
             entry.row.record.notification.reference = Some(format!("expires after {expiry_days}"));
@@ -100,15 +100,15 @@ async fn the_higher_revision_wins(store: &dyn HistoryStore) {
         });
         with_attachments(entry, &["shared", &expiry_days.to_string()])
     };
-    for (written, expected) in [((2, 15), (2, 15)), ((4, 9), (4, 9)), ((3, 20), (4, 9)), ((4, 21), (4, 9))] {
-        put(store, &[revision(written.0, written.1)]).await;
-        assert_eq!(load(store, 1).await, Some(revision(expected.0, expected.1)));
+    for (written_version, expected) in [((2, 15), (2, 15)), ((4, 9), (4, 9)), ((3, 20), (4, 9)), ((4, 21), (4, 9))] {
+        put(store, &[entry_at_revision(written_version.0, written_version.1)]).await;
+        assert_eq!(load(store, 1).await, Some(entry_at_revision(expected.0, expected.1)));
         assert_eq!(search::find(store, |_| ()).await, [1]);
     }
     assert!(search::find(store, |query| query.reference = Some("expires after 15".into())).await.is_empty());
 }
 
-async fn a_reused_id_finds_the_latest_row(store: &dyn HistoryStore) {
+async fn lookup_of_a_reused_id_returns_the_latest_row(store: &dyn HistoryStore) {
     let later_entry = entry_with(1, |entry| {
         (entry.row.position, entry.row.revision, entry.row.record.notification.created_at) = (7, 1, at(DAY));
         entry.content.as_mut().unwrap().inputs = "later".into();
@@ -233,16 +233,16 @@ async fn expired_rows_wait_for_the_archive(store: &dyn HistoryStore) {
     assert_eq!(load(store, 1).await, Some(HistoryEntry { content: None, ..entry(1) }));
     assert!(store.get_by_delivery(&[entry(1).row.record.deliveries[0].id]).await.unwrap()[0].is_some());
 
-    let first = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
-    let second = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
-    assert_eq!((first.len(), second.len()), (2, 1));
+    let first_batch = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
+    let second_batch = store.lease_expired(at(20 * DAY), LEASE, 2).await.unwrap();
+    assert_eq!((first_batch.len(), second_batch.len()), (2, 1));
     assert!(store.lease_expired(at(20 * DAY + HOUR - 1), LEASE, 10).await.unwrap().is_empty());
 
-    let other_revision = RowVersion { revision: 1, ..first[1].version() };
-    store.delete(&[first[0].version(), other_revision, second[0].version()]).await.unwrap();
-    assert_eq!(store.lease_expired(at(20 * DAY + HOUR), LEASE, 10).await.unwrap(), first[1..]);
+    let other_revision = RowVersion { revision: 1, ..first_batch[1].version() };
+    store.delete(&[first_batch[0].version(), other_revision, second_batch[0].version()]).await.unwrap();
+    assert_eq!(store.lease_expired(at(20 * DAY + HOUR), LEASE, 10).await.unwrap(), first_batch[1..]);
     // Unlike erasing, deleting leaves no marker, so the record can be stored again.
-    put(store, &[entry(first[0].position)]).await;
+    put(store, &[entry(first_batch[0].position)]).await;
 }
 
 async fn list_tombstones(store: &dyn HistoryStore, now: UnixMs) -> Vec<RebuiltTombstone> {
@@ -259,9 +259,10 @@ async fn list_tombstones(store: &dyn HistoryStore, now: UnixMs) -> Vec<RebuiltTo
 }
 
 async fn all_tombstones_are_listed(store: &dyn HistoryStore, entries: &[HistoryEntry]) {
-    let erased = marker(&entries[0]);
-    store.erase(std::slice::from_ref(&erased)).await.unwrap();
-    let mut expected = vec![RebuiltTombstone { tombstone: erased.tombstone, moved_revision: None, position: 0 }];
+    let erasure_marker = marker(&entries[0]);
+    store.erase(std::slice::from_ref(&erasure_marker)).await.unwrap();
+    let mut expected =
+        vec![RebuiltTombstone { tombstone: erasure_marker.tombstone, moved_revision: None, position: 0 }];
     expected.extend(entries[1..].iter().map(|entry| RebuiltTombstone {
         tombstone: entry.row.moved_tombstone().tombstone,
         moved_revision: Some(entry.row.revision),

@@ -76,20 +76,20 @@ pub async fn every_filter_finds_its_record(store: &dyn HistoryStore) {
     assert_eq!(find(store, |query| query.state = Some(StateName::Delivered)).await, [3, 1]);
     assert_eq!(find(store, |query| query.accepted_until = Some(at(HOUR))).await, [3, 1]);
     assert_eq!(find(store, |query| query.after = Some(u64::MAX)).await, [3, 2, 1]);
-    let without_matches: [fn(&mut SearchQuery); 5] = [
+    let non_matching_filters: [fn(&mut SearchQuery); 5] = [
         |query| query.address_hash = Some("new token".into()),
         |query| (query.group, query.class) = (Some("launch".into()), Some("receipt".into())),
         |query| query.owner.environment = "test".into(),
         |query| query.accepted_until = Some(at(-DAY)),
         |query| query.after = Some(0),
     ];
-    for (index, filter) in without_matches.into_iter().enumerate() {
+    for (index, filter) in non_matching_filters.into_iter().enumerate() {
         assert!(find(store, filter).await.is_empty(), "filter {index}");
     }
 }
 
 pub async fn the_latest_sms_is_found_for_each_owner(store: &dyn HistoryStore) {
-    let message = |number: u64, tenant: &str, channel: ChannelKind, expiry_days: i64| {
+    let message_entry = |number: u64, tenant: &str, channel: ChannelKind, expiry_days: i64| {
         entry_with(number, |entry| {
             (entry.row.expires_at, entry.content) = (at(expiry_days * DAY), None);
             let record = &mut entry.row.record;
@@ -98,11 +98,11 @@ pub async fn the_latest_sms_is_found_for_each_owner(store: &dyn HistoryStore) {
         })
     };
     let entries = [
-        message(1, "acme", ChannelKind::Sms, 15),
-        message(2, "other", ChannelKind::Sms, 15),
-        message(3, "acme", ChannelKind::Sms, 15),
-        message(4, "acme", ChannelKind::Sms, 1),
-        message(5, "acme", ChannelKind::Email, 15),
+        message_entry(1, "acme", ChannelKind::Sms, 15),
+        message_entry(2, "other", ChannelKind::Sms, 15),
+        message_entry(3, "acme", ChannelKind::Sms, 15),
+        message_entry(4, "acme", ChannelKind::Sms, 1),
+        message_entry(5, "acme", ChannelKind::Email, 15),
     ];
     put(store, &entries).await;
     let mut sms_positions = positions(&store.latest_sms_to("phone", at(DAY)).await.unwrap());

@@ -63,6 +63,7 @@ pub fn entry_with(number: u64, change: impl FnOnce(&mut HistoryEntry)) -> Histor
     entry
 }
 
+/// Builds an [`entry`] and applies `change` to its notification record.
 pub fn record_with(number: u64, change: impl FnOnce(&mut NotificationRecord)) -> HistoryEntry {
     entry_with(number, |entry| change(&mut entry.row.record))
 }
@@ -95,6 +96,7 @@ pub fn with_attachments(mut entry: HistoryEntry, contents: &[&str]) -> HistoryEn
     entry
 }
 
+/// Builds the erasure marker for an entry.
 pub fn marker(entry: &HistoryEntry) -> ErasureMarker {
     let notification = &entry.row.record.notification;
     ErasureMarker {
@@ -104,6 +106,7 @@ pub fn marker(entry: &HistoryEntry) -> ErasureMarker {
     }
 }
 
+/// Upserts the entries and asserts that all were stored.
 pub async fn put(store: &dyn HistoryStore, entries: &[HistoryEntry]) {
     assert_eq!(store.upsert(entries).await.unwrap(), vec![UpsertResult::Stored; entries.len()]);
 }

@@ -43,7 +43,7 @@ impl<'a> Database<'a> {
 #[tokio::test]
 async fn tables() {
     let server = PostgresServer::start();
-    deleted_records_leave_nothing_behind(&Database::create(&server)).await;
+    deleting_records_leaves_no_orphan_rows(&Database::create(&server)).await;
     a_long_lived_record_keeps_only_its_own_partitions(&Database::create(&server)).await;
     a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
     a_time_range_search_starts_scanning_at_the_end_of_the_range(&Database::create(&server)).await;
@@ -52,7 +52,7 @@ async fn tables() {
     only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
 }
 
-async fn deleted_records_leave_nothing_behind(database: &Database<'_>) {
+async fn deleting_records_leaves_no_orphan_rows(database: &Database<'_>) {
     let store = &database.store;
     let entries = [1, 2, 3].map(|number: u64| with_attachments(entry(number), &["shared", &number.to_string()]));
     put(store, &entries).await;

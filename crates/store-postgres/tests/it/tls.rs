@@ -14,7 +14,7 @@ hostnossl all plain_only 127.0.0.1/32 trust
 ";
 
 /// Returns a new CA's certificate, and a certificate and key for `db.test` that it has signed, all as PEM.
-fn certificates() -> [String; 3] {
+fn generate_certificates() -> [String; 3] {
     let (ca_key, server_key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
     let mut ca = CertificateParams::new(Vec::new()).unwrap();
     ca.distinguished_name.push(DnType::CommonName, "Test CA");
@@ -26,7 +26,7 @@ fn certificates() -> [String; 3] {
 
 #[tokio::test]
 async fn each_sslmode_behaves_as_in_libpq() {
-    let ([ca, certificate, key], [other_ca, ..]) = (certificates(), certificates());
+    let ([ca, certificate, key], [other_ca, ..]) = (generate_certificates(), generate_certificates());
     let files = [("server.crt", certificate.as_str()), ("server.key", key.as_str()), ("pg_hba.conf", PG_HBA)];
     let mut server = PostgresServer::start_with("ssl = on", &files);
     server.sql("CREATE USER tls_only SUPERUSER; CREATE USER plain_only SUPERUSER");

@@ -141,16 +141,16 @@ fn probe_key(servers: &ServerMap, hash_tag: &[u8]) -> Vec<u8> {
     [servers.settings.prefix.as_bytes(), b":{", hash_tag, b"}:checked"].concat()
 }
 
-/// Tests a write through a script, as all real writes are made.
+/// Checks that the server accepts a write. Uses a script, as all real writes do.
 async fn test_write(
     servers: &ServerMap,
     node: &RedisNode,
     hash_tag: &[u8],
     deadline: Instant,
 ) -> Result<(), RedisErrorKind> {
-    const WRITE: &str = "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 60000)";
-    let command = redis::cmd("EVAL").arg(WRITE).arg(1).arg(probe_key(servers, hash_tag)).arg(1).to_owned();
-    match node.query(command, deadline).await.map_err(|error| error.resolve_script_line(WRITE))? {
+    const WRITE_SCRIPT: &str = "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 60000)";
+    let command = redis::cmd("EVAL").arg(WRITE_SCRIPT).arg(1).arg(probe_key(servers, hash_tag)).arg(1).to_owned();
+    match node.query(command, deadline).await.map_err(|error| error.resolve_script_line(WRITE_SCRIPT))? {
         Value::Okay => Ok(()),
         _ => Err(RedisErrorKind::Other("ERR".into())),
     }

@@ -63,8 +63,8 @@ pub const REQUIRED_COMMANDS: &[(&str, usize)] = &[
     ("ZSCORE", 2),
 ];
 
-/// Commands that are not checked in advance: optional ones, those that depend on the configuration, and those without
-/// which no script runs, including the check.
+/// Commands that are not checked in advance: optional commands, commands that depend on the configuration, and the
+/// script commands that the check itself needs.
 const OTHER_COMMANDS: &[&str] = &[
     "AUTH",
     "CLUSTER",

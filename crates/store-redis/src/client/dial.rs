@@ -57,7 +57,7 @@ impl Dialer {
     /// # Errors
     /// The connection was refused or timed out, or authentication failed.
     pub async fn connect(&self, address: &Address, deadline: Instant) -> Result<Connection, RedisErrorKind> {
-        self.connect_as(address, self.connection_info(true), deadline).await
+        self.connect_with_info(address, self.connection_info(true), deadline).await
     }
 
     /// Connects to a sentinel without selecting a database, and logs in only if `authenticate` is set. Sentinels have
@@ -71,10 +71,10 @@ impl Dialer {
         authenticate: bool,
         deadline: Instant,
     ) -> Result<Connection, RedisErrorKind> {
-        self.connect_as(address, self.connection_info(authenticate).set_db(0), deadline).await
+        self.connect_with_info(address, self.connection_info(authenticate).set_db(0), deadline).await
     }
 
-    async fn connect_as(
+    async fn connect_with_info(
         &self,
         address: &Address,
         info: RedisConnectionInfo,

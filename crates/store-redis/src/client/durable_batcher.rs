@@ -1,5 +1,5 @@
-//! Batches calls that wait for replicas or the disk. `WAIT` blocks its connection, so concurrent calls share one: a
-//! batch of scripts, a marker write, then the wait.
+//! Batches calls that wait for replicas or the disk. `WAIT` blocks its connection, so concurrent calls share one
+//! `WAIT`. Each batch sends its scripts, then a write to a dummy key (the marker), then the wait.
 //!
 //! The marker write makes the wait cover whatever the scripts read. Newer servers only wait for the connection's own
 //! last write, and a script that detected a duplicate wrote nothing.
@@ -88,7 +88,7 @@ impl DurableBatcher {
     ) -> Result<Value, RedisErrorKind> {
         let (sender, receiver) = oneshot::channel();
         let request = DurableRequest { command, hash_tag: hash_tag.to_owned(), reply: sender };
-        let queue = self.queue.get_or_init(|| self.start(method));
+        let queue = self.queue.get_or_init(|| self.spawn_dispatcher(method));
         timeout_at(deadline, queue.send(request))
             .await
             .map_err(|_| RedisErrorKind::Timeout)?
@@ -99,7 +99,7 @@ impl DurableBatcher {
             .map_err(|_| RedisErrorKind::Disconnected)?
     }
 
-    fn start(&self, method: DurabilityMethod) -> mpsc::Sender<DurableRequest> {
+    fn spawn_dispatcher(&self, method: DurabilityMethod) -> mpsc::Sender<DurableRequest> {
         let (queue, requests) = mpsc::channel(QUEUE_CAPACITY);
         let dispatcher = BatchDispatcher { server: self.server.clone(), connections: self.connections.clone(), method };
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(dispatcher.run(requests));
@@ -198,7 +198,7 @@ fn send_reply(request: DurableRequest, result: Result<Value, RedisErrorKind>) {
     drop(request.reply.send(result));
 }
 
-/// Returns a write in the slot of `hash_tag`, so that the wait after it covers everything before it.
+/// Returns a write in the slot of `hash_tag`, so that the following wait covers all earlier commands.
 fn marker_command(prefix: &str, hash_tag: &[u8]) -> Cmd {
     let key = [prefix.as_bytes(), b":{", hash_tag, b"}:waited"].concat();
     let mut command = redis::cmd("SET");

@@ -132,7 +132,7 @@ const ERROR_PHRASES: [(&str, RedisErrorKind); 13] = [
 
 /// Phrases in a script error that indicate an ACL denial.
 const NOT_PERMITTED_PHRASES: [&str; 3] = ["The user executing the script can't", "ACL failure in script", "-NOPERM"];
-/// Phrases that say that a command is unavailable to every user.
+/// Phrases that indicate that a command is unavailable to every user.
 const UNKNOWN_COMMAND_PHRASES: [&str; 4] =
     ["unknown command", "unknown subcommand", "command called from script", "not allowed from script"];
 

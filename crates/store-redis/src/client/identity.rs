@@ -36,7 +36,7 @@ pub(super) async fn info_field(
     Ok(value.filter(|value| !value.is_empty()).map(str::to_owned))
 }
 
-/// Returns the server's id. It equals `known_id`, an earlier result, only if that came from the same process.
+/// Returns the server's id. The id equals `known_id`, an earlier result, only if the server is still the same process.
 ///
 /// # Errors
 /// The server is unavailable.

@@ -14,13 +14,13 @@ pub struct ServerMemory {
     pub limit: Option<u64>,
 }
 
-/// Returns the memory of every primary, or `None` if one is unreachable or refuses `INFO`.
-pub(super) async fn of_primaries(servers: &ServerMap, deadline: Instant) -> Option<Vec<ServerMemory>> {
+/// Returns the memory of every primary, or `None` if any primary is unreachable or refuses `INFO`.
+pub(super) async fn read_primaries_memory(servers: &ServerMap, deadline: Instant) -> Option<Vec<ServerMemory>> {
     let primaries = servers.primaries(deadline).await.ok()?;
-    join_all(primaries.nodes.iter().map(|node| of_node(node, deadline))).await.into_iter().collect()
+    join_all(primaries.nodes.iter().map(|node| read_node_memory(node, deadline))).await.into_iter().collect()
 }
 
-async fn of_node(node: &RedisNode, deadline: Instant) -> Option<ServerMemory> {
+async fn read_node_memory(node: &RedisNode, deadline: Instant) -> Option<ServerMemory> {
     let limit = match read_size(node, "maxmemory", deadline).await {
         Some(limit) => Some(limit),
         None => read_size(node, "total_system_memory", deadline).await,

@@ -231,7 +231,7 @@ impl RedisClient {
     pub async fn try_run(&self, call: &ScriptCall<'_>) -> Result<Value, RedisErrorKind> {
         self.ensure_topology_watch();
         let deadline = Instant::now() + CALL_TIMEOUT;
-        timeout_at(deadline, self.run_until(call, deadline - CLEANUP_MARGIN))
+        timeout_at(deadline, self.run_with_retry(call, deadline - CLEANUP_MARGIN))
             .await
             .map_err(|_| RedisErrorKind::Timeout)?
             .map_err(|failure| failure.resolve_script_line(call.script.text()))
@@ -268,7 +268,7 @@ impl RedisClient {
         }
     }
 
-    async fn run_until(&self, call: &ScriptCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
+    async fn run_with_retry(&self, call: &ScriptCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
         let node = self.node_for_call(call, deadline).await?;
         let first_error = match node.run(call, deadline).await {
             Ok(reply) => return Ok(reply),
@@ -324,14 +324,14 @@ impl RedisClient {
         check::limitations(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
-    /// Returns the memory of every primary, or `None` if one does not report it.
+    /// Returns the memory of every primary, or `None` if any primary does not report it.
     pub async fn memory(&self) -> Option<Vec<ServerMemory>> {
         self.ensure_topology_watch();
-        memory::of_primaries(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
+        memory::read_primaries_memory(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await
     }
 
-    /// Returns an id of the server process that serves `key`. It equals `known_id`, an earlier result on any node, only
-    /// if the server has not been restarted or replaced since.
+    /// Returns an id of the server process that serves `key`. `known_id` is an id that any Belfry node obtained
+    /// earlier. The result equals `known_id` only if the server has not been restarted or replaced since.
     ///
     /// # Errors
     /// The server is unavailable.
@@ -346,8 +346,7 @@ impl RedisClient {
         self.servers.primary_count()
     }
 
-    /// Returns the addresses of servers known to have no persistence, if the configured durability does not wait for
-    /// any.
+    /// Returns the addresses of servers known to have persistence disabled. Empty unless the durability is `ack`.
     pub async fn servers_without_persistence(&self) -> Vec<String> {
         self.ensure_topology_watch();
         persistence::servers_without_persistence(&self.servers, Instant::now() + CALL_TIMEOUT - CLEANUP_MARGIN).await

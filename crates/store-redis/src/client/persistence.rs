@@ -1,4 +1,4 @@
-//! Detects servers without persistence when the configured durability does not wait for any.
+//! Detects servers that have persistence disabled. Applies only to `ack` durability, which trusts the primary's memory.
 
 use futures::future::join_all;
 use tokio::time::Instant;

@@ -74,7 +74,7 @@ pub async fn discover(
     let Some(address) = choose_primary(answers) else { return Err(error) };
     match servers.snapshot().nodes.first() {
         Some(node) if node.server.address == address => {
-            // A demoted primary keeps its connections open, so only asking it reveals the change.
+            // A demoted primary keeps its connections open, so only a role check reveals the demotion.
             node.check_still_primary(deadline.min(Instant::now() + ROLE_CHECK_TIMEOUT)).await
         }
         _ => {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_address_that_a_failover_leader_reports_loses_to_the_new_one() {
+    fn stale_address_from_the_failover_leader_is_ignored() {
         let (leader, follower) = (("1", "s_down,o_down,master,failover_in_progress", "1"), ("1", "master", "2"));
         assert_eq!([chosen_port(&[leader, follower]), chosen_port(&[follower, leader])], [Some(2); 2]);
     }

@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn durability_has_three_forms() {
+    fn durability_parses_ack_fsync_and_replicas() {
         assert_eq!("ack".parse(), Ok(Durability::Ack));
         assert_eq!("fsync".parse(), Ok(Durability::Fsync));
         assert_eq!("replicas:2".parse(), Ok(Durability::Replicas(2)));

@@ -68,17 +68,17 @@ impl TlsClient {
     /// [`RedisErrorKind::Tls`] with the reason, or [`RedisErrorKind::Disconnected`].
     pub async fn handshake(&self, host: &str, stream: TcpStream) -> Result<TlsStream<TcpStream>, RedisErrorKind> {
         let names = self.accepted_names(host)?;
-        let certificate_request = Arc::new(CertificateRequest::default());
+        let cert_recorder = Arc::new(ClientCertRequestRecorder::default());
         let mut config = self.config.clone();
-        config.client_auth_cert_resolver = certificate_request.clone();
+        config.client_auth_cert_resolver = cert_recorder.clone();
         if names.len() > 1 {
             let verifier = AnyNameVerifier { inner: self.verifier.clone(), names: names.clone() };
             config.dangerous().set_certificate_verifier(Arc::new(verifier));
         }
-        let to_error = |error: io::Error| describe_failure(&error, &names, certificate_request.was_made());
+        let to_error = |error: io::Error| describe_failure(&error, &names, cert_recorder.was_requested());
         let connector = TlsConnector::from(Arc::new(config));
         let mut stream = connector.connect(names[0].clone(), stream).await.map_err(to_error)?;
-        if certificate_request.was_made() {
+        if cert_recorder.was_requested() {
             // In TLS 1.3, a server rejects a client without a certificate only after the client's handshake has ended.
             ping(&mut stream).await.map_err(to_error)?;
         }
@@ -126,15 +126,15 @@ fn describe_certificate_problem(problem: &CertificateError, names: &[ServerName<
 
 /// Records whether the server asked for a client certificate, and presents none.
 #[derive(Debug, Default)]
-struct CertificateRequest(AtomicBool);
+struct ClientCertRequestRecorder(AtomicBool);
 
-impl CertificateRequest {
-    fn was_made(&self) -> bool {
+impl ClientCertRequestRecorder {
+    fn was_requested(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-impl ResolvesClientCert for CertificateRequest {
+impl ResolvesClientCert for ClientCertRequestRecorder {
     fn resolve(&self, _root_hints: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.0.store(true, Ordering::Relaxed);
         None

@@ -169,11 +169,11 @@ impl ServerMap {
     }
 
     /// Applies a `MOVED` redirect, in which a server names the new owner of `slot`.
-    pub fn apply_redirect(&self, slot: u16, target_address: &str, source: &RedisNode) {
+    pub fn apply_redirect(&self, slot: u16, target_address: &str, redirecting_node: &RedisNode) {
         self.refresh_needed.notify_one();
         let target = match target_address.strip_prefix(':') {
             // Without a host, the target is the queried server at another port.
-            Some(port) => port.parse().ok().map(|port| Address { port, ..source.server.address.clone() }),
+            Some(port) => port.parse().ok().map(|port| Address { port, ..redirecting_node.server.address.clone() }),
             None => Address::parse(target_address, 6_379),
         };
         let (Some(address), mut primaries) = (target, self.snapshot()) else { return };

@@ -1,5 +1,5 @@
-//! Wake-ups, which signal that something may have become due. Scripts publish them, and a dedicated connection receives
-//! them. A lost wake-up only costs one poll interval.
+//! Wake-ups: pub/sub messages that signal that a delivery may have become due. Scripts publish them, and a dedicated
+//! connection receives them. A lost wake-up only costs one poll interval.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use crate::harness::Harness;
 use crate::suites::on_every_record_store;
 
 on_every_record_store!(
-    an_accepted_intent_reads_back,
+    an_accepted_intent_round_trips,
     the_message_key_is_the_same_at_accept_read_and_claim,
     a_duplicate_gets_the_first_record_and_changes_only_its_count,
     a_repeated_id_within_a_batch_is_a_duplicate,
@@ -20,7 +20,7 @@ on_every_record_store!(
     the_same_key_creates_a_separate_intent_for_each_owner,
     deliveries_keep_the_order_of_the_request,
     an_intent_can_be_accepted_as_scheduled_or_already_ended,
-    collapse_versions_are_raised_and_never_lowered,
+    newest_collapse_version_only_increases,
     a_newly_due_delivery_wakes_a_waiter,
 );
 
@@ -31,7 +31,7 @@ fn expect_duplicate(result: AcceptResult) -> NotificationRecord {
     }
 }
 
-async fn an_accepted_intent_reads_back(h: Harness) {
+async fn an_accepted_intent_round_trips(h: Harness) {
     let mut intent = intent_for(&h, "k", "acme", 3);
     intent.notification.brand = Some("shop".into());
     h.create(intent.clone()).await;
@@ -131,7 +131,7 @@ async fn an_intent_can_be_accepted_as_scheduled_or_already_ended(h: Harness) {
     assert!(h.claim_batch(claim_request(1, 10)).await.claims.is_empty());
 }
 
-async fn collapse_versions_are_raised_and_never_lowered(h: Harness) {
+async fn newest_collapse_version_only_increases(h: Harness) {
     for (key, version) in [("three", 3), ("five", 5), ("four", 4)] {
         h.create(in_collapse_group(intent(&h, key), "g", version)).await;
     }

@@ -58,7 +58,7 @@ fn assert_stored_count(h: &Harness, expected: usize) {
     );
 }
 
-async fn is_stored(h: &Harness, intent: &NewNotification, index: usize) -> bool {
+async fn is_attachment_stored(h: &Harness, intent: &NewNotification, index: usize) -> bool {
     let contents =
         h.records().get_attachments(intent.notification.id, vec![attachment_id(intent, index)]).await.unwrap();
     assert_eq!(contents.len(), 1);
@@ -103,7 +103,7 @@ async fn content_shared_by_notifications_is_stored_once(h: Harness) {
     h.accept_batch(intents[1..].to_vec()).await;
     assert_stored_count(&h, 1);
     for intent in &intents {
-        assert!(is_stored(&h, intent, 0).await);
+        assert!(is_attachment_stored(&h, intent, 0).await);
     }
 }
 
@@ -119,14 +119,14 @@ async fn content_is_deleted_with_its_last_reference(h: Harness) {
     assert_eq!(purge(&h).await.contents, 1);
     assert_stored_count(&h, 2);
     assert!(
-        is_stored(&h, &long_lived, 0).await
-            && is_stored(&h, &long_lived, 1).await
-            && !is_stored(&h, &short_lived, 1).await
+        is_attachment_stored(&h, &long_lived, 0).await
+            && is_attachment_stored(&h, &long_lived, 1).await
+            && !is_attachment_stored(&h, &short_lived, 1).await
     );
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await.contents, 2);
     assert_stored_count(&h, 0);
-    assert!(!is_stored(&h, &long_lived, 0).await && !is_stored(&h, &long_lived, 1).await);
+    assert!(!is_attachment_stored(&h, &long_lived, 0).await && !is_attachment_stored(&h, &long_lived, 1).await);
     assert_eq!(purge(&h).await, Default::default());
 }
 
@@ -145,13 +145,13 @@ async fn purging_a_record_releases_the_content_it_still_references(h: Harness) {
     let request = PurgeRequest { now: h.now(), record_retention, limit: 10 };
     assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 1);
-    assert!(is_stored(&h, &second_intent, 0).await);
+    assert!(is_attachment_stored(&h, &second_intent, 0).await);
     finish_all(&h, 2).await;
     h.clock.step(1);
     let request = PurgeRequest { now: h.now(), record_retention, limit: 10 };
     assert_eq!(h.purge_all(request).await.records, 1);
     assert_stored_count(&h, 0);
-    assert!(!is_stored(&h, &second_intent, 0).await);
+    assert!(!is_attachment_stored(&h, &second_intent, 0).await);
 }
 
 async fn a_duplicate_adds_no_content_reference(h: Harness) {
@@ -164,7 +164,7 @@ async fn a_duplicate_adds_no_content_reference(h: Harness) {
     conflicting.notification.fingerprint.request_hash = "1e".repeat(32);
     assert!(matches!(h.accept(conflicting.clone()).await, AcceptResult::Duplicate(_)));
     assert_stored_count(&h, 1);
-    assert!(is_stored(&h, &original, 0).await && !is_stored(&h, &conflicting, 1).await);
+    assert!(is_attachment_stored(&h, &original, 0).await && !is_attachment_stored(&h, &conflicting, 1).await);
     finish_all(&h, 1).await;
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await.contents, 1);
@@ -175,7 +175,7 @@ async fn a_duplicate_adds_no_content_reference(h: Harness) {
     assert_eq!(purge(&h).await.records, 1);
     assert!(matches!(h.accept(original.clone()).await, AcceptResult::Tombstoned(_)));
     assert_stored_count(&h, 0);
-    assert!(!is_stored(&h, &original, 0).await);
+    assert!(!is_attachment_stored(&h, &original, 0).await);
 }
 
 async fn attachments_are_not_shared_between_owners(h: Harness) {
@@ -188,31 +188,31 @@ async fn attachments_are_not_shared_between_owners(h: Harness) {
     assert_stored_count(&h, 2);
     let claims = h.claim_batch(claim_request(1, 10)).await.claims;
     let acme_claim = claims.iter().find(|claim| claim.notification.tenant == "acme").unwrap();
-    let next: Delivery = ended(&h, &acme_claim.delivery, State::Delivered);
-    h.settle(acme_claim, &next).await;
+    let delivered: Delivery = ended(&h, &acme_claim.delivery, State::Delivered);
+    h.settle(acme_claim, &delivered).await;
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await.contents, 1);
     assert_stored_count(&h, 1);
-    assert!(!is_stored(&h, &intents[0], 0).await && is_stored(&h, &intents[1], 0).await);
+    assert!(!is_attachment_stored(&h, &intents[0], 0).await && is_attachment_stored(&h, &intents[1], 0).await);
 }
 
 /// After content is deleted externally, the next accept stores it again, and purging the earlier notification does not
 /// delete the new copy.
 async fn externally_deleted_content_is_stored_again_and_purged_once(h: Harness) {
     let mut keys = same_shard_keys("acme");
-    let first = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
-    let second = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
-    h.create(first.clone()).await;
+    let first_intent = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
+    let second_intent = with_attachments(intent_for(&h, &keys.next().unwrap(), "acme", 1), &[1]);
+    h.create(first_intent.clone()).await;
     if !h.delete_attachments() {
         return;
     }
-    assert!(!is_stored(&h, &first, 0).await);
+    assert!(!is_attachment_stored(&h, &first_intent, 0).await);
     finish_all(&h, 1).await;
     h.clock.step(CONTENT_RETENTION_MS);
-    h.create(second.clone()).await;
-    assert!(is_stored(&h, &first, 0).await && is_stored(&h, &second, 0).await);
+    h.create(second_intent.clone()).await;
+    assert!(is_attachment_stored(&h, &first_intent, 0).await && is_attachment_stored(&h, &second_intent, 0).await);
     assert_eq!(purge(&h).await.contents, 1);
-    assert!(is_stored(&h, &second, 0).await);
+    assert!(is_attachment_stored(&h, &second_intent, 0).await);
     finish_all(&h, 2).await;
     h.clock.step(CONTENT_RETENTION_MS);
     assert_eq!(purge(&h).await.contents, 1);

@@ -9,7 +9,7 @@ use crate::harness::{Harness, START};
 use crate::suites::on_every_record_store;
 
 on_every_record_store!(
-    a_claimed_delivery_becomes_sending_under_a_fence,
+    claiming_sets_the_sending_state_and_a_fence,
     nothing_is_claimed_before_it_is_due,
     the_next_due_time_covers_only_the_requested_lanes,
     a_claimed_delivery_cannot_be_claimed_again,
@@ -18,7 +18,7 @@ on_every_record_store!(
     a_claim_returns_a_bounded_number_of_deliveries,
     repeating_a_nonce_returns_the_claims_still_held,
     the_same_nonce_from_another_worker_is_not_a_retry,
-    one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended,
+    only_one_concurrent_claim_succeeds_and_ended_deliveries_are_not_claimed,
     suspected_poison_deliveries_are_claimed_only_one_at_a_time,
     a_claim_has_no_inputs_once_the_content_is_purged;
     without history:
@@ -26,7 +26,7 @@ on_every_record_store!(
     fences_grow_over_ten_thousand_claims_under_a_frozen_clock,
 );
 
-async fn a_claimed_delivery_becomes_sending_under_a_fence(h: Harness) {
+async fn claiming_sets_the_sending_state_and_a_fence(h: Harness) {
     let intent = intent(&h, "k");
     h.create(intent.clone()).await;
     let claim = h.claim_one(7).await;
@@ -180,7 +180,7 @@ async fn fences_grow_over_ten_thousand_claims_under_a_frozen_clock(h: Harness) {
     }
 }
 
-async fn one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended(h: Harness) {
+async fn only_one_concurrent_claim_succeeds_and_ended_deliveries_are_not_claimed(h: Harness) {
     for round in 0..20_u64 {
         h.create(intent(&h, &format!("k{round}"))).await;
         let claim_attempts = (0..50).map(|worker| {
@@ -190,10 +190,10 @@ async fn one_of_fifty_workers_wins_a_delivery_and_none_once_it_has_ended(h: Harn
         });
         let winning_claims: Vec<_> = futures::future::join_all(claim_attempts).await.into_iter().flatten().collect();
         assert_eq!(winning_claims.len(), 1, "round {round}");
-        let next = ended(&h, &winning_claims[0].delivery, State::Accepted);
-        assert_eq!(h.settle(&winning_claims[0], &next).await, WriteResult::Done);
+        let ended_delivery = ended(&h, &winning_claims[0].delivery, State::Accepted);
+        assert_eq!(h.settle(&winning_claims[0], &ended_delivery).await, WriteResult::Done);
         assert!(h.claim_batch(claim_request(round * 100 + 99, 1)).await.claims.is_empty());
-        assert_eq!(h.load_delivery(&next).await, next);
+        assert_eq!(h.load_delivery(&ended_delivery).await, ended_delivery);
     }
 }
 
@@ -209,19 +209,19 @@ async fn suspected_poison_deliveries_are_claimed_only_one_at_a_time(h: Harness) 
     let normal_claims = h.claim_batch(claim_request(2, 10)).await.claims;
     assert_eq!(normal_claims.len(), 1);
     assert_eq!(normal_claims[0].delivery.id, claims[2].delivery.id);
-    let solo_request = |nonce| ClaimRequest { claim_alone: true, ..claim_request(nonce, 10) };
-    let first_solo_claims = h.claim_batch(solo_request(3)).await.claims;
-    let second_solo_claims = h.claim_batch(solo_request(4)).await.claims;
-    assert_eq!((first_solo_claims.len(), second_solo_claims.len()), (1, 1));
-    assert!(h.claim_batch(solo_request(5)).await.claims.is_empty());
+    let isolated_request = |nonce| ClaimRequest { claim_alone: true, ..claim_request(nonce, 10) };
+    let first_isolated_claims = h.claim_batch(isolated_request(3)).await.claims;
+    let second_isolated_claims = h.claim_batch(isolated_request(4)).await.claims;
+    assert_eq!((first_isolated_claims.len(), second_isolated_claims.len()), (1, 1));
+    assert!(h.claim_batch(isolated_request(5)).await.claims.is_empty());
     let active_claims = h.records().list_active_claims(10).await.unwrap();
     for active_claim in active_claims {
         assert_eq!(active_claim.ran_alone, active_claim.id != claims[2].delivery.id);
     }
     // Once it is no longer suspected of crashing workers (a poison message), the delivery is claimed in normal batches
     // again.
-    let no_longer_suspect = Delivery { expired_leases: 0, ..requeued(&h, &first_solo_claims[0].delivery) };
-    assert_eq!(h.settle(&first_solo_claims[0], &no_longer_suspect).await, WriteResult::Done);
+    let no_longer_suspect = Delivery { expired_leases: 0, ..requeued(&h, &first_isolated_claims[0].delivery) };
+    assert_eq!(h.settle(&first_isolated_claims[0], &no_longer_suspect).await, WriteResult::Done);
     assert_eq!(h.claim_batch(claim_request(6, 10)).await.claims.len(), 1);
 }
 

@@ -23,7 +23,7 @@ on_every_record_store!(
     a_duplicate_is_never_claimed,
     deliveries_that_do_not_qualify_are_queued,
     nothing_is_claimed_during_a_hold,
-    nothing_overtakes_a_backlog_until_it_has_been_claimed,
+    claim_offers_are_declined_while_the_lane_has_a_backlog,
     only_the_nonce_of_the_offer_releases_the_claim,
 );
 
@@ -33,6 +33,7 @@ async fn claim_at_accept(h: &Harness, key: &str) -> Claim {
     claims.remove(0)
 }
 
+/// Accepts the batch and returns, for each offered delivery, whether it was claimed.
 async fn claimed_flags(h: &Harness, batch: Vec<NewNotification>, offer: ClaimOffer) -> Vec<bool> {
     h.records().accept_and_claim(batch, offer).await.unwrap().claims.iter().map(Option::is_some).collect()
 }
@@ -97,8 +98,8 @@ async fn a_duplicate_is_never_claimed(h: Harness) {
 }
 
 async fn deliveries_that_do_not_qualify_are_queued(h: Harness) {
-    let mut solo = intent(&h, "solo");
-    solo.deliveries[0].expired_leases = 2;
+    let mut isolated = intent(&h, "solo");
+    isolated.deliveries[0].expired_leases = 2;
     let mut digest_item = intent(&h, "item");
     let slot = DigestSlot { group: digest_item.notification.id.0, ends_at: h.now() };
     digest_item.deliveries[0].digest_membership = Some(DigestMembership::new(slot));
@@ -106,7 +107,7 @@ async fn deliveries_that_do_not_qualify_are_queued(h: Harness) {
     later_stage.deliveries[0].escalation_stage =
         Some(EscalationStage { number: 2, delay: Duration::ZERO, skip_if: SkipCondition::Seen, started_at: None });
     let (scheduled, collapsed) = (due_in(intent(&h, "later"), 1_000), in_collapse_group(intent(&h, "c"), "group", 1));
-    for (index, intent) in [scheduled, solo, collapsed, digest_item, later_stage].into_iter().enumerate() {
+    for (index, intent) in [scheduled, isolated, collapsed, digest_item, later_stage].into_iter().enumerate() {
         // Give each intent its own lane, so that it is not queued merely because the previous one is.
         let intent = in_lane(intent, &Lane::new(format!("provider-{index}"), Priority::Normal));
         let delivery = intent.deliveries[0].clone();
@@ -123,7 +124,7 @@ async fn nothing_is_claimed_during_a_hold(h: Harness) {
     claim_at_accept(&h, "after").await;
 }
 
-async fn nothing_overtakes_a_backlog_until_it_has_been_claimed(h: Harness) {
+async fn claim_offers_are_declined_while_the_lane_has_a_backlog(h: Harness) {
     for index in 0..2 {
         h.create(intent_for(&h, &format!("old-{index}"), "other", 2)).await;
     }
@@ -144,8 +145,8 @@ async fn nothing_overtakes_a_backlog_until_it_has_been_claimed(h: Harness) {
 async fn only_the_nonce_of_the_offer_releases_the_claim(h: Harness) {
     let claim = claim_at_accept(&h, "k").await;
     let released = requeued(&h, &h.load_delivery(&claim.delivery).await);
-    let other_offer = Claim { token: ClaimToken { nonce: 8, ..claim.token }, ..claim.clone() };
-    assert_eq!(h.settle(&other_offer, &released).await, WriteResult::Stale);
+    let wrong_nonce_claim = Claim { token: ClaimToken { nonce: 8, ..claim.token }, ..claim.clone() };
+    assert_eq!(h.settle(&wrong_nonce_claim, &released).await, WriteResult::Stale);
     assert_eq!(h.settle(&claim, &released).await, WriteResult::Done);
     assert_eq!(h.claim_one(1).await.delivery.expired_leases, 0);
 }

@@ -11,18 +11,18 @@ on_every_store_of_one_shard!(
     tenants_are_served_round_robin_within_a_claim,
     endpoints_of_one_tenant_are_served_round_robin,
     tenants_are_served_round_robin_across_claims,
-    within_a_tenant_the_earliest_due_goes_first,
+    a_tenants_deliveries_are_claimed_in_due_order,
     a_tenant_with_nothing_due_is_skipped,
-    among_a_thousand_waiting_tenants_the_due_ones_are_found,
+    due_tenants_are_found_among_a_thousand_that_are_not_due,
 );
 
 with_every_record_moved!(
     tenants_are_served_round_robin_within_a_claim,
     endpoints_of_one_tenant_are_served_round_robin,
     tenants_are_served_round_robin_across_claims,
-    within_a_tenant_the_earliest_due_goes_first,
+    a_tenants_deliveries_are_claimed_in_due_order,
     a_tenant_with_nothing_due_is_skipped,
-    among_a_thousand_waiting_tenants_the_due_ones_are_found,
+    due_tenants_are_found_among_a_thousand_that_are_not_due,
 );
 
 fn tenants_of(claims: &[Claim]) -> Vec<&str> {
@@ -68,7 +68,7 @@ async fn tenants_are_served_round_robin_across_claims(h: Harness) {
     }
 }
 
-async fn within_a_tenant_the_earliest_due_goes_first(h: Harness) {
+async fn a_tenants_deliveries_are_claimed_in_due_order(h: Harness) {
     let mut expected = Vec::new();
     for (key, due_in_ms) in [("c", 300), ("a", 100), ("d", 400), ("b", 200)] {
         let intent = due_in(intent_for(&h, key, "acme", 1), due_in_ms);
@@ -96,7 +96,7 @@ async fn a_tenant_with_nothing_due_is_skipped(h: Harness) {
     );
 }
 
-async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
+async fn due_tenants_are_found_among_a_thousand_that_are_not_due(h: Harness) {
     let intents: Vec<_> = (0..1_000).map(|n| due_in(intent_for(&h, "k", &format!("t{n:04}"), 1), 100_000)).collect();
     for batch in intents.chunks(128) {
         h.accept_batch(batch.to_vec()).await;
@@ -108,8 +108,8 @@ async fn among_a_thousand_waiting_tenants_the_due_ones_are_found(h: Harness) {
     for nonce in 0..4 {
         let claims = h.claim_batch(claim_request(nonce, 1)).await.claims;
         assert_eq!(claims.len(), 1, "round {nonce}");
-        let next = ended(&h, &claims[0].delivery, State::Accepted);
-        h.settle_batch(vec![SettleRequest::new(next, claims[0].token)]).await;
+        let ended_delivery = ended(&h, &claims[0].delivery, State::Accepted);
+        h.settle_batch(vec![SettleRequest::new(ended_delivery, claims[0].token)]).await;
         served_tenants.extend(tenants_of(&claims).into_iter().map(str::to_owned));
     }
     served_tenants.sort();

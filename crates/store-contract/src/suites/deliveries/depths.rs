@@ -35,7 +35,7 @@ async fn lane_depths_count_due_waiting_and_sending_deliveries(h: Harness) {
     assert_eq!(non_empty_depths(&h).await.lanes[0], lane_depth(&main, 2, 4, 1));
     h.clock.step(1_000);
     assert_eq!(non_empty_depths(&h).await.lanes[0], lane_depth(&main, 4, 4, 1));
-    // A delivery that must be claimed alone counts as waiting like any other.
+    // An isolated delivery (suspected of crashing workers) also counts as waiting.
     let poison_suspect = Delivery { expired_leases: 2, ..requeued(&h, &claim.delivery) };
     assert_eq!(h.settle(&claim, &poison_suspect).await, WriteResult::Done);
     assert_eq!(non_empty_depths(&h).await.lanes[0], lane_depth(&main, 5, 5, 0));

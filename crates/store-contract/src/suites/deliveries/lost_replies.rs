@@ -50,12 +50,12 @@ async fn mark_attempted_twice(h: Harness) {
 async fn settle_twice(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
-    let next = ended(&h, &claim.delivery, State::Accepted);
-    assert_eq!(h.settle(&claim, &next).await, WriteResult::Done);
-    assert_eq!(h.settle(&claim, &next).await, WriteResult::Done);
-    assert_eq!(h.load_delivery(&next).await, next);
+    let ended_delivery = ended(&h, &claim.delivery, State::Accepted);
+    assert_eq!(h.settle(&claim, &ended_delivery).await, WriteResult::Done);
+    assert_eq!(h.settle(&claim, &ended_delivery).await, WriteResult::Done);
+    assert_eq!(h.load_delivery(&ended_delivery).await, ended_delivery);
     // A different write by the same worker is not treated as a retry.
-    assert_eq!(h.settle(&claim, &requeued(&h, &next)).await, WriteResult::Stale);
+    assert_eq!(h.settle(&claim, &requeued(&h, &ended_delivery)).await, WriteResult::Stale);
 }
 
 async fn settle_twice_with_other_writes_in_between(h: Harness) {

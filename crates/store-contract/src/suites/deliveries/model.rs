@@ -23,7 +23,7 @@ struct ModelClaim {
     token: ClaimToken,
     worker: String,
     lease_until: UnixMs,
-    alone: bool,
+    is_isolated: bool,
 }
 
 struct CollapseState {
@@ -38,10 +38,12 @@ pub struct Model {
     pub notifications: Vec<StoredNotification>,
     tombstones: BTreeMap<NotificationId, Tombstone>,
     claims: BTreeMap<DeliveryId, ModelClaim>,
-    /// The fence of each delivery's latest claim. `last_settles` holds the token and revision of its latest settle.
+    /// The fence of each delivery's latest claim.
     fences: BTreeMap<DeliveryId, u64>,
+    /// The token and revision of each delivery's latest settle.
     last_settles: BTreeMap<DeliveryId, (ClaimToken, u64)>,
     collapse_groups: BTreeMap<String, CollapseState>,
+    /// Time of the active post-restore hold, which blocks deliveries that were due by then.
     hold: Option<UnixMs>,
     /// Time of the most recently released hold.
     last_released_hold: Option<UnixMs>,
@@ -101,11 +103,11 @@ impl Model {
         self.deliveries().find(|delivery| delivery.id == id)
     }
 
-    fn put_delivery(&mut self, next: &Delivery) {
+    fn put_delivery(&mut self, updated: &Delivery) {
         for stored in &mut self.notifications {
             for delivery in &mut stored.record.deliveries {
-                if delivery.id == next.id {
-                    *delivery = next.clone();
+                if delivery.id == updated.id {
+                    *delivery = updated.clone();
                     stored.window_closed = false;
                 }
             }
@@ -159,16 +161,16 @@ impl Model {
         WriteResult::Done
     }
 
-    pub fn apply(&mut self, next: &Delivery) -> WriteResult {
-        let Some(stored) = self.find_delivery(next.id).cloned() else { return WriteResult::NotFound };
-        let is_claimed = self.claims.contains_key(&next.id);
+    pub fn apply(&mut self, updated: &Delivery) -> WriteResult {
+        let Some(stored) = self.find_delivery(updated.id).cloned() else { return WriteResult::NotFound };
+        let is_claimed = self.claims.contains_key(&updated.id);
         let preserves_claim =
-            if is_claimed { next.state == stored.state } else { !matches!(next.state, State::Sending { .. }) };
-        if stored.rev + 1 == next.rev && preserves_claim {
-            self.put_delivery(next);
+            if is_claimed { updated.state == stored.state } else { !matches!(updated.state, State::Sending { .. }) };
+        if stored.rev + 1 == updated.rev && preserves_claim {
+            self.put_delivery(updated);
             return WriteResult::Done;
         }
-        if stored == *next { WriteResult::Done } else { WriteResult::Conflict(Box::new(stored)) }
+        if stored == *updated { WriteResult::Done } else { WriteResult::Conflict(Box::new(stored)) }
     }
 
     pub fn reclaim(&mut self, now: UnixMs, ReclaimRequest { next, observed }: &ReclaimRequest) -> WriteResult {
@@ -221,16 +223,16 @@ impl Model {
         assert_eq!(response.next_due, next_due);
     }
 
-    fn waiting_deliveries<'a>(&'a self, lane: &'a Lane, alone: bool) -> impl Iterator<Item = &'a Delivery> {
+    fn waiting_deliveries<'a>(&'a self, lane: &'a Lane, is_isolated: bool) -> impl Iterator<Item = &'a Delivery> {
         self.deliveries()
             .filter(move |delivery| {
-                delivery.state.is_waiting() && delivery.lane == *lane && delivery.must_run_alone() == alone
+                delivery.state.is_waiting() && delivery.lane == *lane && delivery.must_run_alone() == is_isolated
             })
             .filter(|delivery| !delivery.is_on_hold(self.hold))
     }
 
-    fn next_due(&self, now: UnixMs, lane: &Lane, alone: bool) -> Option<UnixMs> {
-        self.waiting_deliveries(lane, alone).map(|delivery| delivery.due_at).min().filter(|due| *due > now)
+    fn next_due(&self, now: UnixMs, lane: &Lane, is_isolated: bool) -> Option<UnixMs> {
+        self.waiting_deliveries(lane, is_isolated).map(|delivery| delivery.due_at).min().filter(|due| *due > now)
     }
 
     fn verify_new_claims(&mut self, now: UnixMs, request: &ClaimRequest, response: &ClaimBatch) {
@@ -273,7 +275,7 @@ impl Model {
         self.fences.insert(id, fence);
         let stored = self.find_delivery(id).unwrap().clone();
         let lease_until = now.plus(stored.lease);
-        let claim = ModelClaim { token, worker: request.worker.clone(), lease_until, alone: request.claim_alone };
+        let claim = ModelClaim { token, worker: request.worker.clone(), lease_until, is_isolated: request.claim_alone };
         assert!(self.claims.insert(id, claim).is_none(), "claimed twice");
         self.put_delivery(&Delivery { state: State::Sending { fence }, rev: stored.rev + 1, ..stored });
     }
@@ -289,10 +291,10 @@ impl Model {
                 lease_until: claim.lease_until,
                 is_expired: claim.lease_until <= now,
                 lease: self.find_delivery(*id).unwrap().lease,
-                ran_alone: claim.alone,
+                ran_alone: claim.is_isolated,
             })
             .collect();
-        claims.sort_by_key(|claims| (claims.lease_until, claims.id));
+        claims.sort_by_key(|claim| (claim.lease_until, claim.id));
         claims
     }
 

@@ -23,7 +23,7 @@ on_every_record_store!(
     an_end_time_in_the_future_does_not_block_other_purges,
     parked_and_failed_records_are_retained_during_their_dedup_window,
     a_tombstone_is_purged_when_its_window_closes,
-    a_collapse_group_lasts_as_long_as_the_windows_of_its_intents;
+    a_collapse_group_is_retained_until_its_last_dedup_window_closes;
     without history:
     // This test never closes a delivery's receipt window, but a moved record expires as if the sweeper had closed it.
     a_record_that_has_not_ended_is_never_purged,
@@ -68,7 +68,7 @@ async fn content_is_purged_once_all_deliveries_ended_and_retention_passed(h: Har
 async fn a_tombstone_is_readable_while_its_window_is_open(h: Harness) {
     h.create(intent(&h, "k")).await;
     h.claim_and_finish(1, State::Delivered).await;
-    // There is no tombstone while the record exists, unless it has moved.
+    // There is no tombstone while the record exists, unless the record has moved to the history store.
     assert_eq!(h.records().get_tombstone(notification_id("k")).await.unwrap().is_some(), h.history_parts().is_some());
     let record = h.load_record("k").await.unwrap();
     h.clock.step(RECORD_RETENTION_MS);
@@ -262,7 +262,7 @@ async fn the_purge_limit_applies_to_contents_records_and_tombstones(h: Harness) 
     }
 }
 
-async fn a_collapse_group_lasts_as_long_as_the_windows_of_its_intents(h: Harness) {
+async fn a_collapse_group_is_retained_until_its_last_dedup_window_closes(h: Harness) {
     h.create(in_collapse_group(intent(&h, "new"), "g", 9)).await;
     h.claim_and_finish(1, State::Accepted).await;
     h.clock.step(DEDUP_WINDOW_MS - 1);

@@ -8,7 +8,7 @@ use crate::suites::on_every_record_store;
 on_every_record_store!(
     only_the_owner_reads_a_record,
     a_record_is_found_by_each_of_its_deliveries,
-    load_leaves_out_what_is_absent,
+    load_omits_missing_deliveries,
     absent_inputs_are_none,
     receipts_are_overdue_when_their_window_has_closed,
     a_probe_is_written_and_read,
@@ -34,7 +34,7 @@ async fn a_record_is_found_by_each_of_its_deliveries(h: Harness) {
     }
 }
 
-async fn load_leaves_out_what_is_absent(h: Harness) {
+async fn load_omits_missing_deliveries(h: Harness) {
     h.create(intent_for(&h, "k", "acme", 2)).await;
     let mut stored = h.load_record("k").await.unwrap().deliveries;
     let absent_id = DeliveryId::new(notification_id("k"), "email", "nobody");
@@ -55,9 +55,9 @@ async fn receipts_are_overdue_when_their_window_has_closed(h: Harness) {
     let mut awaiting_receipt = Vec::new();
     for (claim, ms) in claims.iter().zip([300, 100, 200]) {
         let receipt_until = Some(UnixMs(h.now().0 + ms));
-        let next = Delivery { receipt_until, ..next_revision(&claim.delivery, State::Accepted) };
-        assert_eq!(h.settle(claim, &next).await, WriteResult::Done);
-        awaiting_receipt.push(next);
+        let accepted_delivery = Delivery { receipt_until, ..next_revision(&claim.delivery, State::Accepted) };
+        assert_eq!(h.settle(claim, &accepted_delivery).await, WriteResult::Done);
+        awaiting_receipt.push(accepted_delivery);
     }
     let overdue_deadlines = |ms, limit| {
         let (store, now) = (h.records(), UnixMs(h.now().0 + ms));

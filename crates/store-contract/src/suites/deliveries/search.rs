@@ -13,7 +13,7 @@ use crate::suites::on_every_record_store;
 on_every_record_store!(
     results_are_paged_newest_first,
     all_filters_must_match,
-    an_address_finds_each_record_once,
+    address_search_returns_each_record_once,
     a_recipient_filter_finds_that_recipients_notifications,
     search_uses_the_address_at_accept_even_if_it_changes,
     the_state_filter_uses_the_state_of_the_notification,
@@ -25,7 +25,7 @@ on_every_record_store!(
     search_by_ids_returns_them_in_the_given_order;
     without history:
     // This test asserts where a live store's scan stops. Postgres has its own test for that.
-    a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range,
+    search_scan_is_bounded_and_stops_a_day_before_the_time_range,
 );
 
 fn record_ids(records: &[belfry_domain::notification::NotificationRecord]) -> Vec<NotificationId> {
@@ -43,7 +43,7 @@ async fn search_all(h: &Harness, mut query: SearchQuery) -> Vec<NotificationId> 
         assert!(page.records.len() <= usize::from(query.limit));
         found_ids.extend(record_ids(&page.records));
         match page.next_cursor {
-            Some(next) => query.after = Some(next),
+            Some(cursor) => query.after = Some(cursor),
             None => return found_ids,
         }
     }
@@ -93,7 +93,7 @@ async fn all_filters_must_match(h: Harness) {
     assert_eq!(search_all(&h, SearchQuery { provider: Some("standby".into()), ..query() }).await, []);
 }
 
-async fn an_address_finds_each_record_once(h: Harness) {
+async fn address_search_returns_each_record_once(h: Harness) {
     for key in ["a", "b"] {
         let mut intent = intent_for(&h, key, "acme", 3);
         intent.deliveries.iter_mut().for_each(|delivery| delivery.address_hash = "ab".repeat(32));
@@ -279,7 +279,7 @@ async fn search_by_ids_returns_them_in_the_given_order(h: Harness) {
     assert_eq!(search_all(&h, SearchQuery { ids: Some(all_ids.clone()), ..query_all(acme()) }).await, all_ids);
 }
 
-async fn a_page_scans_a_bounded_number_and_stops_a_day_before_the_time_range(h: Harness) {
+async fn search_scan_is_bounded_and_stops_a_day_before_the_time_range(h: Harness) {
     const DAY_MS: i64 = 86_400_000;
     let start = h.now();
     let mut oldest_intent = intent(&h, "first");

@@ -22,7 +22,7 @@ use crate::suites::holds::list_all_on_hold;
 #[derive(Clone, Debug)]
 enum Op {
     Accept { key: u8, lane: u8, delivery_count: u8, delay_ms: i64, version: i64 },
-    Claim { nonce: u8, lanes: Vec<(u8, u16)>, alone: bool },
+    Claim { nonce: u8, lanes: Vec<(u8, u16)>, is_isolated: bool },
     Renew { index: usize, wrong_nonce: bool },
     MarkAttempted { index: usize, rev: u64 },
     Settle { index: usize, uses_latest_rev: bool, transition: u8 },
@@ -39,13 +39,15 @@ fn op_strategy() -> impl Strategy<Value = Op> {
     let lanes = prop::collection::vec((0..3_u8, 0..5_u16), 1..4);
     prop_oneof![
         6 => (0..12_u8, 0..3_u8, 1..3_u8, delay, -1..4_i64)
-            .prop_map(|(key, lane, slots, delay, version)| Op::Accept { key, lane, delivery_count: slots, delay_ms: delay, version }),
+            .prop_map(|(key, lane, delivery_count, delay_ms, version)| {
+                Op::Accept { key, lane, delivery_count, delay_ms, version }
+            }),
         6 => (any::<u8>(), lanes, prop::bool::weighted(0.2))
-            .prop_map(|(nonce, lanes, alone)| Op::Claim { nonce: nonce % 24, lanes, alone }),
+            .prop_map(|(nonce, lanes, is_isolated)| Op::Claim { nonce: nonce % 24, lanes, is_isolated }),
         2 => (any::<usize>(), prop::bool::weighted(0.2)).prop_map(|(index, wrong_nonce)| Op::Renew { index, wrong_nonce }),
         2 => (any::<usize>(), 0..3_u64).prop_map(|(index, rev)| Op::MarkAttempted { index, rev }),
         5 => (any::<usize>(), prop::bool::weighted(0.8), 0..9_u8)
-            .prop_map(|(index, fresh, transition)| Op::Settle { index, uses_latest_rev: fresh, transition }),
+            .prop_map(|(index, is_latest, transition)| Op::Settle { index, uses_latest_rev: is_latest, transition }),
         3 => (any::<usize>(), 0..3_u64, 0..9_u8).prop_map(|(index, rev, transition)| Op::Apply { index, rev, transition }),
         3 => (any::<usize>(), 0..9_u8).prop_map(|(index, transition)| Op::Reclaim { index, transition }),
         3 => prop_oneof![Just(1), Just(LEASE_MS), -LEASE_MS..2 * LEASE_MS, Just(DEDUP_WINDOW_MS / 4), -DEDUP_WINDOW_MS / 8..0]
@@ -98,7 +100,7 @@ impl ModelTest {
         let now = self.now();
         match op {
             Op::Accept { .. } => self.accept(op, repeat_count).await,
-            Op::Claim { nonce, lanes, alone } => {
+            Op::Claim { nonce, lanes, is_isolated } => {
                 let mut requested_lanes: Vec<(Lane, u16)> = Vec::new();
                 for (lane_index, limit) in lanes {
                     if requested_lanes.iter().all(|(requested_lane, _)| *requested_lane != lane_by_index(*lane_index)) {
@@ -111,7 +113,7 @@ impl ModelTest {
                         worker: worker.clone(),
                         nonce: u64::from(*nonce),
                         lanes: requested_lanes.clone(),
-                        claim_alone: *alone,
+                        claim_alone: *is_isolated,
                     })
                     .await;
                 }
@@ -135,13 +137,14 @@ impl ModelTest {
             Op::Apply { index, rev, transition } => {
                 let deliveries: Vec<&Delivery> = self.model.deliveries().collect();
                 let Some(delivery) = deliveries.get(index.checked_rem(deliveries.len()).unwrap_or(0)) else { return };
-                let next = apply_transition(now, delivery, *transition);
+                let updated = apply_transition(now, delivery, *transition);
                 // Usually the correct revision, otherwise a wrong one.
-                let next = Delivery { rev: (next.rev + rev).saturating_sub(u64::from(*rev > 0) * 2).max(1), ..next };
+                let updated =
+                    Delivery { rev: (updated.rev + rev).saturating_sub(u64::from(*rev > 0) * 2).max(1), ..updated };
                 for _ in 0..repeat_count {
-                    let expected = [self.model.apply(&next)];
+                    let expected = [self.model.apply(&updated)];
                     for harness in &self.stores {
-                        assert_eq!(harness.store.apply(vec![next.clone()]).await.unwrap(), expected);
+                        assert_eq!(harness.store.apply(vec![updated.clone()]).await.unwrap(), expected);
                     }
                 }
             }
@@ -172,10 +175,10 @@ impl ModelTest {
     }
 
     async fn accept(&mut self, op: &Op, repeat_count: usize) {
-        let Op::Accept { key, lane: lane_index, delivery_count: slots, delay_ms: delay, version } = op else { return };
+        let Op::Accept { key, lane: lane_index, delivery_count, delay_ms, version } = op else { return };
         let tenant = ["acme", "other", "third"][usize::from(key % 3)];
-        let base_intent = intent_for(&self.stores[0], &format!("k{key}"), tenant, usize::from(*slots));
-        let mut intent = in_lane(due_in(base_intent, *delay), &lane_by_index(*lane_index));
+        let base_intent = intent_for(&self.stores[0], &format!("k{key}"), tenant, usize::from(*delivery_count));
+        let mut intent = in_lane(due_in(base_intent, *delay_ms), &lane_by_index(*lane_index));
         if *version >= 0 {
             intent = in_collapse_group(intent, &format!("g{}", key % 2), *version);
         }
@@ -221,8 +224,8 @@ impl ModelTest {
                     }
                 }
             }
-            Op::MarkAttempted { rev, .. } => {
-                let request = MarkAttemptedRequest { id, token, rev: (stored.rev + rev).saturating_sub(1) };
+            Op::MarkAttempted { rev: rev_offset, .. } => {
+                let request = MarkAttemptedRequest { id, token, rev: (stored.rev + rev_offset).saturating_sub(1) };
                 for _ in 0..repeat_count {
                     let expected = [self.model.mark_attempted(&request)];
                     for harness in &self.stores {
@@ -230,8 +233,8 @@ impl ModelTest {
                     }
                 }
             }
-            Op::Settle { uses_latest_rev: fresh, transition, .. } => {
-                let next = apply_transition(now, if *fresh { &stored } else { &claim.delivery }, *transition);
+            Op::Settle { uses_latest_rev, transition, .. } => {
+                let next = apply_transition(now, if *uses_latest_rev { &stored } else { &claim.delivery }, *transition);
                 let settle = SettleRequest::new(next, token);
                 for _ in 0..repeat_count {
                     let expected = [self.model.settle(&settle)];
@@ -241,7 +244,7 @@ impl ModelTest {
                 }
             }
             _ => {
-                let Some(observed) = self.model.active_claims(now).into_iter().find(|is_held| is_held.id == id) else {
+                let Some(observed) = self.model.active_claims(now).into_iter().find(|active| active.id == id) else {
                     return;
                 };
                 let reclaim = ReclaimRequest { next: apply_transition(now, &stored, reclaim_transition(op)), observed };
@@ -261,12 +264,12 @@ impl ModelTest {
         for h in &self.stores {
             let mut active_claims = h.store.list_active_claims(1_000).await.unwrap();
             assert!(active_claims.windows(2).all(|pair| pair[0].lease_until <= pair[1].lease_until));
-            active_claims.sort_by_key(|active_claims| (active_claims.lease_until, active_claims.id));
+            active_claims.sort_by_key(|claim| (claim.lease_until, claim.id));
             assert_eq!(active_claims, self.model.active_claims(now));
             assert_eq!(non_empty_depths(h).await, self.model.depths(now));
             assert_eq!(h.store.active_hold().await.unwrap(), self.model.active_hold());
             let mut on_hold = list_all_on_hold(h, 2).await;
-            on_hold.sort_by_key(|matching| matching.id);
+            on_hold.sort_by_key(|delivery| delivery.id);
             assert_eq!(on_hold.iter().collect::<Vec<_>>(), self.model.held_deliveries());
             for stored in &self.model.notifications {
                 let owner = belfry_core::ports::deliveries::Owner {
@@ -289,7 +292,7 @@ impl ModelTest {
                     .iter()
                     .rev()
                     .filter(same_state_and_tenant)
-                    .map(|matching| &matching.record)
+                    .map(|candidate| &candidate.record)
                     .collect();
                 assert_eq!(found_records.iter().collect::<Vec<_>>(), expected);
             }
@@ -305,17 +308,17 @@ fn reclaim_transition(op: &Op) -> u8 {
     }
 }
 
-fn run(ops: &[(Op, bool)], stores: &[fn() -> Harness]) {
+fn run_sequence(ops: &[(Op, bool)], stores: &[fn() -> Harness]) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let stores = stores.iter().map(|open| open()).collect();
-        let mut run = ModelTest { stores, model: Model::default(), claims: Vec::new() };
-        assert_eq!(run.now(), START);
+        let mut test = ModelTest { stores, model: Model::default(), claims: Vec::new() };
+        assert_eq!(test.now(), START);
         for (op, is_retried) in ops {
             // Some operations run twice unchanged, as after a lost reply.
-            run.run_op(op, if *is_retried { 2 } else { 1 }).await;
+            test.run_op(op, if *is_retried { 2 } else { 1 }).await;
         }
-        run.assert_stores_match_model().await;
+        test.assert_stores_match_model().await;
     });
 }
 
@@ -328,7 +331,7 @@ proptest! {
 
     #[test]
     fn in_memory_store_matches_the_model(ops in ops_strategy(80)) {
-        run(&ops, &[in_memory]);
+        run_sequence(&ops, &[in_memory]);
     }
 }
 
@@ -337,6 +340,6 @@ proptest! {
 
     #[test]
     fn all_stores_match_the_model(ops in ops_strategy(80)) {
-        run(&ops, &[in_memory, in_a_file, in_one_shard]);
+        run_sequence(&ops, &[in_memory, in_a_file, in_one_shard]);
     }
 }

@@ -52,7 +52,7 @@ async fn mark_attempted_requires_the_claim_token_and_revision(h: Harness) {
     }
     assert_eq!(h.load_delivery(&claim.delivery).await, claim.delivery);
     // A cancellation was requested meanwhile. The revision is one higher, but that must not be mistaken for a retry of
-    // this worker's own mark.
+    // this worker's own `mark_attempted`.
     let cancel_requested = next_revision(&claim.delivery, claim.delivery.state);
     assert_eq!(h.apply(&cancel_requested).await, WriteResult::Done);
     assert_eq!(h.mark_attempted(&claim, 1).await, WriteResult::Conflict(Box::new(cancel_requested.clone())));
@@ -63,9 +63,9 @@ async fn mark_attempted_requires_the_claim_token_and_revision(h: Harness) {
 async fn settle_ends_the_claim_and_stores_the_new_state(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
-    let next = ended(&h, &claim.delivery, State::Accepted);
-    assert_eq!(h.settle(&claim, &next).await, WriteResult::Done);
-    assert_eq!(h.load_delivery(&next).await, next);
+    let ended_delivery = ended(&h, &claim.delivery, State::Accepted);
+    assert_eq!(h.settle(&claim, &ended_delivery).await, WriteResult::Done);
+    assert_eq!(h.load_delivery(&ended_delivery).await, ended_delivery);
     assert_eq!(h.records().list_active_claims(10).await.unwrap(), []);
     assert!(!h.renew(&claim).await);
     assert_eq!(h.load_record("k").await.unwrap().state(), StateName::Accepted);
@@ -91,10 +91,13 @@ async fn settle_with_another_token_is_stale(h: Harness) {
     // The first worker wakes up. Its write is rejected even though the revision would match.
     assert_eq!(h.settle(&first_claim, &ended(&h, &second_claim.delivery, State::Accepted)).await, WriteResult::Stale);
     let mismatched_token = ClaimToken { nonce: first_claim.token.nonce, ..second_claim.token };
-    let next = ended(&h, &second_claim.delivery, State::Failed);
-    assert_eq!(h.settle_batch(vec![SettleRequest::new(next.clone(), mismatched_token)]).await, [WriteResult::Stale]);
-    assert_eq!(h.load_delivery(&next).await, second_claim.delivery);
-    assert_eq!(h.settle(&second_claim, &next).await, WriteResult::Done);
+    let failed_delivery = ended(&h, &second_claim.delivery, State::Failed);
+    assert_eq!(
+        h.settle_batch(vec![SettleRequest::new(failed_delivery.clone(), mismatched_token)]).await,
+        [WriteResult::Stale]
+    );
+    assert_eq!(h.load_delivery(&failed_delivery).await, second_claim.delivery);
+    assert_eq!(h.settle(&second_claim, &failed_delivery).await, WriteResult::Done);
 }
 
 async fn settle_on_an_older_rev_returns_the_newer_record(h: Harness) {
@@ -112,8 +115,8 @@ async fn settle_may_change_the_lane(h: Harness) {
     h.create(intent(&h, "k")).await;
     let claim = h.claim_one(1).await;
     let backup_lane = Lane::new("backup", Priority::Normal);
-    let next = Delivery { lane: backup_lane.clone(), ..requeued(&h, &claim.delivery) };
-    assert_eq!(h.settle(&claim, &next).await, WriteResult::Done);
+    let rerouted = Delivery { lane: backup_lane.clone(), ..requeued(&h, &claim.delivery) };
+    assert_eq!(h.settle(&claim, &rerouted).await, WriteResult::Done);
     assert!(h.claim_batch(claim_request(2, 1)).await.claims.is_empty());
     let mut backup_request = claim_request(3, 1);
     backup_request.lanes = vec![(backup_lane, 1)];
@@ -214,7 +217,7 @@ async fn an_item_of_a_batch_sees_the_writes_of_earlier_items(h: Harness) {
 /// compact encoding for small collections.
 async fn each_claim_of_a_batch_has_its_own_fence_and_lease(h: Harness) {
     let mut large_intent = intent_for(&h, "k", "acme", 40);
-    large_intent.deliveries.iter_mut().step_by(3).for_each(|earlier| earlier.lease *= 2);
+    large_intent.deliveries.iter_mut().step_by(3).for_each(|delivery| delivery.lease *= 2);
     h.create(large_intent).await;
     let first_claims = h.claim_batch(claim_request(1, 5)).await.claims;
     for claim in &first_claims {
@@ -224,8 +227,8 @@ async fn each_claim_of_a_batch_has_its_own_fence_and_lease(h: Harness) {
         (h.claim_batch(claim_request(2, 100)).await.claims, h.records().list_active_claims(100).await.unwrap());
     assert_eq!((claims.len(), active_claims.len()), (40, 40));
     for claim in &claims {
-        let active_claims = active_claims.iter().find(|lease| lease.id == claim.delivery.id).unwrap();
-        assert_eq!((active_claims.token, active_claims.lease_until), (claim.token, h.now().plus(claim.delivery.lease)));
+        let active_claim = active_claims.iter().find(|active| active.id == claim.delivery.id).unwrap();
+        assert_eq!((active_claim.token, active_claim.lease_until), (claim.token, h.now().plus(claim.delivery.lease)));
         assert_eq!(h.load_delivery(&claim.delivery).await, claim.delivery);
         let previous_claim = first_claims.iter().find(|earlier| earlier.delivery.id == claim.delivery.id);
         assert!(previous_claim.is_none_or(|previous_claim| previous_claim.token.fence < claim.token.fence));

@@ -1,4 +1,4 @@
-//! Finding finished records, exporting them and replacing them with tombstones.
+//! Moving to the history store: finding finished records, exporting them and replacing them with tombstones.
 
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
@@ -15,8 +15,8 @@ use crate::live_records::{MOVE_AFTER_MS, MOVE_LEASE_MS, tombstone_of};
 use crate::suites::on_every_store;
 
 on_every_store!(
-    records_that_finished_before_history_was_turned_on_move,
-    records_that_finish_while_history_is_on_move,
+    records_finished_before_history_was_enabled_are_moved,
+    records_finished_while_history_is_enabled_are_moved,
     a_backlog_larger_than_a_batch_moves_completely,
     a_record_moves_only_once_finished_and_unchanged_for_the_delay,
     a_leased_record_is_offered_again_when_its_lease_ends,
@@ -67,11 +67,11 @@ async fn assert_every_finished_record_moves(h: &Harness) {
     assert_eq!(h.take_all_movable(0).await, []);
 }
 
-async fn records_that_finished_before_history_was_turned_on_move(h: Harness) {
+async fn records_finished_before_history_was_enabled_are_moved(h: Harness) {
     assert_every_finished_record_moves(&h).await;
 }
 
-async fn records_that_finish_while_history_is_on_move(h: Harness) {
+async fn records_finished_while_history_is_enabled_are_moved(h: Harness) {
     assert_eq!(h.take_all_movable(MOVE_AFTER_MS).await, []);
     assert_every_finished_record_moves(&h).await;
 }

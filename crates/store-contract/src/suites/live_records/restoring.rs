@@ -25,7 +25,7 @@ on_every_store!(
     a_restored_record_is_found_by_every_index,
     a_restored_record_keeps_its_search_position,
     restored_records_are_counted_and_time_out_and_expire,
-    fences_keep_rising_and_late_results_stay_stale,
+    fences_increase_across_restores_and_old_claims_are_rejected,
     a_restored_delivery_is_still_in_its_collapse_group,
     moving_and_restoring_are_not_journaled,
 );
@@ -171,23 +171,23 @@ async fn restored_records_are_counted_and_time_out_and_expire(h: Harness) {
     assert_eq!(h.store.count_records().await.unwrap(), 0);
 }
 
-async fn fences_keep_rising_and_late_results_stay_stale(h: Harness) {
+async fn fences_increase_across_restores_and_old_claims_are_rejected(h: Harness) {
     h.create(intent(&h, "k")).await;
-    let mut previous = h.claim_one(1).await;
+    let mut previous_claim = h.claim_one(1).await;
     for nonce in 2..5 {
-        let failed = ended(&h, &previous.delivery, State::Failed);
-        h.settle(&previous, &failed).await;
+        let failed = ended(&h, &previous_claim.delivery, State::Failed);
+        h.settle(&previous_claim, &failed).await;
         let whole_record = h.move_all_finished().await.remove(0);
-        let late_update = ended(&h, &previous.delivery, State::Delivered);
-        assert_eq!(h.settle(&previous, &late_update).await, WriteResult::NotFound);
+        let late_update = ended(&h, &previous_claim.delivery, State::Delivered);
+        assert_eq!(h.settle(&previous_claim, &late_update).await, WriteResult::NotFound);
         assert!(h.try_restore(restore_request(&whole_record)).await);
-        assert_eq!(h.settle(&previous, &late_update).await, WriteResult::Stale);
+        assert_eq!(h.settle(&previous_claim, &late_update).await, WriteResult::Stale);
         h.apply(&requeued(&h, &failed)).await;
         let claim = h.claim_one(nonce).await;
-        assert!(claim.token.fence > previous.token.fence, "{:?} after {:?}", claim.token, previous.token);
-        assert_eq!(h.settle(&previous, &ended(&h, &claim.delivery, State::Delivered)).await, WriteResult::Stale);
-        assert!(!h.renew(&previous).await);
-        previous = claim;
+        assert!(claim.token.fence > previous_claim.token.fence, "{:?} after {:?}", claim.token, previous_claim.token);
+        assert_eq!(h.settle(&previous_claim, &ended(&h, &claim.delivery, State::Delivered)).await, WriteResult::Stale);
+        assert!(!h.renew(&previous_claim).await);
+        previous_claim = claim;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests the list of dead token reports.
+//! Tests the list of dead token reports, which record that a provider rejected a push token.
 
 use belfry_core::ports::recipients::{DEAD_TOKEN_RETENTION_MS, DeadToken, MAX_DEAD_TOKEN_PAGE_SIZE, RecipientStore};
 use belfry_domain::device::TokenRejection;

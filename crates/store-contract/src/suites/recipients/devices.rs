@@ -20,7 +20,7 @@ on_every_store!(
     previous_tokens_are_bounded_unique_and_newest_first,
     changing_the_kind_app_or_environment_drops_previous_tokens,
     at_the_device_limit_new_devices_are_rejected_but_updates_work,
-    a_token_that_changes_owner_removes_its_former_device,
+    registering_a_token_for_another_recipient_removes_its_former_device,
     a_token_can_move_between_devices_of_one_recipient,
     token_ownership_is_scoped_by_kind_app_and_owner,
     a_previous_token_can_be_registered_by_another_device,
@@ -137,7 +137,7 @@ async fn at_the_device_limit_new_devices_are_rejected_but_updates_work(h: Harnes
     assert!(!ids.contains(&"d08".to_owned()), "its token has moved");
 }
 
-async fn a_token_that_changes_owner_removes_its_former_device(h: Harness) {
+async fn registering_a_token_for_another_recipient_removes_its_former_device(h: Harness) {
     let phones = [("ann", "phone"), ("bob", "phone"), ("eve", "phone")];
     h.register("ann", device("pad", "b")).await;
     // The token moves back and forth, like a phone that is sold and bought back.

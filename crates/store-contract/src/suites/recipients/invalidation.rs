@@ -13,7 +13,7 @@ on_every_store!(
     the_token_error_determines_the_device_status,
     a_report_older_than_the_registration_does_not_affect_the_device,
     registering_again_reactivates_an_invalidated_device,
-    the_same_report_again_changes_nothing,
+    a_duplicate_report_changes_nothing,
     reverting_the_later_of_two_reports_undoes_both,
     a_quarantined_device_can_become_dead_but_not_the_reverse,
     a_report_about_another_token_changes_nothing,
@@ -83,7 +83,7 @@ async fn registering_again_reactivates_an_invalidated_device(h: Harness) {
     }
 }
 
-async fn the_same_report_again_changes_nothing(h: Harness) {
+async fn a_duplicate_report_changes_nothing(h: Harness) {
     h.register("ann", device("phone", "a")).await;
     for reason in [TokenRejection::BadToken, TokenRejection::Unregistered] {
         let report = report_at(reason, 5);
@@ -99,14 +99,20 @@ async fn the_same_report_again_changes_nothing(h: Harness) {
 
 async fn a_quarantined_device_can_become_dead_but_not_the_reverse(h: Harness) {
     h.register("ann", device("phone", "a")).await;
-    let (first, second) = (report_at(TokenRejection::WrongApp, 1), report_at(TokenRejection::BadToken, 2));
-    assert!(h.invalidate_token(&first).await);
-    assert!(!h.invalidate_token(&second).await);
+    let (first_report, second_report) =
+        (report_at(TokenRejection::WrongApp, 1), report_at(TokenRejection::BadToken, 2));
+    assert!(h.invalidate_token(&first_report).await);
+    assert!(!h.invalidate_token(&second_report).await);
     let quarantined = DeviceStatus::Quarantined { rejection: TokenRejection::WrongApp, at: UnixMs(START.0 + 1) };
     assert_eq!(device_status(&h).await, quarantined);
     assert!(h.invalidate_token(&report_at(TokenRejection::Unregistered, 3)).await);
     let dead = DeviceStatus::Dead { at: UnixMs(START.0 + 3) };
-    for report in [first, second, report_at(TokenRejection::Unregistered, 4), report_at(TokenRejection::BadToken, 5)] {
+    for report in [
+        first_report,
+        second_report,
+        report_at(TokenRejection::Unregistered, 4),
+        report_at(TokenRejection::BadToken, 5),
+    ] {
         assert!(!h.invalidate_token(&report).await);
         assert_eq!(device_status(&h).await, dead);
     }
@@ -115,15 +121,16 @@ async fn a_quarantined_device_can_become_dead_but_not_the_reverse(h: Harness) {
 /// Two concurrent calls got the same error. Only the later report is listed, and reverting it undoes both.
 async fn reverting_the_later_of_two_reports_undoes_both(h: Harness) {
     h.register("ann", device("phone", "a")).await;
-    let (first, second) = (report_at(TokenRejection::BadToken, 1), report_at(TokenRejection::BadToken, 2));
-    assert!(h.invalidate_token(&first).await && h.invalidate_token(&second).await);
+    let (first_report, second_report) =
+        (report_at(TokenRejection::BadToken, 1), report_at(TokenRejection::BadToken, 2));
+    assert!(h.invalidate_token(&first_report).await && h.invalidate_token(&second_report).await);
     assert_eq!(
         device_status(&h).await,
         DeviceStatus::Quarantined { rejection: TokenRejection::BadToken, at: UnixMs(START.0 + 2) }
     );
-    assert!(!h.invalidate_token(&first).await, "the later report must take precedence");
-    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, std::slice::from_ref(&second));
-    RecipientStore::restore_token(&*h.store, &acme(), &second).await.unwrap();
+    assert!(!h.invalidate_token(&first_report).await, "the later report must take precedence");
+    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, std::slice::from_ref(&second_report));
+    RecipientStore::restore_token(&*h.store, &acme(), &second_report).await.unwrap();
     assert_eq!(device_status(&h).await, DeviceStatus::Live);
     assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, []);
 }
@@ -210,16 +217,17 @@ async fn an_invalidation_can_be_reverted(h: Harness) {
 
 async fn reverting_a_report_keeps_the_status_set_by_another(h: Harness) {
     h.register("ann", device("phone", "a")).await;
-    let (first, second) = (report_at(TokenRejection::BadToken, 5), report_at(TokenRejection::Unregistered, 6));
-    h.invalidate_token(&first).await;
-    h.invalidate_token(&second).await;
-    h.store.restore_token(&acme(), &first).await.unwrap();
+    let (first_report, second_report) =
+        (report_at(TokenRejection::BadToken, 5), report_at(TokenRejection::Unregistered, 6));
+    h.invalidate_token(&first_report).await;
+    h.invalidate_token(&second_report).await;
+    h.store.restore_token(&acme(), &first_report).await.unwrap();
     assert_eq!(device_status(&h).await, DeviceStatus::Dead { at: UnixMs(START.0 + 6) });
-    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, std::slice::from_ref(&second));
+    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, std::slice::from_ref(&second_report));
     // A later report of the same error replaces the earlier one.
-    let third = report_at(TokenRejection::Unregistered, 7);
-    h.invalidate_token(&third).await;
-    h.store.restore_token(&acme(), &second).await.unwrap();
-    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, [third]);
+    let third_report = report_at(TokenRejection::Unregistered, 7);
+    h.invalidate_token(&third_report).await;
+    h.store.restore_token(&acme(), &second_report).await.unwrap();
+    assert_eq!(all_dead_tokens(&h, &acme(), UnixMs(0), 10).await, [third_report]);
     assert_eq!(device_status(&h).await, DeviceStatus::Live);
 }

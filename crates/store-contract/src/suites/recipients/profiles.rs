@@ -18,13 +18,13 @@ on_every_store!(
 
 async fn a_profile_round_trips_and_replaces_the_previous_one(h: Harness) {
     assert_eq!(h.recipient("ann").await, None);
-    let first = profile("ann@example.com");
-    h.store.put_profile(&acme(), "ann", &first).await.unwrap();
-    assert_eq!(h.recipient("ann").await, Some(Recipient { profile: first, devices: Vec::new() }));
-    let second = Profile { locale: Some("en".into()), ..Profile::default() };
+    let first_profile = profile("ann@example.com");
+    h.store.put_profile(&acme(), "ann", &first_profile).await.unwrap();
+    assert_eq!(h.recipient("ann").await, Some(Recipient { profile: first_profile, devices: Vec::new() }));
+    let second_profile = Profile { locale: Some("en".into()), ..Profile::default() };
     for _ in 0..2 {
-        h.store.put_profile(&acme(), "ann", &second).await.unwrap();
-        assert_eq!(h.recipient("ann").await.unwrap().profile, second);
+        h.store.put_profile(&acme(), "ann", &second_profile).await.unwrap();
+        assert_eq!(h.recipient("ann").await.unwrap().profile, second_profile);
     }
 }
 

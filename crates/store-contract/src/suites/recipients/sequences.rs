@@ -71,7 +71,7 @@ impl ModelTest {
     /// equals the model's.
     async fn step(&mut self) {
         let owner_index = usize::from(self.rng.chance(20));
-        let retried = self.rng.chance(20);
+        let is_retried = self.rng.chance(20);
         match self.rng.below(20) {
             0 => {
                 let step_ms = i64::try_from(self.rng.below(60)).unwrap() - 20;
@@ -85,9 +85,9 @@ impl ModelTest {
                     h.store.put_profile(&self.owners[owner_index].0, recipient, &profile).await.unwrap();
                 }
             }
-            4..11 => self.register(owner_index, retried).await,
+            4..11 => self.register(owner_index, is_retried).await,
             11..14 => self.remove(owner_index).await,
-            14..18 => self.invalidate_token(owner_index, retried).await,
+            14..18 => self.invalidate_token(owner_index, is_retried).await,
             _ => {
                 let (owner, model) = &self.owners[owner_index];
                 let reports = model.dead_tokens_since(UnixMs(0));
@@ -103,11 +103,11 @@ impl ModelTest {
         }
     }
 
-    async fn register(&mut self, owner_index: usize, retried: bool) {
+    async fn register(&mut self, owner_index: usize, is_retried: bool) {
         let (recipient, new_device) = self.random_registration();
         let now = self.now();
         let (owner, model) = &mut self.owners[owner_index];
-        for _ in 0..if retried { 2 } else { 1 } {
+        for _ in 0..if is_retried { 2 } else { 1 } {
             let expected = model.register(&recipient, &new_device, now).unwrap();
             for h in &self.stores {
                 let result =
@@ -133,10 +133,10 @@ impl ModelTest {
         }
     }
 
-    async fn invalidate_token(&mut self, owner_index: usize, retried: bool) {
+    async fn invalidate_token(&mut self, owner_index: usize, is_retried: bool) {
         let report = self.random_report();
         let (owner, model) = &mut self.owners[owner_index];
-        for _ in 0..if retried { 2 } else { 1 } {
+        for _ in 0..if is_retried { 2 } else { 1 } {
             let expected = model.invalidate_token(&report);
             for h in &self.stores {
                 let applied = RecipientStore::invalidate_token(&*h.store, owner, &report).await.unwrap();
@@ -149,8 +149,8 @@ impl ModelTest {
     async fn assert_matches_model(&self) {
         for (owner, model) in &self.owners {
             for h in &self.stores {
-                let all = RecipientStore::get_recipients(&*h.store, owner, &RECIPIENTS.map(str::to_owned)).await;
-                assert_eq!(all.unwrap(), RECIPIENTS.map(|recipient| model.recipient(recipient)));
+                let recipients = RecipientStore::get_recipients(&*h.store, owner, &RECIPIENTS.map(str::to_owned)).await;
+                assert_eq!(recipients.unwrap(), RECIPIENTS.map(|recipient| model.recipient(recipient)));
                 for recipient in RECIPIENTS {
                     let actual = RecipientStore::get_recipient(&*h.store, owner, recipient).await.unwrap();
                     assert_eq!(actual, model.recipient(recipient));
@@ -174,24 +174,24 @@ impl ModelTest {
     }
 }
 
-async fn run(seed: u64, step_count: usize, stores: Vec<Harness>) {
-    let mut run = ModelTest::new(seed, stores);
+async fn run_sequence(seed: u64, step_count: usize, stores: Vec<Harness>) {
+    let mut test = ModelTest::new(seed, stores);
     for _ in 0..step_count {
-        run.step().await;
+        test.step().await;
     }
-    run.assert_matches_model().await;
+    test.assert_matches_model().await;
 }
 
 #[tokio::test]
 async fn in_memory_store_matches_the_model() {
     for seed in 0..60 {
-        run(seed, 120, vec![in_memory()]).await;
+        run_sequence(seed, 120, vec![in_memory()]).await;
     }
 }
 
 #[tokio::test]
 async fn all_stores_match_the_model() {
     for seed in 100..110 {
-        run(seed, 100, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
+        run_sequence(seed, 100, vec![in_memory(), in_a_file(), in_redis(), in_a_cluster()]).await;
     }
 }

@@ -21,7 +21,7 @@ fn after_start(offset_ms: i64) -> UnixMs {
     UnixMs(START.0 + offset_ms)
 }
 
-/// Returns the names of the due schedules and the time of the next poll.
+/// Leases the due schedules. Returns their names and the next due time, in milliseconds from the start of the test.
 async fn poll_due(h: &Harness, now_ms: i64, retry_at_ms: i64) -> (Vec<String>, Option<i64>) {
     let DueSchedules { schedules: due, unreadable_count: unreadable, next_due: next_poll } =
         h.store.take_due_schedules(after_start(now_ms), after_start(retry_at_ms), MAX_DUE_SCHEDULES).await.unwrap();

@@ -47,8 +47,8 @@ impl Model {
 
 fn random_schedule(rng: &mut SplitMix64, name: &str) -> Option<Schedule> {
     let paused = rng.chance(20).then(|| SchedulePause { since: START, paused_by: "key_1".into() });
-    let next = rng.chance(80).then(|| UnixMs(START.0 + rng.below(20).cast_signed()));
-    rng.chance(80).then(|| Schedule { paused, next_slot: next, ..schedule(name, 0) })
+    let next_slot = rng.chance(80).then(|| UnixMs(START.0 + rng.below(20).cast_signed()));
+    rng.chance(80).then(|| Schedule { paused, next_slot, ..schedule(name, 0) })
 }
 
 #[tokio::test]

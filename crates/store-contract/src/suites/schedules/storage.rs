@@ -44,8 +44,8 @@ async fn a_stored_schedule_round_trips(h: Harness) {
 
 async fn a_schedule_write_is_a_compare_and_swap(h: Harness) {
     let (first, second) = (schedule("daily", 5), Schedule { changed_by: "key_2".into(), ..schedule("daily", 9) });
-    let write = async |previous_json: Option<&str>, next| {
-        h.store.write_schedule(&acme(), "daily", previous_json, next).await.unwrap()
+    let write = async |previous_json: Option<&str>, replacement| {
+        h.store.write_schedule(&acme(), "daily", previous_json, replacement).await.unwrap()
     };
     assert_eq!(write(Some("{}"), Some(&first)).await, WriteScheduleResult::Conflict, "no schedule exists yet");
     assert_eq!(write(None, Some(&first)).await, WriteScheduleResult::Done);

@@ -70,25 +70,25 @@ async fn storing_or_lifting_an_entry_twice_changes_nothing(h: Harness) {
 }
 
 async fn a_later_entry_replaces_an_active_one_and_keeps_its_start_time(h: Harness) {
-    let first = SuppressionEntry {
+    let first_entry = SuppressionEntry {
         until: Some(after_start(10)),
         note: Some("first".into()),
         ..manual_suppression("ann", START)
     };
-    h.suppress(&acme(), &first).await;
-    let second = SuppressionEntry {
+    h.suppress(&acme(), &first_entry).await;
+    let second_entry = SuppressionEntry {
         since: after_start(5),
         until: Some(after_start(20)),
         origin: "key_2".into(),
         ..manual_suppression("ann", after_start(5))
     };
-    let expected = SuppressionEntry { since: START, ..second.clone() };
-    assert_eq!(h.suppress(&acme(), &second).await, expected);
+    let expected = SuppressionEntry { since: START, ..second_entry.clone() };
+    assert_eq!(h.suppress(&acme(), &second_entry).await, expected);
     assert_eq!(h.find_suppressions(&email_addressee("ann")).await, std::slice::from_ref(&expected));
     // An entry expires exactly at its end time, so this one starts afresh.
-    let third = manual_suppression("ann", after_start(20));
-    assert_eq!(h.suppress(&acme(), &third).await, third);
-    assert_eq!(list_all_suppressions(&h, &acme(), 10).await, std::slice::from_ref(&third));
+    let third_entry = manual_suppression("ann", after_start(20));
+    assert_eq!(h.suppress(&acme(), &third_entry).await, third_entry);
+    assert_eq!(list_all_suppressions(&h, &acme(), 10).await, std::slice::from_ref(&third_entry));
     // An entry without an end never expires, and a clock that is behind does not move its start time back.
     for since_ms in [0, 1_000_000] {
         let later_entry = SuppressionEntry {
