@@ -80,6 +80,7 @@ pub fn state_from_code(code: u8) -> Result<StateName> {
     STATE_CODES.get(usize::from(code)).copied().ok_or_else(|| corrupt("a state"))
 }
 
+/// Builds the error for a malformed value. `what` names the value, such as "a header".
 pub fn corrupt(what: &str) -> StoreError {
     StoreError::Corrupt(format!("{what} in Redis is malformed"))
 }
@@ -120,8 +121,11 @@ pub fn encode_header_fields(delivery: &Delivery) -> Vec<u8> {
     header.set(field::DUE_AT, encode_time(Some(delivery.due_at)));
     header.set(field::RECEIPT_UNTIL, encode_time(receipt_deadline(delivery)));
     header.set(field::CHANGED_AT, encode_time(delivery.timeline.last_entry_at()));
-    let Some(id) = &delivery.provider_ref else { return header.0[..field::PROVIDER_TERM.offset].to_vec() };
-    header.set(field::PROVIDER_TERM, encode_index_entry(IndexKind::Provider, provider_hash(&delivery.tenant, id)));
+    let Some(provider_ref) = &delivery.provider_ref else { return header.0[..field::PROVIDER_TERM.offset].to_vec() };
+    header.set(
+        field::PROVIDER_TERM,
+        encode_index_entry(IndexKind::Provider, provider_hash(&delivery.tenant, provider_ref)),
+    );
     header.0.to_vec()
 }
 
@@ -167,7 +171,7 @@ fn encode_new_delivery(delivery: &Delivery, index: u8, group: Option<&CollapseGr
         u8::try_from(bytes.len())
             .map_err(|_| StoreError::Unavailable("a tenant, lane or collapse group is too long".into()))
     };
-    // The claim and settle fields stay zero.
+    // The header's claim and settle fields stay zero, because a new delivery has never been claimed.
     let mut header = HeaderWriter::<{ field::LEN }>::new();
     header.set(field::INDEX, [index]);
     header.set(field::NOTIFICATION, delivery.notification.0.as_bytes());
@@ -221,21 +225,22 @@ pub struct EncodedDelivery {
     pub id: DeliveryId,
     /// The value without its position prefix.
     pub value: Vec<u8>,
-    /// The lane, prefixed with `a` if the delivery must be claimed alone and `n` otherwise. Empty if the delivery is
-    /// not waiting.
+    /// The lane, prefixed with `a` if the delivery is isolated (must be claimed alone) and `n` otherwise. Empty if the
+    /// delivery is not waiting.
     pub lane: Vec<u8>,
+    /// Name of the queue within the lane, which begins with the tenant.
     pub tenant: Vec<u8>,
     pub due_at: UnixMs,
 }
 
 impl EncodedDelivery {
     fn new(delivery: &Delivery, index: u8, group: Option<&CollapseGroup>) -> Result<Self> {
-        let prefix = if delivery.must_run_alone() { "a" } else { "n" };
+        let isolation_prefix = if delivery.must_run_alone() { "a" } else { "n" };
         Ok(Self {
             id: delivery.id,
             value: encode_new_delivery(delivery, index, group)?,
             lane: if delivery.state.is_waiting() {
-                format!("{prefix}{}", delivery.lane).into_bytes()
+                format!("{isolation_prefix}{}", delivery.lane).into_bytes()
             } else {
                 Vec::new()
             },
@@ -289,7 +294,7 @@ fn encode_new_notification(new_notification: &NewNotification, delivery_count: u
     let end_times: Option<Vec<UnixMs>> = new_notification.deliveries.iter().map(|delivery| delivery.ended_at).collect();
     let states = new_notification.deliveries.iter().map(|delivery| delivery.state.name());
     let needs_attention = states.clone().any(|state| matches!(state, StateName::Failed | StateName::Parked));
-    let record = notification::encode_notification_body(notification);
+    let body = notification::encode_notification_body(notification);
     let inputs = encode_inputs(new_notification.inputs.as_bytes(), &new_notification.attachments)?;
     let len_as_u32 = |bytes: &[u8]| {
         u32::try_from(bytes.len())
@@ -303,13 +308,13 @@ fn encode_new_notification(new_notification: &NewNotification, delivery_count: u
     header.set(field::REMEMBERED_UNTIL, encode_time(Some(notification.dedup_until)));
     header.set(field::KEEP_CONTENT_MS, encode_u48(notification.keep_content_ms));
     header.set(field::OWNER_HASH, encode_u48(owner_hash));
-    header.set(field::BODY_LEN, len_as_u32(&record)?.to_be_bytes());
+    header.set(field::BODY_LEN, len_as_u32(&body)?.to_be_bytes());
     header.set(field::INPUTS_LEN, len_as_u32(&inputs)?.to_be_bytes());
     header.set(field::FINGERPRINT, decode_fingerprint(&notification.fingerprint.request_hash)?);
-    let mut out = Vec::with_capacity(field::LEN + usize::from(delivery_count) * ID_LEN + record.len() + inputs.len());
+    let mut out = Vec::with_capacity(field::LEN + usize::from(delivery_count) * ID_LEN + body.len() + inputs.len());
     out.extend(&header.0[NOTIFICATION_PREFIX_LEN..]);
     new_notification.deliveries.iter().for_each(|delivery| out.extend(delivery.id.0.as_bytes()));
-    out.extend(record);
+    out.extend(body);
     out.extend(inputs);
     Ok(out)
 }

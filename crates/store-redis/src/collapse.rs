@@ -1,5 +1,5 @@
-//! Newest versions of collapse groups. A group's shard is chosen by its name, because its deliveries are spread over
-//! many shards.
+//! Stores the newest version of each collapse group. A group's deliveries are spread over many shards, so the version
+//! is stored in the shard chosen by the group's name.
 
 use std::collections::{BTreeMap, HashMap};
 

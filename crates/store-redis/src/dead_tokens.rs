@@ -1,4 +1,4 @@
-//! Dead device tokens: one list per owner, spread over the shards by token id.
+//! Dead (permanently rejected) push tokens: one list per owner, spread over the shards by token id.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
@@ -36,7 +36,7 @@ impl RedisStore {
         Ok(keys)
     }
 
-    /// Removes a dead token from the list, unless a later report has replaced this one.
+    /// Removes a dead token from the list, unless a later report has replaced its entry. Returns the list's keys.
     pub(super) async fn delete_dead_token(&self, owner: &Owner, dead_token: &DeadToken) -> Result<Vec<Vec<u8>>> {
         let (member, keys) = self.locate_dead_token(owner, dead_token);
         self.run_dead_token_script(keys.clone(), vec![b"take_back".to_vec(), member.into_bytes()]).await?;
@@ -50,11 +50,11 @@ impl RedisStore {
         limit: u16,
     ) -> Result<DeadTokensPage> {
         let limit = limit.clamp(1, MAX_DEAD_TOKEN_PAGE_SIZE);
-        let owner = owner_digest(owner);
+        let owner_hash = owner_digest(owner);
         let calls = (0..self.key_names.shard_count()).map(|shard| {
             // Fetch one extra entry to learn whether there is another page.
             let args = vec![b"list".to_vec(), after.clone().into_bytes(), decimal_arg(limit + 1)];
-            self.run_dead_token_script(self.key_names.dead_tokens(shard, &owner), args)
+            self.run_dead_token_script(self.key_names.dead_tokens(shard, &owner_hash), args)
         });
         let mut entries = Vec::new();
         for reply in futures::future::try_join_all(calls).await? {
@@ -69,6 +69,7 @@ impl RedisStore {
         devices::dead_tokens_page(entries, usize::from(limit), decode_token)
     }
 
+    /// Returns the token's sorted-set member and the keys of the list that holds it.
     fn locate_dead_token(&self, owner: &Owner, dead_token: &DeadToken) -> (String, Vec<Vec<u8>>) {
         let id = devices::dead_token_id(dead_token);
         let keys = self.key_names.dead_tokens(self.key_names.shard_of_text(&id), &owner_digest(owner));

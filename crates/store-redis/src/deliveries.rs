@@ -45,7 +45,7 @@ impl DeliveryStore for RedisStore {
     }
 
     async fn apply(&self, batch: Vec<Delivery>) -> Result<Vec<WriteResult>> {
-        self.apply_all(&batch).await
+        self.compare_and_set_all(&batch).await
     }
 
     async fn list_active_claims(&self, limit: u32) -> Result<Vec<ActiveClaim>> {
@@ -120,6 +120,6 @@ impl DeliveryStore for RedisStore {
 
     async fn probe(&self) -> Result<Vec<String>> {
         self.ensure_clock_in_sync()?;
-        self.probe_all().await
+        self.probe_all_shards().await
     }
 }

@@ -1,4 +1,5 @@
-//! Digest batching: a group's slots, their items and their due times, stored in the shard chosen by the group.
+//! Digest batching. A slot holds the items of one digest group up to one end time. A group's slots, their items and
+//! their due times are stored in the shard chosen by the group's key.
 
 use std::collections::BTreeMap;
 
@@ -22,9 +23,9 @@ fn encode_slot(slot: DigestSlot) -> Vec<u8> {
 }
 
 fn decode_slot(value: &[u8]) -> Result<DigestSlot> {
-    let (group, until) = value.split_at_checked(ID_LEN).ok_or_else(|| corrupt("a digest slot"))?;
-    let until = std::str::from_utf8(until).ok().and_then(|digits| digits.parse().ok());
-    Ok(DigestSlot { group: parse_key(group)?, ends_at: UnixMs(until.ok_or_else(|| corrupt("a digest slot"))?) })
+    let (group, ends_at) = value.split_at_checked(ID_LEN).ok_or_else(|| corrupt("a digest slot"))?;
+    let ends_at = std::str::from_utf8(ends_at).ok().and_then(|digits| digits.parse().ok());
+    Ok(DigestSlot { group: parse_key(group)?, ends_at: UnixMs(ends_at.ok_or_else(|| corrupt("a digest slot"))?) })
 }
 
 fn parse_key(bytes: &[u8]) -> Result<Key> {

@@ -52,7 +52,7 @@ impl RedisStore {
         self.read_documents(keys, b"-1").await
     }
 
-    /// Reads each document up to the offset `last_byte`. One script call must be able to access all keys.
+    /// Reads each document up to the offset `last_byte`. On Redis Cluster, all keys must be in one shard.
     async fn read_documents(&self, keys: Vec<Key>, last_byte: &[u8]) -> Vec<Result<Vec<u8>>> {
         let reply = self.run_document_script(&keys, &[b"read", last_byte], WaitFor::Executed).await;
         match reply.and_then(replies::into_list) {

@@ -1,5 +1,5 @@
-//! Reads a due-time range of one lane: first the ids from every shard's queue, then the records of the earliest
-//! overall.
+//! Lists the earliest deliveries of one lane within a range of due times. Reads the ids from every shard's queue, then
+//! loads only the earliest records across all shards.
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;

@@ -10,18 +10,22 @@ use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg};
 
 impl RedisStore {
-    /// Checks the servers' configuration and that each shard accepts a write and a claim, and returns the partial
-    /// failures. Those are not errors, because a Cluster that has lost one server still works, and failing readiness on
-    /// every Belfry node would stop all traffic.
-    pub(super) async fn probe_all(&self) -> Result<Vec<String>> {
+    /// Checks the servers' configuration and that each shard accepts a write and a claim. Returns a message for each
+    /// partial failure. A partial failure is not an error, because a Cluster that has lost one server still works, and
+    /// failing readiness on every Belfry node would stop all traffic.
+    pub(super) async fn probe_all_shards(&self) -> Result<Vec<String>> {
         let probes = (0..self.key_names.shard_count()).map(|shard| self.probe_shard(shard));
-        let results = futures::future::join_all(probes).await;
-        let any_available = results.iter().any(Result::is_ok);
-        let mut failures: BTreeMap<String, (StoreError, Vec<String>)> = BTreeMap::new();
-        for (shard, error) in (0_u16..).zip(results).filter_map(|(shard, result)| Some((shard, result.err()?))) {
-            failures.entry(error.to_string()).or_insert_with(|| (error, Vec::new())).1.push(shard.to_string());
+        let probe_results = futures::future::join_all(probes).await;
+        let any_available = probe_results.iter().any(Result::is_ok);
+        let mut failed_shards_by_error: BTreeMap<String, (StoreError, Vec<String>)> = BTreeMap::new();
+        for (shard, error) in (0_u16..).zip(probe_results).filter_map(|(shard, result)| Some((shard, result.err()?))) {
+            failed_shards_by_error
+                .entry(error.to_string())
+                .or_insert_with(|| (error, Vec::new()))
+                .1
+                .push(shard.to_string());
         }
-        if let Some((error, _)) = failures.values().next().filter(|_| !any_available) {
+        if let Some((error, _)) = failed_shards_by_error.values().next().filter(|_| !any_available) {
             return Err(error.clone());
         }
         let findings = self.client.check().await;
@@ -31,10 +35,11 @@ impl RedisStore {
             return Err(StoreError::Unavailable(finding.text.clone()));
         }
         let shard_count = self.key_names.shard_count();
-        let shard_messages = failures.into_values().map(|(error, shard_ids)| match shard_ids.as_slice() {
-            [shard] => format!("shard {shard} of {shard_count}: {error}"),
-            multiple_ids => format!("shards {} of {shard_count}: {error}", multiple_ids.join(", ")),
-        });
+        let shard_messages =
+            failed_shards_by_error.into_values().map(|(error, shard_ids)| match shard_ids.as_slice() {
+                [shard] => format!("shard {shard} of {shard_count}: {error}"),
+                multiple_ids => format!("shards {} of {shard_count}: {error}", multiple_ids.join(", ")),
+            });
         Ok(shard_messages.chain(findings.into_iter().map(|finding| finding.text)).collect())
     }
 
@@ -78,7 +83,7 @@ impl RedisStore {
         self.client.limitations().await
     }
 
-    /// Returns the memory of every primary, or `None` if one does not report it.
+    /// Returns the memory usage of every primary, or `None` if any primary does not report it.
     pub async fn server_memory(&self) -> Option<Vec<ServerMemory>> {
         self.client.memory().await
     }

@@ -39,7 +39,7 @@ type AttachmentContents = HashMap<[u8; DIGEST_LEN], Arc<[u8]>>;
 impl LiveRecordStore for RedisStore {
     async fn take_movable(&self, request: MovableRequest) -> Result<MovableBatch> {
         self.ensure_clock_in_sync()?;
-        let calls = (0..self.key_names.shard_count()).map(|shard| self.take_from_shard(shard, request));
+        let calls = (0..self.key_names.shard_count()).map(|shard| self.take_movable_from_shard(shard, request));
         let mut batch = MovableBatch::default();
         for shard_batch in successful_replies(join_all(calls).await)? {
             batch.records.extend(shard_batch.records);
@@ -54,7 +54,8 @@ impl LiveRecordStore for RedisStore {
         };
         let items = batch.iter().map(to_item).collect::<Result<_>>()?;
         let args = [signed_arg(self.clock.now().0)];
-        let shard_replies = self.run_on_records(&self.scripts.replace_with_moved, &args, items, WaitFor::Durable).await;
+        let shard_replies =
+            self.run_script_per_shard(&self.scripts.replace_with_moved, &args, items, WaitFor::Durable).await;
         flags_in_order(batch.len(), successful_replies(shard_replies)?)
     }
 
@@ -69,7 +70,7 @@ impl LiveRecordStore for RedisStore {
     async fn look_up(&self, ids: Vec<NotificationId>) -> Result<Vec<LiveState>> {
         let items = ids.iter().map(|id| (*id, Vec::new())).collect();
         let mut states = vec![LiveState::Absent; ids.len()];
-        for shard_reply in self.run_on_records(&self.scripts.look_up, &[], items, WaitFor::Executed).await {
+        for shard_reply in self.run_script_per_shard(&self.scripts.look_up, &[], items, WaitFor::Executed).await {
             for (index, reply) in shard_reply? {
                 states[index] = parse_live_state(ids[index], reply)?;
             }
@@ -100,7 +101,7 @@ impl LiveRecordStore for RedisStore {
 }
 
 impl RedisStore {
-    async fn take_from_shard(&self, shard: u16, request: MovableRequest) -> Result<MovableBatch> {
+    async fn take_movable_from_shard(&self, shard: u16, request: MovableRequest) -> Result<MovableBatch> {
         let MovableRequest { now, move_after, lease, limit } = request;
         let changed_at_cutoff = if move_after.is_zero() { END_OF_TIME_MS } else { now.minus(move_after).0 };
         let mut args = [now.0, changed_at_cutoff, now.plus(lease).0].map(signed_arg).to_vec();
@@ -108,18 +109,18 @@ impl RedisStore {
         // Wait for durability, so that the history store never gets a revision that a failover then rolls back.
         let script = &self.scripts.take_movable;
         let call = ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Durable };
-        let [has_more, values, attachments] = replies::into_array(Value::Array(self.run_on_shard(call).await?))?;
+        let [has_more, records_reply, attachments] = replies::into_array(Value::Array(self.run_on_shard(call).await?))?;
         let mut contents = AttachmentContents::new();
         for [digest, content] in replies::into_rows::<2>(attachments)? {
             let digest = replies::into_bytes(digest)?.try_into().map_err(|_| corrupt("an attachment's digest"))?;
             contents.insert(digest, replies::into_bytes(content)?.into());
         }
-        let (mut values, mut records) = (replies::into_list(values)?.into_iter(), Vec::new());
-        while let Some(value) = values.next() {
+        let (mut record_values, mut records) = (replies::into_list(records_reply)?.into_iter(), Vec::new());
+        while let Some(value) = record_values.next() {
             let value = replies::into_bytes(value)?;
-            let duplicate_lines = values.next().ok_or_else(|| corrupt("a script reply"))?;
+            let duplicate_lines = record_values.next().ok_or_else(|| corrupt("a script reply"))?;
             let delivery_count = HeaderReader(&value).read_usize(layout::notification::DELIVERY_COUNT)?;
-            let deliveries = values.by_ref().take(delivery_count).collect();
+            let deliveries = record_values.by_ref().take(delivery_count).collect();
             // An unreadable record stays until it expires, and does not block the others.
             records.extend(decode_whole_record(shard, &value, duplicate_lines, deliveries, &contents).ok());
         }
@@ -137,7 +138,7 @@ impl RedisStore {
         self.write_records(&self.scripts.write_tombstones, &args, items).await
     }
 
-    /// Runs a script that answers with one flag per item. Fails if any shard does.
+    /// Runs a write script that returns one boolean per item, and waits for durability. Fails if any shard fails.
     async fn write_records(
         &self,
         script: &Script,
@@ -145,13 +146,13 @@ impl RedisStore {
         items: Vec<NotificationArgs>,
     ) -> Result<Vec<bool>> {
         let item_count = items.len();
-        let shard_replies = self.run_on_records(script, args, items, WaitFor::Durable).await;
+        let shard_replies = self.run_script_per_shard(script, args, items, WaitFor::Durable).await;
         flags_in_order(item_count, shard_replies.into_iter().collect::<Result<_>>()?)
     }
 
-    /// Runs a script once on each shard that has items, with `shared_args` before the items' own. Returns per shard
-    /// each item's index and reply.
-    async fn run_on_records(
+    /// Runs a script once on each shard that has items, passing `shared_args` before the items' own arguments. Returns
+    /// one result per shard, with each item's index in `items` and its reply.
+    async fn run_script_per_shard(
         &self,
         script: &Script,
         shared_args: &[Vec<u8>],
@@ -170,12 +171,12 @@ impl RedisStore {
         }
         let mut calls = Vec::with_capacity(by_shard.len());
         for (indexes, call) in by_shard.into_values() {
-            calls.push(self.run_for_items(indexes, call));
+            calls.push(self.run_for_indexed_replies(indexes, call));
         }
         join_all(calls).await
     }
 
-    async fn run_for_items(&self, indexes: Vec<usize>, call: ShardCall<'_>) -> Result<Vec<(usize, Value)>> {
+    async fn run_for_indexed_replies(&self, indexes: Vec<usize>, call: ShardCall<'_>) -> Result<Vec<(usize, Value)>> {
         let item_replies = replies::into_list(self.run_for_value(call).await?)?;
         if item_replies.len() != indexes.len() {
             return Err(corrupt("a script reply"));

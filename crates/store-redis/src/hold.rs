@@ -1,6 +1,6 @@
-//! The post-restore hold, which blocks claims of deliveries that were due when a backup was restored. It is stored once
-//! for the installation, which records its time, and again in every shard, because a claim is one script on one slot
-//! and must check it there.
+//! The post-restore hold, which blocks claims of deliveries that were due when a backup was restored. The
+//! installation's copy records the time of the hold. Every shard has a copy too, because the claim script checks the
+//! hold and can read only its own hash slot.
 
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::holds::{HeldPage, HoldStore};
@@ -21,11 +21,11 @@ type ShardCursor = [Vec<u8>; 5];
 
 #[async_trait::async_trait]
 impl HoldStore for RedisStore {
-    async fn place_hold(&self, at: UnixMs) -> Result<UnixMs> {
-        let reply = self.run_installation_op("put_hold", vec![signed_arg(at.0)], WaitFor::Durable).await?;
-        let at = parse_hold(&reply.ok_or_else(|| corrupt("the restore hold"))?)?.unwrap_or(at);
-        self.update_hold_in_all_shards("put", at).await?;
-        Ok(at)
+    async fn place_hold(&self, held_at: UnixMs) -> Result<UnixMs> {
+        let reply = self.run_installation_op("put_hold", vec![signed_arg(held_at.0)], WaitFor::Durable).await?;
+        let held_at = parse_hold(&reply.ok_or_else(|| corrupt("the restore hold"))?)?.unwrap_or(held_at);
+        self.update_hold_in_all_shards("put", held_at).await?;
+        Ok(held_at)
     }
 
     async fn active_hold(&self) -> Result<Option<UnixMs>> {
@@ -50,17 +50,17 @@ impl HoldStore for RedisStore {
         self.list_due_by((HOLD_SCORE, ""), after, limit).await
     }
 
-    async fn lift_hold(&self, at: UnixMs) -> Result<()> {
+    async fn lift_hold(&self, held_at: UnixMs) -> Result<()> {
         // Delete the installation's copy last, so that after an interrupted release the hold still shows as active and
         // the release can be repeated.
-        self.update_hold_in_all_shards("release", at).await?;
-        self.run_installation_op("drop_hold", vec![signed_arg(at.0)], WaitFor::Durable).await.map(drop)
+        self.update_hold_in_all_shards("release", held_at).await?;
+        self.run_installation_op("drop_hold", vec![signed_arg(held_at.0)], WaitFor::Durable).await.map(drop)
     }
 }
 
 impl RedisStore {
-    /// Lists waiting deliveries. `filter` is the latest due score ([`HOLD_SCORE`] for the time of the hold) and a
-    /// prefix of the lane names.
+    /// Lists waiting deliveries. `filter` is the latest due time to include, as a sorted-set score ([`HOLD_SCORE`] for
+    /// the time of the hold), and a prefix that the lane name must have.
     pub(super) async fn list_due_by(&self, filter: (&str, &str), after: Option<&str>, limit: u16) -> Result<HeldPage> {
         let limit = usize::from(limit).clamp(1, MAX_BATCH_ITEMS);
         let is_valid = |(shard, _): &(u16, ShardCursor)| *shard < self.key_names.shard_count();
@@ -83,9 +83,9 @@ impl RedisStore {
         Ok(page)
     }
 
-    async fn update_hold_in_all_shards(&self, operation: &str, at: UnixMs) -> Result<()> {
+    async fn update_hold_in_all_shards(&self, operation: &str, held_at: UnixMs) -> Result<()> {
         let calls = (0..self.key_names.shard_count()).map(|shard| async move {
-            let args = vec![operation.as_bytes().to_vec(), signed_arg(at.0)];
+            let args = vec![operation.as_bytes().to_vec(), signed_arg(held_at.0)];
             let script = &self.scripts.hold;
             self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Durable }).await?;
             self.wake_shard(shard);
@@ -102,13 +102,13 @@ impl RedisStore {
 
     /// Copies the current hold to the shards that lack it, because a node crashed while setting it or a shard lost it.
     pub(super) async fn propagate_hold(&self) -> Result<()> {
-        while let Some(at) = self.installation_hold().await? {
-            self.update_hold_in_all_shards("put", at).await?;
-            if self.installation_hold().await? == Some(at) {
+        while let Some(held_at) = self.installation_hold().await? {
+            self.update_hold_in_all_shards("put", held_at).await?;
+            if self.installation_hold().await? == Some(held_at) {
                 break;
             }
             // The hold was released while it was being copied, so remove the copies.
-            self.update_hold_in_all_shards("release", at).await?;
+            self.update_hold_in_all_shards("release", held_at).await?;
         }
         Ok(())
     }
@@ -137,8 +137,14 @@ impl RedisStore {
             None | Some(Value::Nil | Value::Boolean(false)) => None,
             Some(next_cursor) => {
                 let [partition, tenant_score, tenant, score, member] = replies::into_array::<5>(next_cursor)?;
-                let bytes = replies::into_bytes;
-                Some([bytes(partition)?, bytes(tenant_score)?, bytes(tenant)?, bytes(score)?, bytes(member)?])
+                let to_bytes = replies::into_bytes;
+                Some([
+                    to_bytes(partition)?,
+                    to_bytes(tenant_score)?,
+                    to_bytes(tenant)?,
+                    to_bytes(score)?,
+                    to_bytes(member)?,
+                ])
             }
         };
         Ok((deliveries, next_cursor))

@@ -25,7 +25,7 @@ impl RedisStore {
 
     /// Restores the layout version, shard count and secret if they are missing. Ids and fingerprints depend on them,
     /// and a node starting now would generate a different secret. If another installation has been initialized instead,
-    /// this node stops working until its own is back.
+    /// this node stops working until the original installation is restored.
     pub(super) async fn verify_installation(&self) -> Result<()> {
         let secret = self.secret.get().map(|secret| secret.to_vec()).unwrap_or_default();
         let args = vec![decimal_arg(LAYOUT_VERSION), decimal_arg(self.key_names.shard_count()), secret.clone()];

@@ -31,7 +31,7 @@ impl JournalStore for RedisStore {
 
     async fn fetch_changes(&self, sink: &str, node: &str) -> Result<JournalBatch> {
         let shard_batches = successful_replies(
-            join_all((0..self.key_names.shard_count()).map(|shard| self.changes_in_shard(shard, sink, node))).await,
+            join_all((0..self.key_names.shard_count()).map(|shard| self.fetch_shard_changes(shard, sink, node))).await,
         )?;
         Ok(JournalBatch {
             lag: shard_batches.iter().map(|batch| batch.lag).sum(),
@@ -64,7 +64,7 @@ impl RedisStore {
         .await
     }
 
-    async fn changes_in_shard(&self, shard: u16, sink: &str, node: &str) -> Result<JournalBatch> {
+    async fn fetch_shard_changes(&self, shard: u16, sink: &str, node: &str) -> Result<JournalBatch> {
         let args = ["changes", sink, node, &JOURNAL_LEASE.as_millis().to_string()].map(Vec::from).into();
         let [lag, oldest_changes] =
             self.run_journal_script(shard, args).await?.try_into().map_err(|_| corrupt("a script reply"))?;
@@ -73,9 +73,9 @@ impl RedisStore {
         let keys = oldest_changes.iter().map(|change| self.key_names.delivery(change.delivery)).collect();
         let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_shard_records(shard, keys).await? };
         // Treat an unreadable record as missing, so that it does not block the other changes.
-        let oldest_changes =
+        let changes_with_records =
             oldest_changes.into_iter().zip(records.into_iter().map(Result::unwrap_or_default)).collect();
-        Ok(JournalBatch { entries: oldest_changes, lag: replies::parse_i64(&lag)?.cast_unsigned() })
+        Ok(JournalBatch { entries: changes_with_records, lag: replies::parse_i64(&lag)?.cast_unsigned() })
     }
 }
 

@@ -80,7 +80,7 @@ impl KeyNames {
         self.key_in_shard(shard, &[b"att".as_slice(), id.as_bytes()].concat())
     }
 
-    /// Key of a cap's ledger.
+    /// Key of a cap's ledger: the sorted set of reservations that count against the cap.
     #[must_use]
     pub fn ledger(&self, ledger: &Key) -> Vec<u8> {
         self.key_with_id(b"cap", ledger)

@@ -1,6 +1,6 @@
 //! Batches the lookups that every accept and every claim makes: suppressions, preferences and documents. Concurrent
-//! callers share a script call: the next batch collects while one is in flight. Every value is read after it was
-//! requested, and a key that several callers request is read once.
+//! callers share a script call: lookups queue up for the next batch while the current batch is in flight. No value is
+//! served from a read that began before the request, and a key that several callers request is read once.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -25,8 +25,8 @@ struct LookupRequest<T> {
     reply: oneshot::Sender<Vec<Result<T>>>,
 }
 
-/// Batches lookups of one kind. Each shard that may be on its own server has its own queue, so a hanging shard does not
-/// block the others.
+/// Batches lookups of one kind. On Redis Cluster each shard has its own queue, so that a hanging server does not block
+/// the other shards.
 pub(super) struct LookupBatcher<T>(Vec<mpsc::Sender<LookupRequest<T>>>);
 
 impl<T: Clone + Send + 'static> LookupBatcher<T> {
@@ -115,9 +115,9 @@ mod tests {
         };
         tokio::select! {
             biased;
-            (first, second) = futures::future::join(first_rx, second_rx) => {
-                assert_eq!(first.unwrap(), [Ok(second_key), Ok(first_key)]);
-                assert_eq!(second.unwrap(), [Ok(second_key)]);
+            (first_reply, second_reply) = futures::future::join(first_rx, second_rx) => {
+                assert_eq!(first_reply.unwrap(), [Ok(second_key), Ok(first_key)]);
+                assert_eq!(second_reply.unwrap(), [Ok(second_key)]);
             }
             () = run_batches(receiver, fetch) => panic!("the batching task exited unexpectedly"),
         }

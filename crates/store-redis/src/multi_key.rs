@@ -10,7 +10,8 @@ use crate::codec::Result;
 use crate::store::RedisStore;
 
 impl RedisStore {
-    /// Returns a group number shared by all keys that a single script call can access.
+    /// Returns the key's group: its shard on Redis Cluster, otherwise 0. One script call can access any keys of a
+    /// group.
     pub(super) fn script_group(&self, key: &Key) -> u16 {
         if self.client.is_cluster() { self.key_names.shard_of(key) } else { 0 }
     }
@@ -35,8 +36,8 @@ impl RedisStore {
             grouped_indexes.chunk_by(|a, b| group_of(a) == group_of(b)).flat_map(|batch| batch.chunks(MAX_BATCH_ITEMS));
         let calls = batches.map(|batch| fetch(batch.iter().map(|index| keys[*index]).collect()));
         let results = futures::future::join_all(calls).await.into_iter().flatten();
-        let mut indexed: Vec<(usize, Result<T>)> = grouped_indexes.iter().copied().zip(results).collect();
-        indexed.sort_by_key(|(index, _)| *index);
-        indexed.into_iter().map(|(_, result)| result).collect()
+        let mut indexed_results: Vec<(usize, Result<T>)> = grouped_indexes.iter().copied().zip(results).collect();
+        indexed_results.sort_by_key(|(index, _)| *index);
+        indexed_results.into_iter().map(|(_, result)| result).collect()
     }
 }

@@ -12,8 +12,8 @@ use crate::store::{RedisStore, decimal_arg, signed_arg};
 impl PaceStore for RedisStore {
     async fn acquire_shares(&self, node: &str, request_number: u64, requests: Vec<ShareRequest>) -> Result<Vec<u32>> {
         let mut shares = Vec::with_capacity(requests.len());
-        for requests in requests.chunks(MAX_RATE_LIMITS_PER_CALL) {
-            shares.extend(self.request_share_batch(node, request_number, requests).await?);
+        for request_batch in requests.chunks(MAX_RATE_LIMITS_PER_CALL) {
+            shares.extend(self.request_share_batch(node, request_number, request_batch).await?);
         }
         Ok(shares)
     }

@@ -38,7 +38,7 @@ fn decode_pauses(values: Value) -> Result<Vec<PauseRecord>> {
     Ok(pauses)
 }
 
-fn hash_field(id: PauseId) -> Vec<u8> {
+fn pause_hash_field(id: PauseId) -> Vec<u8> {
     id.0.to_string().into_bytes()
 }
 
@@ -48,7 +48,7 @@ impl PauseStore for RedisStore {
         let body = serde_json::to_vec(record).map_err(|_| StoreError::Corrupt("cannot serialize a pause".into()))?;
         let until = sortable_time(record.pause.until.unwrap_or(UnixMs(i64::MAX))).into_bytes();
         let start_time = sortable_time(record.pause.since).into_bytes();
-        let args = vec![hash_field(record.id()), until, start_time, body, decimal_arg(MAX_PAUSES as u64)];
+        let args = vec![pause_hash_field(record.id()), until, start_time, body, decimal_arg(MAX_PAUSES as u64)];
         let reply = self.run_installation_op("put_pause", args, WaitFor::Durable).await?;
         let reply = replies::into_bytes(reply.ok_or_else(|| corrupt("a script reply"))?)?;
         let Some((existed_flag, start_time)) = reply.split_first() else { return Ok(PutPauseResult::TooMany) };
@@ -58,7 +58,8 @@ impl PauseStore for RedisStore {
     }
 
     async fn remove_pause(&self, id: PauseId) -> Result<Option<PauseRecord>> {
-        let removed_value = self.run_installation_op("drop_pause", vec![hash_field(id)], WaitFor::Durable).await?;
+        let removed_value =
+            self.run_installation_op("drop_pause", vec![pause_hash_field(id)], WaitFor::Durable).await?;
         let removed_value = removed_value.map(replies::into_optional_bytes).transpose()?.flatten();
         removed_value.as_deref().map(decode_pause).transpose()
     }
@@ -80,11 +81,11 @@ impl PauseStore for RedisStore {
         let ids =
             page.deliveries.iter().map(|delivery| delivery.notification).filter(|_| include_notifications).collect();
         let notifications_by_id = self.load_readable_notifications(&ids).await?;
-        let pairs = page.deliveries.into_iter().map(|delivery| {
+        let deliveries_with_notifications = page.deliveries.into_iter().map(|delivery| {
             let notification = notifications_by_id.get(&delivery.notification).cloned();
             (delivery, notification)
         });
-        Ok(WaitingPage { deliveries: pairs.collect(), next_cursor: page.next_cursor })
+        Ok(WaitingPage { deliveries: deliveries_with_notifications.collect(), next_cursor: page.next_cursor })
     }
 }
 

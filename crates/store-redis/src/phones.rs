@@ -58,7 +58,7 @@ impl RedisStore {
         loop {
             let unindexed_range = self.run_phones_script(shard, vec![b"unindexed".to_vec()]).await?;
             let [range_start, range_end, gap_end, ids] = replies::into_array(unindexed_range)?;
-            // The unindexed range keeps growing while older nodes run, so stop at the end that was seen first.
+            // The unindexed range keeps growing while older nodes run, so stop where it ended when the backfill began.
             backfill_end = backfill_end.min(replies::parse_i64(&gap_end)?);
             let range_start = replies::parse_i64(&range_start)?;
             if range_start >= backfill_end {

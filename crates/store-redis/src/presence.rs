@@ -85,8 +85,8 @@ impl RedisStore {
         self.report_presence(node, PresenceAction::Leave).await.map(drop)
     }
 
-    /// Checks that a shard still has everything this node has seen, recovering the shard if not. Returns whether that
-    /// succeeded.
+    /// Checks that a shard has lost no write that this node has seen, and recovers the shard if it has. Any shard
+    /// script triggers this check. Returns whether the call succeeded.
     async fn verify_shard(&self, shard: u16) -> bool {
         let script = &self.scripts.active_hold;
         self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Executed })
@@ -122,14 +122,15 @@ impl RedisStore {
                 generation: None,
             })
             .await?;
-        let [now, nodes, clocks] = replies::into_array(reply)?;
-        let now = UnixMs(replies::parse_i64(&now)?);
-        self.observe_store_time(now);
+        let [store_now, nodes, peer_offsets] = replies::into_array(reply)?;
+        let store_now = UnixMs(replies::parse_i64(&store_now)?);
+        self.observe_store_time(store_now);
         if matches!(action, PresenceAction::Heartbeat | PresenceAction::ClockOnly) {
             // A slow reply carries the time at which it was produced, not the current time.
             let is_fresh = self.clock.monotonic() <= sent_at + MAX_CLOCK_SAMPLE_LATENCY;
-            let clocks: Vec<i64> = replies::into_list(clocks)?.iter().map(replies::parse_i64).collect::<Result<_>>()?;
-            self.compare_clocks(is_fresh.then(|| self.clock.now().0.saturating_sub(now.0)), &clocks);
+            let peer_offsets: Vec<i64> =
+                replies::into_list(peer_offsets)?.iter().map(replies::parse_i64).collect::<Result<_>>()?;
+            self.compare_clocks(is_fresh.then(|| self.clock.now().0.saturating_sub(store_now.0)), &peer_offsets);
         }
         replies::into_list(nodes)?.into_iter().map(replies::into_string).collect()
     }
@@ -138,8 +139,8 @@ impl RedisStore {
         self.clock_comparison.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Updates the clock status. `offset_ms` is how far this node is ahead of the store's clock, which also takes part
-    /// in the comparison.
+    /// Updates the clock status by comparing this node's clock with its peers' and the store's. `offset_ms` is how far
+    /// this node is ahead of the store's clock, or `None` if the sample was stale.
     fn compare_clocks(&self, offset_ms: Option<i64>, peer_offsets: &[i64]) {
         let mut comparison = self.lock_clock_comparison();
         let status = match offset_ms.map(|offset_ms| skew_from_majority(offset_ms, &[peer_offsets, &[0]].concat())) {
@@ -171,8 +172,9 @@ impl RedisStore {
             NodeClockStatus::NotCompared => {
                 "this node has not yet compared its clock with the other nodes' clocks".to_owned()
             }
-            NodeClockStatus::Skewed(ms) => {
-                let (seconds, direction) = (ms.unsigned_abs() / 1000, if ms > 0 { "ahead of" } else { "behind" });
+            NodeClockStatus::Skewed(skew_ms) => {
+                let (seconds, direction) =
+                    (skew_ms.unsigned_abs() / 1000, if skew_ms > 0 { "ahead of" } else { "behind" });
                 format!(
                     "this node's clock is {seconds} s {direction} most other clocks; the node does no work until \
                      its clock is corrected"
@@ -221,9 +223,9 @@ fn preferred_node(shard: u16, nodes: &[String]) -> Option<&str> {
     nodes.iter().map(String::as_str).max_by_key(weight)
 }
 
-/// Whether a clock difference of `ms` milliseconds warrants an alert.
-pub(super) const fn is_skewed(ms: i64) -> bool {
-    ms.saturating_abs() > MAX_SKEW_MS
+/// Whether a clock difference of `skew_ms` milliseconds warrants an alert.
+pub(super) const fn is_skewed(skew_ms: i64) -> bool {
+    skew_ms.saturating_abs() > MAX_SKEW_MS
 }
 
 #[cfg(test)]
@@ -233,10 +235,10 @@ mod tests {
     #[test]
     fn removing_a_node_reassigns_only_its_own_shards() {
         let nodes: Vec<String> = ["a", "b", "c"].map(str::to_owned).into();
-        let before: Vec<_> = (0..16).map(|shard| preferred_node(shard, &nodes).unwrap()).collect();
+        let before_removal: Vec<_> = (0..16).map(|shard| preferred_node(shard, &nodes).unwrap()).collect();
         let after_removal: Vec<_> = (0..16).map(|shard| preferred_node(shard, &nodes[..2]).unwrap()).collect();
-        assert!(["a", "b", "c"].iter().all(|node| before.contains(node)), "{before:?}");
-        for (before, after) in before.iter().zip(&after_removal) {
+        assert!(["a", "b", "c"].iter().all(|node| before_removal.contains(node)), "{before_removal:?}");
+        for (before, after) in before_removal.iter().zip(&after_removal) {
             assert!(before == after || *before == "c", "{before} to {after}");
         }
         assert_eq!(preferred_node(0, &[]), None);

@@ -15,7 +15,7 @@ use crate::codec::{Result, corrupt, decode_key};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
 
-/// Maximum number of contents, of records and of tombstones purged by one script call.
+/// Maximum number of each kind of item (contents, records, tombstones) purged by one script call.
 const MAX_PURGE_BATCH: u32 = 128;
 
 #[async_trait]

@@ -15,6 +15,7 @@ use crate::replies;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
 
 impl RedisStore {
+    /// Runs a shard script whose reply is a single value.
     pub(super) async fn run_for_value(&self, call: ShardCall<'_>) -> Result<Value> {
         let [reply] = self.run_on_shard(call).await?.try_into().map_err(|_| corrupt("a script reply"))?;
         Ok(reply)
@@ -138,12 +139,12 @@ impl RedisStore {
         });
         let mut depths = QueueDepths::default();
         for reply in successful_replies(futures::future::join_all(calls).await)? {
-            let [unknown_count, parked_count, oldest_unknown, lanes, hold, on_hold_count] =
+            let [unknown_count, parked_count, oldest_unknown_score, lanes, hold, on_hold_count] =
                 reply.try_into().map_err(|_| corrupt("a script reply"))?;
             depths.unknown_count += parse_count(&unknown_count)?;
             depths.parked_count += parse_count(&parked_count)?;
             depths.oldest_unknown_at =
-                earliest_of(depths.oldest_unknown_at, replies::parse_score(&oldest_unknown)?.map(UnixMs));
+                earliest_of(depths.oldest_unknown_at, replies::parse_score(&oldest_unknown_score)?.map(UnixMs));
             depths.restored_at = depths.restored_at.max(crate::hold::parse_hold(&hold)?);
             depths.on_hold_count += parse_count(&on_hold_count)?;
             for lane in replies::into_list(lanes)? {

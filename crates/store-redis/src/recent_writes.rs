@@ -7,14 +7,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use belfry_core::ports::deliveries::ClaimToken;
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 
-/// How long settles and accepts are retained. An older write has either reached a replica or the disk, or was lost in a
-/// failure that the operator already knows about.
+/// How long settles and accepts stay in the log. An older write has either reached a replica or the disk, or was lost
+/// in a failure that the operator already knows about.
 pub const RETENTION_MS: i64 = 60_000;
 /// Maximum bytes of settle data per shard. Beyond this, the oldest settles are evicted early.
 const MAX_SETTLE_BYTES: usize = 2 << 20;
 const MAX_ACCEPTS: usize = 16_384;
 /// A claim that has not been renewed for this long counts as abandoned.
 const ABANDONED_CLAIM_AGE_MS: i64 = 600_000;
+/// Number of tracked claims at which abandoned claims are pruned.
 const CLAIM_PRUNE_THRESHOLD: usize = 4_096;
 
 /// A claim that this node holds.
@@ -43,6 +44,7 @@ struct BufferedSettle {
     id: DeliveryId,
     token: ClaimToken,
     rev: u64,
+    /// Byte lengths of the header, the lane and the body.
     part_lengths: [usize; 3],
 }
 
@@ -55,8 +57,8 @@ struct Timestamped<T> {
 struct RecentWritesState {
     claims: HashMap<DeliveryId, TrackedClaim>,
     settles: VecDeque<Timestamped<BufferedSettle>>,
-    /// The encoded bytes of all settles, concatenated. Separate allocations would be freed a minute later and reused by
-    /// the allocator long after they have left the CPU caches.
+    /// The encoded bytes of all settles in one ring buffer, for cache locality. Separate allocations would be freed a
+    /// minute later and reused by the allocator long after they have left the CPU caches.
     settle_bytes: VecDeque<u8>,
     accepts: VecDeque<Timestamped<NotificationId>>,
     highest_fence: u64,

@@ -31,7 +31,7 @@ const DEVICE_FIELD_PREFIX: &str = "d:";
 
 /// A device as stored in its hash field.
 struct StampedDevice {
-    /// Unique id of the device's latest registration.
+    /// Unique id of the device's latest registration. Deletes compare it to detect a newer registration.
     stamp: String,
     device: Device,
     encoded: Vec<u8>,
@@ -313,8 +313,8 @@ impl RedisStore {
         Ok(true)
     }
 
-    /// Applies `change` to the device that `report` names. `change` returns the device to write, if any, and a flag.
-    /// Returns that flag, or false if there is no such device.
+    /// Applies `change` to the device that `report` names. `change` returns the device to write, if any, and whether
+    /// the report applies to the device. Returns that boolean, or false if there is no such device.
     async fn update_reported_device(
         &self,
         owner: &Owner,
@@ -404,8 +404,8 @@ impl RedisStore {
         }
     }
 
-    /// Deletes the devices listed in `args` whose stamps still match. Returns whether none of them remains under a
-    /// different stamp.
+    /// Deletes the devices listed in `args` whose stamps still match. Returns false if a device remains because it was
+    /// registered again under a new stamp.
     async fn delete_stamped_devices(&self, owner: &Owner, key: &[u8], args: Vec<Vec<u8>>) -> Result<bool> {
         let remaining_count =
             self.run_indexed_recipient_op(owner, key, "drop", args).await?.ok_or_else(|| corrupt("a script reply"))?;

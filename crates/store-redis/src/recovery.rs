@@ -114,12 +114,12 @@ impl RedisStore {
         shard_state.recent_writes.forget_accepts(&lost_ids);
         // The shard may have lost the restore hold too, and claims resume once it is recovered. So the shard stays
         // unavailable until it is known whether a hold is active.
-        if let Some(at) = self.installation_hold().await? {
-            let args = vec![b"put".to_vec(), crate::store::signed_arg(at.0)];
+        if let Some(held_at) = self.installation_hold().await? {
+            let args = vec![b"put".to_vec(), crate::store::signed_arg(held_at.0)];
             self.run_recovery_script(shard, &self.scripts.hold, Vec::new(), args).await?;
         }
-        let since = newest_surviving_at.unwrap_or(UnixMs(now.0 - RETENTION_MS));
-        let loss_report = describe_loss(shard, (since, now), (inspection.sequence, seen_sequence), lost_ids.len());
+        let loss_start = newest_surviving_at.unwrap_or(UnixMs(now.0 - RETENTION_MS));
+        let loss_report = describe_loss(shard, (loss_start, now), (inspection.sequence, seen_sequence), lost_ids.len());
         // The first node to detect the rollback starts a new era, which makes all other nodes run recovery.
         let has_rolled_back = inspection.sequence < seen_sequence;
         let is_same_era =
@@ -138,7 +138,7 @@ impl RedisStore {
         if should_report {
             self.health_listener.report(StoreHealthEvent::WritesLost {
                 shard,
-                since,
+                since: loss_start,
                 until: now,
                 missing_writes: missing_write_count,
                 lost_notifications: lost_ids,
@@ -159,13 +159,13 @@ impl RedisStore {
         (seen_sequence, loss_report): (u64, &str),
     ) -> Result<()> {
         let shard_state = &self.shards[usize::from(shard)];
-        let era = if starts_new_era { format!("{}-{seen_sequence}", self.clock.now().0) } else { String::new() };
+        let new_era = if starts_new_era { format!("{}-{seen_sequence}", self.clock.now().0) } else { String::new() };
         let quiet_ms = decimal_arg(u64::try_from(RECOVERY_QUIET_PERIOD.as_millis()).unwrap_or(u64::MAX));
         let args = vec![
             decimal_arg(seen_sequence),
             loss_report.as_bytes().to_vec(),
             inspection.era.into_bytes(),
-            era.into_bytes(),
+            new_era.into_bytes(),
             inspection.run_id.into_bytes(),
             quiet_ms,
         ];
@@ -200,7 +200,8 @@ impl RedisStore {
             reply.try_into().map_err(|_| corrupt("a script reply"))?;
         let (previous_run_id, mut run_id) = (replies::into_string(previous_run_id)?, replies::into_string(run_id)?);
         if run_id.is_empty() {
-            // Identifying the server after the script is safe: if it has the recorded id now, it had it then too.
+            // Identifying the server after the script ran is safe: a server that has the recorded id now also had it
+            // when the script ran.
             run_id = self.client.identify_server(&self.key_names.sequence(shard), &previous_run_id).await?;
         }
         Ok(ShardInspection {

@@ -67,7 +67,7 @@ impl ScheduleStore for RedisStore {
 
     async fn list_schedules(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SchedulePage> {
         let limit = limit.clamp(1, MAX_SCHEDULE_PAGE_SIZE);
-        // Start after every member that begins with the name and a zero byte.
+        // Each index member is a name, a zero byte and a key, so appending `\x01` to the name starts after its member.
         let range_start = after.map_or_else(|| b"-".to_vec(), |after| [b"[", after.as_bytes(), b"\x01"].concat());
         // Fetch one extra entry to learn whether there is another page.
         let args = vec![range_start, decimal_arg(limit + 1)];
@@ -104,11 +104,11 @@ impl RedisStore {
         self.ensure_same_installation()?;
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
-        let owner = [b"of".as_slice(), &hash_parts(&[&owner.tenant, &owner.environment])].concat();
+        let owner_index_name = [b"of".as_slice(), &hash_parts(&[&owner.tenant, &owner.environment])].concat();
         let keys = vec![
             self.key_names.schedules(b"texts"),
             self.key_names.schedules(b"due"),
-            self.key_names.schedules(&owner),
+            self.key_names.schedules(&owner_index_name),
         ];
         let call = ScriptCall { script: &self.scripts.schedule, keys, args: all_args, wait_for, generation: None };
         let [reply] = replies::into_array(self.client.run(call).await?)?;

@@ -37,13 +37,10 @@ impl ShardScan {
 
 impl RedisStore {
     pub(super) async fn search_shards(&self, query: &SearchQuery) -> Result<SearchPage> {
-        if let Some((ids, next)) = query.next_id_page() {
+        if let Some((ids, next_cursor)) = query.next_id_page() {
             let ids: Vec<Key> = ids.iter().map(|id| id.0).collect();
             let records = self.read_records_by_id(&ids).await?.into_iter().flatten();
-            return Ok(SearchPage {
-                records: records.filter(|record| query.matches(record)).collect(),
-                next_cursor: next,
-            });
+            return Ok(SearchPage { records: records.filter(|record| query.matches(record)).collect(), next_cursor });
         }
         let PositionedPage { records, next_cursor } = self.scan_index(query).await?;
         Ok(SearchPage { records: records.into_iter().map(|(_, record)| record).collect(), next_cursor })
@@ -112,7 +109,7 @@ impl RedisStore {
             let mut reply = self.run_on_shard(call).await?.into_iter();
             let entries = replies::into_list(reply.next().ok_or_else(|| corrupt("a script reply"))?)?;
             scan.resume_position = match reply.next() {
-                Some(redis::Value::Int(next)) => u64::try_from(next).ok(),
+                Some(redis::Value::Int(position)) => u64::try_from(position).ok(),
                 _ => None,
             };
             for entry in entries.into_iter().rev() {
@@ -151,8 +148,8 @@ impl RedisStore {
 fn choose_index(query: &SearchQuery) -> (IndexKind, u64) {
     let owner = [query.owner.tenant.as_str(), query.owner.environment.as_str()];
     let index_for = |kind, value: &str| (kind, codec::index_hash(kind, &[owner[0], owner[1], value]));
-    if let Some(id) = &query.provider_ref {
-        return (IndexKind::Provider, codec::provider_hash(owner[0], id));
+    if let Some(provider_ref) = &query.provider_ref {
+        return (IndexKind::Provider, codec::provider_hash(owner[0], provider_ref));
     }
     if let Some(id) = &query.event_id {
         return index_for(IndexKind::Event, id);
@@ -192,12 +189,13 @@ fn shard_resume_position(after: Option<u64>, shard: u16) -> Option<u64> {
     const MAX_POSITION: u64 = (1 << 53) - 1;
     let Some(after) = after else { return Some(MAX_POSITION) };
     let (cursor_position, cursor_shard) = (after >> 8, after & 0xff);
-    // The entry at the cursor has already been returned. At equal positions, lower-numbered shards come after it.
+    // Exclude the entry at the cursor, which was already returned. A lower-numbered shard's entry at the same position
+    // sorts after the cursor, so include it.
     Some((cursor_position + u64::from(u64::from(shard) < cursor_shard)).min(MAX_POSITION))
 }
 
-/// Takes up to `limit` of the newest entries across all shards. Stops early if the next entry may be in a shard whose
-/// buffer is empty, which preserves the order: no buffered entry is then newer than that shard's scan position.
+/// Takes up to `limit` of the newest entries across all shards. To preserve the order, stops early when a shard with an
+/// empty buffer may still have an entry newer than every buffered entry.
 fn take_newest(scans: &mut [ShardScan], limit: usize) -> Vec<(u64, Key)> {
     let take_next = || {
         let scan = scans.iter_mut().max_by_key(|scan| scan.next_position())?;

@@ -43,6 +43,7 @@ impl LaneDueState {
 pub struct UnconfirmedClaim {
     pub worker: String,
     pub nonce: u64,
+    /// Whether the request was for an isolated delivery, which is claimed in a batch of its own.
     pub alone: bool,
 }
 
@@ -52,10 +53,11 @@ struct LaneDueCache {
     woken_at: UnixMs,
     /// When the oldest entry of `due_states` was polled.
     polled_at: MonotonicTime,
+    /// Keyed by lane and by whether the deliveries are isolated (claimed alone).
     due_states: HashMap<(Lane, bool), LaneDueState>,
     /// Due times known before the last wake-up. A node that is not this shard's preferred claimer measures the work
-    /// stealing delay from these; otherwise constant wake-ups would keep restarting the delay and it would never claim
-    /// anything.
+    /// stealing delay from these times. Otherwise constant wake-ups would keep restarting the delay, and the node would
+    /// never claim anything.
     due_before_wake: HashMap<(Lane, bool), UnixMs>,
 }
 
@@ -81,7 +83,7 @@ const BACKOFF_SECONDS: [u64; 3] = [1, 2, 4];
 /// leases to expire.
 const MAX_UNCONFIRMED_CLAIMS: usize = 4;
 
-/// Appended to an era so that it matches no shard, which forces a recovery check.
+/// Appended to a cached era so that it differs from the server's, which forces a recovery check.
 pub const UNVERIFIED_ERA_SUFFIX: &str = "!";
 
 #[derive(Default)]
@@ -205,12 +207,12 @@ impl Shard {
         }
     }
 
-    /// Records that a delivery becomes due in a lane at `due_at`. Returns whether waiting claimers must poll again;
-    /// they need not if it is due in the future and no earlier than a known due time.
+    /// Records that a delivery becomes due in a lane at `due_at`. Returns whether idle workers must poll again, which
+    /// is unnecessary if `due_at` is in the future and no earlier than the lane's cached due time.
     #[must_use]
-    pub fn record_enqueued(&self, (lane, alone): (&Lane, bool), due_at: UnixMs, now: UnixMs) -> bool {
+    pub fn record_enqueued(&self, (lane, is_isolated): (&Lane, bool), due_at: UnixMs, now: UnixMs) -> bool {
         let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
-        let cached_state = due_cache.due_states.get(&(lane.clone(), alone));
+        let cached_state = due_cache.due_states.get(&(lane.clone(), is_isolated));
         if !matches!(cached_state, Some(LaneDueState::DueAt(at)) if *at <= due_at) {
             drop(due_cache);
             self.wake(now);
@@ -255,7 +257,7 @@ impl Shard {
 
     fn record_polled_due_times(&self, due_states: &[((Lane, bool), LaneDueState)]) {
         let mut polled_due_times = self.polled_due_times.lock().unwrap_or_else(PoisonError::into_inner);
-        for ((lane, _), due_state) in due_states.iter().filter(|((_, alone), _)| !alone) {
+        for ((lane, _), due_state) in due_states.iter().filter(|((_, is_isolated), _)| !is_isolated) {
             match due_state {
                 LaneDueState::DueAt(at) => polled_due_times.insert(lane.clone(), *at),
                 LaneDueState::Empty | LaneDueState::Unknown => polled_due_times.remove(lane),
@@ -296,22 +298,23 @@ impl Shard {
     }
 
     #[must_use]
-    pub fn cached_due_state(&self, lane: &Lane, alone: bool) -> LaneDueState {
+    pub fn cached_due_state(&self, lane: &Lane, is_isolated: bool) -> LaneDueState {
         let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
-        let due_state = due_cache.due_states.get(&(lane.clone(), alone)).copied().unwrap_or(LaneDueState::Unknown);
+        let due_state =
+            due_cache.due_states.get(&(lane.clone(), is_isolated)).copied().unwrap_or(LaneDueState::Unknown);
         drop(due_cache);
         due_state
     }
 
     /// Returns the lane's due state, plus the work stealing delay if another node is preferred for the shard.
     #[must_use]
-    pub fn effective_due_state(&self, lane: &Lane, alone: bool) -> LaneDueState {
+    pub fn effective_due_state(&self, lane: &Lane, is_isolated: bool) -> LaneDueState {
         let delay = self.claim_delay();
-        match self.cached_due_state(lane, alone) {
+        match self.cached_due_state(lane, is_isolated) {
             due_state if delay.is_zero() => due_state,
             LaneDueState::Unknown => {
                 let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
-                let due_before_wake = due_cache.due_before_wake.get(&(lane.clone(), alone)).copied();
+                let due_before_wake = due_cache.due_before_wake.get(&(lane.clone(), is_isolated)).copied();
                 LaneDueState::DueAt(due_before_wake.unwrap_or(due_cache.woken_at).min(due_cache.woken_at).plus(delay))
             }
             LaneDueState::DueAt(at) => LaneDueState::DueAt(at.plus(delay)),

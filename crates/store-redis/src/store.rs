@@ -33,7 +33,7 @@ pub(super) const LAYOUT_VERSION: u64 = 2;
 /// Maximum number of unreadable deliveries that this node reports. Further reports would add nothing for an operator.
 const MAX_UNREADABLE_REPORTS: usize = 256;
 
-/// Number of recent claim requests remembered. A retry of one of them looks up the deliveries it was already granted.
+/// Number of recent claim requests remembered. A retry of a remembered request gets the deliveries it already claimed.
 const MAX_RECENT_CLAIM_REQUESTS: usize = 256;
 
 /// The clock used for leases. Due times use the nodes' clocks, since the nodes set them.
@@ -143,18 +143,18 @@ impl RedisStore {
     #[must_use]
     pub fn new(
         client: RedisClient,
-        names: KeyNames,
+        key_names: KeyNames,
         clocks: Clocks,
         health_listener: Arc<dyn StoreHealthListener>,
         instance_id: u64,
     ) -> Arc<Self> {
-        let (accept_senders, accept_receivers) = accept::create_shard_queues(names.shard_count());
+        let (accept_senders, accept_receivers) = accept::create_shard_queues(key_names.shard_count());
         let Clocks { node: clock, store: store_clock } = clocks;
-        let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { names.shard_count() } else { 1 });
+        let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { key_names.shard_count() } else { 1 });
         let store = Arc::new_cyclic(|weak_self| Self {
             client,
-            shards: (0..names.shard_count()).map(|_| Shard::default()).collect(),
-            key_names: names,
+            shards: (0..key_names.shard_count()).map(|_| Shard::default()).collect(),
+            key_names,
             scripts: Scripts::new(),
             clock,
             store_clock,
@@ -330,7 +330,8 @@ impl RedisStore {
         self.due_signal.raise(urgency);
     }
 
-    /// Records deliveries that are, or may be, waiting in a shard, and wakes claimers if needed.
+    /// Records deliveries that are, or may be, waiting in a shard, and wakes workers if needed. Each delivery is given
+    /// as its lane, whether it is isolated, and its due time.
     pub(super) fn notify_enqueued<'a>(
         &self,
         shard: u16,
@@ -339,7 +340,7 @@ impl RedisStore {
         let Some(shard_state) = self.shards.get(usize::from(shard)) else { return };
         let now = self.clock.now();
         let deliveries_needing_poll = waiting_deliveries
-            .filter(|(lane, alone, due_at)| shard_state.record_enqueued((lane, *alone), *due_at, now));
+            .filter(|(lane, is_isolated, due_at)| shard_state.record_enqueued((lane, *is_isolated), *due_at, now));
         if let Some(urgency) = deliveries_needing_poll.map(|(lane, ..)| DueUrgency::from_lane(lane)).max() {
             self.due_signal.raise(urgency);
         }

@@ -96,14 +96,15 @@ impl SuppressionStore for RedisStore {
 
     async fn list_suppressions(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SuppressionEntryPage> {
         let limit = limit.clamp(1, MAX_SUPPRESSIONS_PER_PAGE);
-        let after = match after.and_then(pack_cursor) {
+        let range_start = match after.and_then(pack_cursor) {
             Some(cursor) => [b"(".as_slice(), &cursor].concat(),
             None => b"+".to_vec(),
         };
-        let owner = hash_parts(&[&owner.tenant, &owner.environment]);
+        let owner_digest = hash_parts(&[&owner.tenant, &owner.environment]);
         // Fetch one extra entry to learn whether there is another page.
-        let shard_reads = (0..self.key_names.shard_count())
-            .map(|shard| self.list_shard_suppressions(self.key_names.suppressions(shard, &owner), &after, limit + 1));
+        let shard_reads = (0..self.key_names.shard_count()).map(|shard| {
+            self.list_shard_suppressions(self.key_names.suppressions(shard, &owner_digest), &range_start, limit + 1)
+        });
         let mut entries: Vec<_> = futures::future::try_join_all(shard_reads).await?.into_iter().flatten().collect();
         entries.sort_by(|(a, _), (b, _)| b.cmp(a));
         Ok(suppressions::build_page(entries, limit.into()))
@@ -157,8 +158,8 @@ impl RedisStore {
     }
 
     fn suppression_keys(&self, owner: &Owner, id: SuppressionId) -> Vec<Vec<u8>> {
-        let owner = hash_parts(&[&owner.tenant, &owner.environment]);
-        let list_key = self.key_names.suppressions(self.key_names.shard_of(&id.address_key), &owner);
+        let owner_digest = hash_parts(&[&owner.tenant, &owner.environment]);
+        let list_key = self.key_names.suppressions(self.key_names.shard_of(&id.address_key), &owner_digest);
         vec![self.key_names.address_suppressions(&id.address_key), list_key]
     }
 

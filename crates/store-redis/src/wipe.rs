@@ -12,9 +12,10 @@ use crate::script::Script;
 /// [`belfry_core::ports::StoreError`]; some keys may remain.
 pub async fn wipe(client: &RedisClient, prefix: &str, shard_count: u16) -> Result<()> {
     let script = Script::new("wipe", &[include_str!("lua/wipe.lua")]);
-    let names = KeyNames::new(prefix.to_owned(), shard_count);
-    let shard_slots = (0..shard_count).map(|shard| (names.sequence(shard), format!("{{{shard}}}")));
-    let other_slots = [(names.installation("nodes"), "{i}".to_owned()), (names.schedules(b"due"), "{s}".to_owned())];
+    let key_names = KeyNames::new(prefix.to_owned(), shard_count);
+    let shard_slots = (0..shard_count).map(|shard| (key_names.sequence(shard), format!("{{{shard}}}")));
+    let other_slots =
+        [(key_names.installation("nodes"), "{i}".to_owned()), (key_names.schedules(b"due"), "{s}".to_owned())];
     for (key, hash_tag) in shard_slots.chain(other_slots) {
         let pattern = format!("{}*:{hash_tag}:*", escape_glob(prefix));
         let mut cursor = b"0".to_vec();

@@ -141,23 +141,25 @@ impl WorkflowStore for RedisStore {
         let script = &self.scripts.workflow_due;
         let calls =
             (0..shard_count).map(|shard| self.run_workflow_script(shard, script, args.clone(), WaitFor::Executed));
-        let mut due = DueRecords::default();
+        let mut due_records = DueRecords::default();
         for reply in successful_replies(join_all(calls).await)? {
             let [next_due, records] = replies::into_array(reply)?;
-            due.next_due = due.next_due.into_iter().chain(replies::parse_score(&next_due)?.map(UnixMs)).min();
+            due_records.next_due =
+                due_records.next_due.into_iter().chain(replies::parse_score(&next_due)?.map(UnixMs)).min();
             for [key, body] in replies::into_rows::<2>(records)? {
                 let key = decode_key(&replies::into_bytes(key)?)?;
-                due.records.push(StoredRecord { key, body: replies::into_bytes(body)? });
+                due_records.records.push(StoredRecord { key, body: replies::into_bytes(body)? });
             }
         }
-        Ok(due)
+        Ok(due_records)
     }
 
     async fn list_records(&self, query: ListQuery) -> Result<Vec<ListEntry>> {
         let after = query.after.map(encode_list_entry).unwrap_or_default();
         let args = vec![b"list".to_vec(), query.list.as_bytes().to_vec(), after, decimal_arg(query.limit)];
-        let own_shard = self.key_names.shard_of(&query.list);
-        let shards = if query.is_in_one_partition { own_shard..own_shard + 1 } else { 0..self.key_names.shard_count() };
+        let list_shard = self.key_names.shard_of(&query.list);
+        let shards =
+            if query.is_in_one_partition { list_shard..list_shard + 1 } else { 0..self.key_names.shard_count() };
         let mut entries = Vec::new();
         for reply in self.read_workflow_shards(shards, args).await? {
             for member in replies::into_list(reply)? {

@@ -75,14 +75,15 @@ impl RedisStore {
     }
 
     pub(super) async fn settle_all(&self, batch: &[SettleRequest]) -> Result<Vec<WriteResult>> {
-        let encoded = |request: &SettleRequest| {
+        let encode_settle = |request: &SettleRequest| {
             let [header, lane, body] = encode_delivery_args(&request.next);
             EncodedSettle { id: request.next.id, token: request.token, rev: request.next.rev, header, lane, body }
         };
-        let encoded: Vec<EncodedSettle> = batch.iter().map(encoded).collect();
+        let encoded: Vec<EncodedSettle> = batch.iter().map(encode_settle).collect();
         let to_item = |(request, encoded): (&SettleRequest, &EncodedSettle)| {
             let expected_rev = match request.next.state {
-                // A settle may stay in `Sending` under its own claim's fence, never under another fence.
+                // The delivery may remain `Sending` only with this claim's fence. Otherwise, force the comparison to
+                // fail.
                 State::Sending { fence } if fence != request.token.fence => IMPOSSIBLE_REV,
                 _ => codec::encode_u48(request.next.rev.wrapping_sub(1)),
             };
@@ -95,7 +96,7 @@ impl RedisStore {
         };
         let items = batch.iter().zip(&encoded).map(to_item).collect();
         let replies = self.run_write_batch(&self.scripts.settle, items, WaitFor::Executed).await;
-        let replies = self.wake_for_writes(batch.iter().map(|request| &*request.next), replies)?;
+        let replies = self.notify_workers_of_enqueued(batch.iter().map(|request| &*request.next), replies)?;
         let now = self.clock.now();
         let results = batch.iter().zip(encoded).zip(replies).map(|((request, encoded), reply)| {
             let result = self.parse_write_result(encoded.id, reply)?;
@@ -116,34 +117,38 @@ impl RedisStore {
         &self.shards[usize::from(self.key_names.shard_of(&id.0))].recent_writes
     }
 
-    pub(super) async fn apply_all(&self, batch: &[Delivery]) -> Result<Vec<WriteResult>> {
-        let to_item = |next: &Delivery| {
-            let fence_arg =
-                if let State::Sending { fence } = next.state { codec::encode_u48(fence).to_vec() } else { Vec::new() };
-            let mut args = vec![codec::encode_u48(next.rev.wrapping_sub(1)).to_vec(), fence_arg];
-            args.extend(encode_delivery_args(next));
-            WriteItem { id: next.id, args }
+    /// Writes each delivery if the stored revision is the one before the delivery's own.
+    pub(super) async fn compare_and_set_all(&self, batch: &[Delivery]) -> Result<Vec<WriteResult>> {
+        let to_item = |updated: &Delivery| {
+            let fence_arg = if let State::Sending { fence } = updated.state {
+                codec::encode_u48(fence).to_vec()
+            } else {
+                Vec::new()
+            };
+            let mut args = vec![codec::encode_u48(updated.rev.wrapping_sub(1)).to_vec(), fence_arg];
+            args.extend(encode_delivery_args(updated));
+            WriteItem { id: updated.id, args }
         };
         let items = batch.iter().map(to_item).collect();
         let replies = self.run_write_batch(&self.scripts.apply, items, WaitFor::Durable).await;
-        let replies = self.wake_for_writes(batch.iter(), replies)?;
+        let replies = self.notify_workers_of_enqueued(batch.iter(), replies)?;
         // Invalidate the cached due times of lanes that a delivery has left. Claims, the only other way out of a queue,
         // update that cache themselves.
-        for next in batch.iter().filter(|next| !next.state.is_waiting()) {
-            self.shards[usize::from(self.key_names.shard_of(&next.id.0))].record_dequeued(&next.lane);
+        for updated in batch.iter().filter(|updated| !updated.state.is_waiting()) {
+            self.shards[usize::from(self.key_names.shard_of(&updated.id.0))].record_dequeued(&updated.lane);
         }
-        let results = batch.iter().zip(replies).map(|(next, reply)| match reply {
+        let results = batch.iter().zip(replies).map(|(updated, reply)| match reply {
             Some(Value::BulkString(value)) => {
                 // A retry after a lost reply finds its own write already stored.
                 let stored_delivery =
-                    self.skip_unreadable(next.id, codec::read_delivery(&value)).map(|decoded| decoded.delivery);
+                    self.skip_unreadable(updated.id, codec::read_delivery(&value)).map(|decoded| decoded.delivery);
                 Ok(match stored_delivery {
-                    Some(stored_delivery) if stored_delivery == *next => WriteResult::Done,
+                    Some(stored_delivery) if stored_delivery == *updated => WriteResult::Done,
                     Some(stored_delivery) => WriteResult::Conflict(Box::new(stored_delivery)),
                     None => WriteResult::NotFound,
                 })
             }
-            other => self.parse_write_result(next.id, other),
+            other => self.parse_write_result(updated.id, other),
         });
         results.collect()
     }
@@ -161,7 +166,7 @@ impl RedisStore {
         };
         let items = batch.iter().map(to_item).collect();
         let replies = self.run_write_batch(&self.scripts.reclaim, items, WaitFor::Executed).await;
-        let replies = self.wake_for_writes(batch.iter().map(|request| &request.next), replies)?;
+        let replies = self.notify_workers_of_enqueued(batch.iter().map(|request| &request.next), replies)?;
         let results = batch.iter().zip(replies).map(|(request, reply)| match reply {
             Some(Value::Array(stale_reply)) => {
                 let stored = stale_reply.into_iter().nth(1).ok_or_else(|| corrupt("a script reply"))?;
@@ -190,8 +195,8 @@ impl RedisStore {
         });
         let mut active_claims = Vec::new();
         for reply in successful_replies(futures::future::join_all(calls).await)? {
-            let [now, claims] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-            let now = replies::parse_i64(&now)?;
+            let [store_now, claims] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
+            let store_now = replies::parse_i64(&store_now)?;
             for claim in replies::into_list(claims)? {
                 let [id, header] = replies::into_array(claim)?;
                 let header = codec::read_claim(&replies::into_bytes(header)?)?;
@@ -200,7 +205,7 @@ impl RedisStore {
                     token: header.token,
                     worker: header.worker,
                     lease_until: header.lease_until,
-                    is_expired: header.lease_until.0 <= now,
+                    is_expired: header.lease_until.0 <= store_now,
                     lease: std::time::Duration::from_millis(header.lease_ms),
                     ran_alone: header.alone,
                 });
@@ -253,29 +258,34 @@ impl RedisStore {
             Value::Int(reply::STALE) => Ok(WriteResult::Stale),
             Value::Int(reply::NOT_FOUND) => Ok(WriteResult::NotFound),
             Value::BulkString(value) => {
-                let current = self.skip_unreadable(id, codec::read_delivery(&value));
-                Ok(current.map_or(WriteResult::NotFound, |decoded| WriteResult::Conflict(Box::new(decoded.delivery))))
+                let stored_delivery = self.skip_unreadable(id, codec::read_delivery(&value));
+                Ok(stored_delivery
+                    .map_or(WriteResult::NotFound, |decoded| WriteResult::Conflict(Box::new(decoded.delivery))))
             }
             _ => Err(corrupt("a script reply")),
         }
     }
 
-    /// Wakes claimers for the written deliveries that are now waiting. A write whose reply was lost may have succeeded,
-    /// so it wakes them too.
-    fn wake_for_writes<'a>(
+    /// Notifies workers of written deliveries that are now waiting, including writes whose reply was lost, since those
+    /// may have succeeded. Returns `replies` unchanged.
+    fn notify_workers_of_enqueued<'a>(
         &self,
         written_deliveries: impl Iterator<Item = &'a Delivery>,
         replies: Result<Vec<Option<Value>>>,
     ) -> Result<Vec<Option<Value>>> {
         let received_replies = replies.as_ref().map_or(&[][..], Vec::as_slice);
         let mut enqueued_by_shard: BTreeMap<u16, Vec<(&Lane, bool, UnixMs)>> = BTreeMap::new();
-        for (index, next) in written_deliveries.enumerate() {
-            let shard = self.key_names.shard_of(&next.id.0);
+        for (index, delivery) in written_deliveries.enumerate() {
+            let shard = self.key_names.shard_of(&delivery.id.0);
             match received_replies.get(index).and_then(Option::as_ref) {
-                Some(Value::Int(reply::DONE)) if next.state.is_waiting() => {
-                    enqueued_by_shard.entry(shard).or_default().push((&next.lane, next.must_run_alone(), next.due_at));
+                Some(Value::Int(reply::DONE)) if delivery.state.is_waiting() => {
+                    enqueued_by_shard.entry(shard).or_default().push((
+                        &delivery.lane,
+                        delivery.must_run_alone(),
+                        delivery.due_at,
+                    ));
                 }
-                None if next.state.is_waiting() => self.wake_shard(shard),
+                None if delivery.state.is_waiting() => self.wake_shard(shard),
                 Some(_) | None => {}
             }
         }
@@ -284,6 +294,6 @@ impl RedisStore {
     }
 }
 
-fn encode_delivery_args(next: &Delivery) -> [Vec<u8>; 3] {
-    [codec::encode_header_fields(next), next.lane.to_text().into_bytes(), codec::encode_body(next)]
+fn encode_delivery_args(delivery: &Delivery) -> [Vec<u8>; 3] {
+    [codec::encode_header_fields(delivery), delivery.lane.to_text().into_bytes(), codec::encode_body(delivery)]
 }

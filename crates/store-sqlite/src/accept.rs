@@ -14,7 +14,7 @@ use crate::{schema, sql};
 /// The fence of a delivery's first claim.
 const FIRST_FENCE: u64 = 1;
 
-/// A claim offer while its batch is being written.
+/// Tracks a [`ClaimOffer`] (a worker's request to claim new deliveries at accept) while its batch is being written.
 struct OfferProgress<'a> {
     offer: &'a ClaimOffer,
     now: UnixMs,
@@ -26,7 +26,8 @@ struct OfferProgress<'a> {
 
 /// The columns that link a delivery's row to other rows: its key, its notification's delivery count and its collapse
 /// group.
-struct DeliveryRowPosition {
+struct DeliveryRowLinks {
+    /// Row key: the notification's row key times [`schema::DELIVERY_KEYS_PER_NOTIFICATION`], plus the delivery's index.
     seq: i64,
     sibling_count: i64,
     collapse_group_id: Option<i64>,
@@ -121,7 +122,7 @@ impl SqliteCore {
         let input = &notification_rows.input;
         let notification = &input.notification;
         let sibling_count = i64::try_from(input.deliveries.len()).unwrap_or(i64::MAX);
-        if sibling_count > schema::DELIVERY_SLOTS {
+        if sibling_count > schema::DELIVERY_KEYS_PER_NOTIFICATION {
             return Err(DbError::Unavailable(format!("too many deliveries in one notification: {sibling_count}")));
         }
         let owner_id = self.intern_owner(&Owner::from_notification(notification))?;
@@ -150,17 +151,17 @@ impl SqliteCore {
         let seq = self.conn.last_insert_rowid();
         for ((index, delivery), delivery_json) in (0..).zip(&input.deliveries).zip(&notification_rows.delivery_jsons) {
             let group = input.collapse_groups.get(index as usize).and_then(Option::as_ref);
-            let group = group.map(|group| self.upsert_collapse_group(group, dedup_until)).transpose()?;
-            let position = DeliveryRowPosition {
-                seq: seq * schema::DELIVERY_SLOTS + index,
+            let collapse_group_id = group.map(|group| self.upsert_collapse_group(group, dedup_until)).transpose()?;
+            let row_links = DeliveryRowLinks {
+                seq: seq * schema::DELIVERY_KEYS_PER_NOTIFICATION + index,
                 sibling_count,
-                collapse_group_id: group,
+                collapse_group_id,
             };
             let is_claimed = match offer.as_deref_mut() {
-                Some(progress) => self.grant_claim(progress, input, index as usize, position.seq)?,
+                Some(progress) => self.grant_claim(progress, input, index as usize, row_links.seq)?,
                 None => false,
             };
-            self.add_delivery(&position, delivery, delivery_json, is_claimed)?;
+            self.add_delivery(&row_links, delivery, delivery_json, is_claimed)?;
         }
         let template_version = notification.template.as_ref().map(|template| template.version.as_str());
         self.conn.prepare_cached(sql::ADD_INPUTS)?.execute(params![seq, template_version, input.inputs])?;
@@ -177,8 +178,10 @@ impl SqliteCore {
         seq: i64,
     ) -> Result<bool> {
         let (offer, now, delivery) = (progress.offer, progress.now, &input.deliveries[delivery_index]);
-        let position = offer.position(progress.notification_index, delivery_index);
-        let Some(position) = position.filter(|_| input.may_claim_at_accept(delivery, now)) else { return Ok(false) };
+        let offer_index = offer.position(progress.notification_index, delivery_index);
+        let Some(offer_index) = offer_index.filter(|_| input.may_claim_at_accept(delivery, now)) else {
+            return Ok(false);
+        };
         let lane_id = self.intern_lane(&delivery.lane)?;
         if self.reads().next_due_at(lane_id, false, i64::MIN)?.is_some_and(|due_at| due_at <= now.0) {
             return Ok(false);
@@ -194,7 +197,7 @@ impl SqliteCore {
             lease_ms,
             false,
         ])?;
-        progress.fences[position] = Some(FIRST_FENCE);
+        progress.fences[offer_index] = Some(FIRST_FENCE);
         Ok(true)
     }
 
@@ -207,7 +210,7 @@ impl SqliteCore {
 
     fn add_delivery(
         &mut self,
-        position: &DeliveryRowPosition,
+        row_links: &DeliveryRowLinks,
         delivery: &Delivery,
         delivery_json: &str,
         is_claimed: bool,
@@ -220,10 +223,10 @@ impl SqliteCore {
             (columns.state, columns.due_at) = (StateName::Sending, None);
         }
         self.conn.prepare_cached(sql::ADD_DELIVERY)?.execute(params![
-            position.seq,
+            row_links.seq,
             delivery_key(&delivery.id),
-            position.sibling_count,
-            position.collapse_group_id,
+            row_links.sibling_count,
+            row_links.collapse_group_id,
             lane_id,
             delivery.queue(),
             address_key(&delivery.address_hash),
@@ -238,7 +241,7 @@ impl SqliteCore {
             delivery_json,
             signed(if is_claimed { FIRST_FENCE } else { 0 }),
         ])?;
-        self.journal_change(position.seq, None, delivery)?;
+        self.journal_change(row_links.seq, None, delivery)?;
         self.adjust_state_count(lane_id, columns.state, 1);
         self.pending_wake = self.pending_wake.max(columns.due_at.map(|_| DueUrgency::from_lane(&delivery.lane)));
         Ok(())

@@ -8,7 +8,8 @@ use crate::read::ReadQueries;
 use crate::sql;
 
 impl SqliteCore {
-    /// Stores the attachments and records that the row `holder_id` references them.
+    /// Stores the attachments and records that `holder_id` references them. A holder is a notification's row key, or a
+    /// template's negated row id.
     pub(super) fn attach(&self, holder_id: i64, attachments: &[AttachmentBlob]) -> Result<()> {
         for AttachmentBlob { id, content } in attachments {
             let digest = id.as_bytes().as_slice();

@@ -81,16 +81,16 @@ impl SqliteCore {
     }
 
     fn put_rows(&mut self, chunk_id: ChunkId, rows: &str) -> Result<()> {
-        let ChunkId { broadcast, upload_number: upload, chunk_index: chunk } = chunk_id;
-        let row = params![broadcast.0.as_bytes(), upload, chunk, rows];
+        let ChunkId { broadcast, upload_number, chunk_index } = chunk_id;
+        let row = params![broadcast.0.as_bytes(), upload_number, chunk_index, rows];
         self.conn.prepare_cached(sql::PUT_AUDIENCE_CHUNK)?.execute(row)?;
         Ok(())
     }
 
-    fn clear_rows(&mut self, broadcast_id: BroadcastId, upload: u32, chunks: Range<u32>) -> Result<()> {
+    fn clear_rows(&mut self, broadcast_id: BroadcastId, upload_number: u32, chunks: Range<u32>) -> Result<()> {
         let row = params![
             broadcast_id.0.as_bytes(),
-            upload,
+            upload_number,
             chunks.start,
             chunks.end.min(chunks.start + MAX_CHUNKS_PER_DELETE)
         ];
@@ -103,22 +103,23 @@ impl SqliteCore {
 
 impl ReadQueries<'_> {
     fn broadcast(&self, owner: &Owner, id: BroadcastId) -> Result<Option<Broadcast>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::BROADCAST)?;
-        let body: Option<String> = statement.query_row(params![id.0.as_bytes(), owner], |row| row.get(0)).optional()?;
+        let body: Option<String> =
+            statement.query_row(params![id.0.as_bytes(), owner_id], |row| row.get(0)).optional()?;
         body.as_deref().map(parse_broadcast).transpose()
     }
 
     fn broadcast_content(&self, owner: &Owner, id: BroadcastId) -> Result<Option<String>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::BROADCAST_CONTENT)?;
-        Ok(statement.query_row(params![id.0.as_bytes(), owner], |row| row.get(0)).optional()?)
+        Ok(statement.query_row(params![id.0.as_bytes(), owner_id], |row| row.get(0)).optional()?)
     }
 
     fn broadcasts(&self, owner: &Owner) -> Result<Vec<Broadcast>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(Vec::new()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(Vec::new()) };
         let mut statement = self.conn.prepare_cached(sql::BROADCASTS)?;
-        let bodies = statement.query_map([owner], |row| row.get::<_, String>(0))?;
+        let bodies = statement.query_map([owner_id], |row| row.get::<_, String>(0))?;
         bodies.map(|body| parse_broadcast(&body?)).collect()
     }
 
@@ -140,9 +141,11 @@ impl ReadQueries<'_> {
     }
 
     fn audience_chunk(&self, chunk_id: ChunkId) -> Result<Option<String>> {
-        let ChunkId { broadcast, upload_number: upload, chunk_index: chunk } = chunk_id;
+        let ChunkId { broadcast, upload_number, chunk_index } = chunk_id;
         let mut statement = self.conn.prepare_cached(sql::AUDIENCE_CHUNK)?;
-        Ok(statement.query_row(params![broadcast.0.as_bytes(), upload, chunk], |row| row.get(0)).optional()?)
+        Ok(statement
+            .query_row(params![broadcast.0.as_bytes(), upload_number, chunk_index], |row| row.get(0))
+            .optional()?)
     }
 }
 
@@ -192,8 +195,8 @@ impl BroadcastStore for SqliteStore {
         self.executor.read(move |reads, _| reads.audience_chunk(chunk_id)).await
     }
 
-    async fn clear_rows(&self, broadcast_id: BroadcastId, upload: u32, chunks: Range<u32>) -> StoreResult<()> {
-        self.executor.write(OnDisk, move |db, _| db.clear_rows(broadcast_id, upload, chunks.clone())).await
+    async fn clear_rows(&self, broadcast_id: BroadcastId, upload_number: u32, chunks: Range<u32>) -> StoreResult<()> {
+        self.executor.write(OnDisk, move |db, _| db.clear_rows(broadcast_id, upload_number, chunks.clone())).await
     }
 }
 

@@ -66,6 +66,7 @@ impl SqliteCore {
         Ok(Ok(()))
     }
 
+    /// Returns when the cap has capacity again, or `None` if it is not full.
     fn check_cap_full(&self, now: UnixMs, cap: &CapLimit) -> Result<Option<CapFull>> {
         let (ledger, window_start) = (cap.ledger_key.as_bytes().as_slice(), now.minus(cap.window).0);
         let offset = i64::from(cap.limit) - 1;
@@ -74,16 +75,16 @@ impl SqliteCore {
             Ok(statement.query_row(params![ledger, window_start, until, offset], |row| row.get(0)).optional()?)
         };
         let Some(latest_send_time) = nth_latest_send_time(i64::MAX)? else { return Ok(None) };
-        let until = rows::timestamp(latest_send_time).plus(cap.window);
+        let available_at = rows::timestamp(latest_send_time).plus(cap.window);
         if nth_latest_send_time(now.0)?.is_some() {
-            return Ok(Some(CapFull { available_at: until, in_flight_until: None }));
+            return Ok(Some(CapFull { available_at, in_flight_until: None }));
         }
         let first_in_flight_deadline: Option<i64> = self
             .conn
             .prepare_cached(sql::FIRST_IN_FLIGHT_RESERVATION)?
             .query_row(params![ledger, now.0], |row| row.get(0))
             .optional()?;
-        Ok(Some(CapFull { available_at: until, in_flight_until: first_in_flight_deadline.map(rows::timestamp) }))
+        Ok(Some(CapFull { available_at, in_flight_until: first_in_flight_deadline.map(rows::timestamp) }))
     }
 
     /// # Errors

@@ -23,9 +23,10 @@ const MAX_TENANTS_SCANNED: usize = 256;
 /// A claim as raw row data. The caller decodes it, to keep that work off the writer thread.
 struct RawClaim {
     delivery: RawDelivery,
-    notification: String,
+    notification_json: String,
     inputs: Option<String>,
     token: ClaimToken,
+    /// The newest version stored for the delivery's collapse group, if it has one.
     newest_version: Option<i64>,
 }
 
@@ -48,7 +49,7 @@ impl RawClaim {
     fn decode(self) -> Result<Claim> {
         Ok(Claim {
             delivery: self.delivery.decode()?,
-            notification: rows::parse_notification(&self.notification)?,
+            notification: rows::parse_notification(&self.notification_json)?,
             inputs: self.inputs,
             token: self.token,
             newest_version: self.newest_version,
@@ -79,7 +80,7 @@ struct TenantCursor {
     has_more: bool,
 }
 
-/// A partition of the due index: within one lane, either the deliveries that must be claimed alone or the rest.
+/// A partition of the due index: within one lane, either the isolated deliveries (claimed alone) or the rest.
 #[derive(Clone, Copy)]
 struct LanePartition {
     lane_id: i64,
@@ -135,8 +136,8 @@ impl SqliteCore {
         Ok(RawClaims { claims: batch.claims, next_due })
     }
 
-    /// Handles a retry with the same nonce by returning those of its claims that are still held, and returns whether
-    /// there were any. Their leases are renewed, because the worker times them from when it sent the retry.
+    /// If the request is a retry with the same nonce, adds its claims that are still held to `batch`. Returns whether
+    /// there were any. Their leases are renewed, because the worker measures a lease from when it sent the retry.
     fn replay_claims(&mut self, now: UnixMs, request: &ClaimRequest, batch: &mut ClaimAccumulator) -> Result<bool> {
         let claim_rows: Vec<(i64, i64, IdBytes)> = self
             .conn
@@ -175,8 +176,8 @@ impl SqliteCore {
                 .map(|cursor| self.next_due_deliveries(partition, cursor, per_tenant_limit))
                 .collect::<Result<_>>()?;
             for index in 0..per_tenant_limit {
-                for (cursor, due_seqs) in cursors.iter().zip(&due_seqs) {
-                    let Some(seq) = due_seqs.get(index).filter(|_| claimed_count < limit) else { continue };
+                for (cursor, tenant_seqs) in cursors.iter().zip(&due_seqs) {
+                    let Some(seq) = tenant_seqs.get(index).filter(|_| claimed_count < limit) else { continue };
                     if batch.remaining_capacity() == 0 {
                         return Ok(());
                     }
@@ -196,8 +197,8 @@ impl SqliteCore {
         let mut last_tenant = start_tenant.clone();
         let mut has_wrapped = start_tenant.is_none();
         for _ in 0..MAX_TENANTS_SCANNED {
-            let next = self.next_tenant(partition, last_tenant.as_deref())?;
-            match next {
+            let tenant_and_due_time = self.next_tenant(partition, last_tenant.as_deref())?;
+            match tenant_and_due_time {
                 None if has_wrapped => return Ok(cursors),
                 None => {
                     has_wrapped = true;
@@ -224,9 +225,10 @@ impl SqliteCore {
         if cursors.is_empty() { self.find_most_overdue_tenants(partition, limit) } else { Ok(cursors) }
     }
 
+    /// Returns the first tenant after `after` that has a waiting delivery, and its earliest due time.
     fn next_tenant(&self, partition: LanePartition, after: Option<&str>) -> Result<Option<(String, i64)>> {
         let from_row = |row: &rusqlite::Row<'_>| Ok((row.get(0)?, row.get(1)?));
-        let next = match after {
+        let query_result = match after {
             None => self
                 .conn
                 .prepare_cached(sql::FIRST_TENANT)?
@@ -236,7 +238,7 @@ impl SqliteCore {
                 .prepare_cached(sql::NEXT_TENANT)?
                 .query_row(params![partition.lane_id, partition.alone, after], from_row),
         };
-        Ok(next.optional()?)
+        Ok(query_result.optional()?)
     }
 
     /// Whether a tenant has a claimable delivery, given the due time of its earliest one.
@@ -253,7 +255,7 @@ impl SqliteCore {
 
     fn find_most_overdue_tenants(&self, partition: LanePartition, limit: usize) -> Result<Vec<TenantCursor>> {
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        let mut statement = self.conn.prepare_cached(sql::LONGEST_DUE)?;
+        let mut statement = self.conn.prepare_cached(sql::MOST_OVERDUE_TENANTS)?;
         let mut cursors: Vec<TenantCursor> = Vec::new();
         let args = params![partition.lane_id, partition.alone, partition.now, limit, partition.hold_cutoff];
         for tenant in statement.query_map(args, |row| row.get(0))? {
@@ -305,11 +307,11 @@ impl SqliteCore {
         request: &ClaimRequest,
         batch: &mut ClaimAccumulator,
     ) -> Result<()> {
-        let ClaimableDelivery { mut claim, id, lane_id: lane, lease_ms } =
+        let ClaimableDelivery { mut claim, id, lane_id, lease_ms } =
             self.load_claimable(seq, ClaimToken { fence: 0, nonce: request.nonce })?;
         self.conn.prepare_cached(sql::CLAIM_DELIVERY)?.execute([seq])?;
-        self.adjust_state_count(lane, claim.delivery.state, -1);
-        self.adjust_state_count(lane, StateName::Sending, 1);
+        self.adjust_state_count(lane_id, claim.delivery.state, -1);
+        self.adjust_state_count(lane_id, StateName::Sending, 1);
         claim.delivery.state = StateName::Sending;
         claim.delivery.rev += 1;
         claim.delivery.fence += 1;
@@ -335,7 +337,7 @@ impl SqliteCore {
         let query_result = statement.query_row([seq], |row| {
             let claim = RawClaim {
                 delivery: RawDelivery::from_row(row)?,
-                notification: row.get(8)?,
+                notification_json: row.get(8)?,
                 inputs: row.get(9)?,
                 token,
                 newest_version: row.get(10)?,

@@ -30,7 +30,7 @@ pub struct SqliteCore {
     /// one round-robin turn.
     pub(super) last_served_tenant: HashMap<i64, String>,
     deltas: CounterDeltas,
-    /// Set when the transaction wrote a waiting delivery, so that claimers are woken after the commit.
+    /// Set when the transaction wrote a waiting delivery, so that idle workers are woken after the commit.
     pub(super) pending_wake: Option<DueUrgency>,
     /// Whether anything has been purged since the last vacuum.
     pub(super) needs_vacuum: bool,
@@ -192,8 +192,8 @@ impl SqliteCore {
     /// # Errors
     /// [`DbError`] if part of the WAL could not be checkpointed.
     pub fn checkpoint_full(&self) -> Result<()> {
-        let busy: i64 = self.conn.query_row("PRAGMA wal_checkpoint(FULL)", [], |row| row.get(0))?;
-        if busy == 0 {
+        let busy_flag: i64 = self.conn.query_row("PRAGMA wal_checkpoint(FULL)", [], |row| row.get(0))?;
+        if busy_flag == 0 {
             Ok(())
         } else {
             Err(DbError::Unavailable("an active reader is blocking the WAL checkpoint".into()))
@@ -217,9 +217,9 @@ impl SqliteCore {
 
     fn flush_counters(&mut self) -> Result<()> {
         let deltas = std::mem::take(&mut self.deltas);
-        for (lane, (waiting_delta, sending_delta)) in deltas.waiting_and_sending_by_lane {
+        for (lane_id, (waiting_delta, sending_delta)) in deltas.waiting_and_sending_by_lane {
             if (waiting_delta, sending_delta) != (0, 0) {
-                self.conn.prepare_cached(sql::ADJUST_LANE_COUNTS)?.execute([lane, waiting_delta, sending_delta])?;
+                self.conn.prepare_cached(sql::ADJUST_LANE_COUNTS)?.execute([lane_id, waiting_delta, sending_delta])?;
             }
         }
         for (name, delta) in deltas.by_counter_name {
@@ -260,11 +260,12 @@ impl SqliteCore {
     }
 
     /// Returns a counter's value, including this transaction's changes.
-    pub(super) fn current_count(&self, name: &'static str) -> Result<i64> {
+    pub(super) fn counter_value(&self, name: &'static str) -> Result<i64> {
         let stored_count: i64 = self.conn.prepare_cached(sql::GET_COUNT)?.query_row([name], |row| row.get(0))?;
         Ok(stored_count + self.deltas.by_counter_name.get(name).copied().unwrap_or_default())
     }
 
+    /// Returns the lane's row id, inserting the row if it is missing.
     pub(super) fn intern_lane(&mut self, lane: &Lane) -> Result<i64> {
         if let Some(id) = self.lane_ids.get(lane) {
             return Ok(*id);
@@ -280,6 +281,7 @@ impl SqliteCore {
         Ok(id)
     }
 
+    /// Returns the owner's row id, inserting the row if it is missing.
     pub(super) fn intern_owner(&mut self, owner: &Owner) -> Result<i64> {
         let cache_key = (owner.tenant.clone(), owner.environment.clone());
         if let Some(id) = self.owner_ids.get(&cache_key) {

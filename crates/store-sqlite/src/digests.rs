@@ -16,7 +16,7 @@ use crate::{rows, sql};
 
 /// A slot that still accepts items.
 struct OpenSlotRow {
-    until: i64,
+    ends_at: i64,
     item_count: u16,
 }
 
@@ -32,30 +32,31 @@ impl SqliteCore {
         let open_slot: Option<OpenSlotRow> = self
             .conn
             .prepare_cached(sql::OPEN_SLOT)?
-            .query_row([group], |row| Ok(OpenSlotRow { until: row.get(0)?, item_count: row.get(1)? }))
+            .query_row([group], |row| Ok(OpenSlotRow { ends_at: row.get(0)?, item_count: row.get(1)? }))
             .optional()?;
-        let slot_ending_at = |until| DigestSlot { group: request.group_key, ends_at: UnixMs(until) };
+        let slot_ending_at = |ends_at| DigestSlot { group: request.group_key, ends_at: UnixMs(ends_at) };
         if let Some(open_slot) = &open_slot
-            && open_slot.until > request.at.0
+            && open_slot.ends_at > request.at.0
         {
-            if self.insert_slot_item(slot_ending_at(open_slot.until), request.item)? {
-                self.update_slot_count(slot_ending_at(open_slot.until), open_slot.item_count + 1, request)?;
+            if self.insert_slot_item(slot_ending_at(open_slot.ends_at), request.item)? {
+                self.update_slot_count(slot_ending_at(open_slot.ends_at), open_slot.item_count + 1, request)?;
             }
-            return Ok(slot_ending_at(open_slot.until));
+            return Ok(slot_ending_at(open_slot.ends_at));
         }
-        // An earlier slot that filled up may end later than this one would.
+        // The new slot must end after every earlier slot of the group, including one that closed early because it was
+        // full.
         let last_slot_end: Option<i64> =
-            self.conn.prepare_cached(sql::LAST_SLOT)?.query_row([group], |row| row.get(0)).optional()?.flatten();
-        let until = request
+            self.conn.prepare_cached(sql::LAST_SLOT_END)?.query_row([group], |row| row.get(0)).optional()?.flatten();
+        let ends_at = request
             .at
             .plus(request.rules.window)
             .0
             .max(last_slot_end.map_or(i64::MIN, |last_slot_end| last_slot_end.saturating_add(1)));
         self.conn.prepare_cached(sql::CLOSE_SLOTS)?.execute([group])?;
-        self.put_slot(&DueSlot { slot: slot_ending_at(until), owner: request.owner.clone() }, true)?;
-        self.insert_slot_item(slot_ending_at(until), request.item)?;
-        self.update_slot_count(slot_ending_at(until), 1, request)?;
-        Ok(slot_ending_at(until))
+        self.put_slot(&DueSlot { slot: slot_ending_at(ends_at), owner: request.owner.clone() }, true)?;
+        self.insert_slot_item(slot_ending_at(ends_at), request.item)?;
+        self.update_slot_count(slot_ending_at(ends_at), 1, request)?;
+        Ok(slot_ending_at(ends_at))
     }
 
     /// Records the slot's item count. A slot that reaches its limit closes and becomes due at once.
@@ -76,7 +77,7 @@ impl SqliteCore {
     /// Adds an item to a slot. Returns whether it was new.
     fn insert_slot_item(&self, slot: DigestSlot, item: DeliveryId) -> Result<bool> {
         let row = params![slot.group.as_bytes(), slot.ends_at.0, item.0.as_bytes()];
-        Ok(self.conn.prepare_cached(sql::PUT_ITEM)?.execute(row)? > 0)
+        Ok(self.conn.prepare_cached(sql::PUT_SLOT_ITEM)?.execute(row)? > 0)
     }
 
     /// # Errors
@@ -90,11 +91,11 @@ impl SqliteCore {
     /// # Errors
     /// As [`SqliteCore::join_slots`].
     pub fn leave_slot(&mut self, slot: DigestSlot, items: &[DeliveryId]) -> Result<()> {
-        let (group, until) = (slot.group.as_bytes(), slot.ends_at.0);
+        let (group, ends_at) = (slot.group.as_bytes(), slot.ends_at.0);
         for item in items {
-            self.conn.prepare_cached(sql::DROP_ITEM)?.execute(params![group, until, item.0.as_bytes()])?;
+            self.conn.prepare_cached(sql::DROP_SLOT_ITEM)?.execute(params![group, ends_at, item.0.as_bytes()])?;
         }
-        self.conn.prepare_cached(sql::DROP_EMPTY_SLOT)?.execute(params![group, until])?;
+        self.conn.prepare_cached(sql::DROP_EMPTY_SLOT)?.execute(params![group, ends_at])?;
         Ok(())
     }
 
@@ -121,12 +122,12 @@ impl ReadQueries<'_> {
             Ok((row.get(0)?, row.get(1)?, Owner { tenant: row.get(2)?, environment: row.get(3)? }))
         })?;
         let to_due_slot = |row: rusqlite::Result<(Vec<u8>, i64, Owner)>| -> Result<DueSlot> {
-            let (group, until, owner) = row?;
-            Ok(DueSlot { slot: DigestSlot { group: key_from_bytes(group)?, ends_at: UnixMs(until) }, owner })
+            let (group, ends_at, owner) = row?;
+            Ok(DueSlot { slot: DigestSlot { group: key_from_bytes(group)?, ends_at: UnixMs(ends_at) }, owner })
         };
         let slots = rows.map(to_due_slot).collect::<Result<Vec<_>>>()?;
         let next_due_at: Option<i64> =
-            self.conn.prepare_cached(sql::NEXT_SLOT)?.query_row([now.0], |row| row.get(0)).optional()?;
+            self.conn.prepare_cached(sql::NEXT_SLOT_DUE_AT)?.query_row([now.0], |row| row.get(0)).optional()?;
         Ok(DueSlots { next_due: next_due_at.map(rows::timestamp).filter(|_| slots.len() < usize::from(limit)), slots })
     }
 

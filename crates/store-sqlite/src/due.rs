@@ -16,18 +16,18 @@ use crate::store::SqliteStore;
 #[async_trait]
 impl DueIndex for SqliteStore {
     async fn list_earliest_due(&self, request: DueQuery) -> StoreResult<Vec<(Delivery, Notification)>> {
-        self.executor.read(move |reads, _| reads.first_due(&request)).await
+        self.executor.read(move |reads, _| reads.earliest_due_deliveries(&request)).await
     }
 }
 
 impl ReadQueries<'_> {
-    fn first_due(&self, request: &DueQuery) -> Result<Vec<(Delivery, Notification)>> {
+    fn earliest_due_deliveries(&self, request: &DueQuery) -> Result<Vec<(Delivery, Notification)>> {
         let lane_id = self.conn.prepare_cached(sql::LANE_ID)?.query_row([request.lane.to_string()], |row| row.get(0));
         let Some::<i64>(lane_id) = lane_id.optional()? else { return Ok(Vec::new()) };
         let (limit, mut deliveries) = (request.limit.min(MAX_BATCH_ITEMS as u16), Vec::new());
         let mut statement = self.conn.prepare_cached(sql::FIRST_DUE)?;
-        for alone in [false, true] {
-            let mut rows = statement.query(params![lane_id, alone, request.after.0, request.until.0, limit])?;
+        for is_isolated in [false, true] {
+            let mut rows = statement.query(params![lane_id, is_isolated, request.after.0, request.until.0, limit])?;
             while let Some(row) = rows.next()? {
                 // An unreadable delivery is skipped here; the worker that processes it reports it.
                 deliveries.extend(RawDelivery::from_row_at(row, 0)?.decode().ok());

@@ -14,7 +14,8 @@ const HOLD_KEY: &str = "hold";
 /// Metadata key for the cutoff of the most recently released hold.
 const LAST_RELEASED_HOLD_KEY: &str = "hold_freed";
 
-/// Cursor for listing waiting deliveries: the lane, its partition, and the last delivery read there.
+/// Cursor for listing waiting deliveries: the lane's row id, its partition (isolated deliveries or the rest), and the
+/// last delivery read there.
 #[derive(Clone, Copy)]
 struct WaitingCursor {
     lane: i64,
@@ -119,9 +120,9 @@ impl ReadQueries<'_> {
         page: &mut HeldPage,
     ) -> Result<WaitingCursor> {
         let WaitingCursor { lane, alone, due_at, seq } = cursor;
-        let remaining = i64::try_from(limit - page.deliveries.len()).unwrap_or(0);
+        let remaining_count = i64::try_from(limit - page.deliveries.len()).unwrap_or(0);
         let mut statement = self.conn.prepare_cached(sql::WAITING_DUE_BY)?;
-        let mut rows = statement.query(params![lane, alone, due_by, due_at, seq, remaining])?;
+        let mut rows = statement.query(params![lane, alone, due_by, due_at, seq, remaining_count])?;
         let mut next_cursor = cursor;
         while let Some(row) = rows.next()? {
             next_cursor = WaitingCursor { due_at: row.get(0)?, seq: row.get(1)?, ..cursor };

@@ -13,7 +13,7 @@ use rusqlite::{OptionalExtension, params};
 use crate::database::{Result, SqliteCore};
 use crate::read::ReadQueries;
 use crate::rows::{StateColumn, signed, unsigned};
-use crate::schema::DELIVERY_SLOTS;
+use crate::schema::DELIVERY_KEYS_PER_NOTIFICATION;
 use crate::sql;
 use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
@@ -33,7 +33,7 @@ impl JournalStore for SqliteStore {
             }
             for removed_sink in db
                 .conn
-                .prepare_cached(sql::DROP_SINKS)?
+                .prepare_cached(sql::DROP_STALE_SINKS)?
                 .query_map([now.minus(forget_after).0], |row| row.get::<_, String>(0))?
             {
                 db.conn.prepare_cached(sql::DROP_JOURNAL)?.execute([removed_sink?])?;
@@ -65,7 +65,7 @@ impl JournalStore for SqliteStore {
         let operation = move |db: &mut SqliteCore, _| {
             for row in db.reads().oldest_changes(&sink)?.iter().filter(|row| changes.contains(&row.change)) {
                 db.conn.prepare_cached(sql::DROP_CHANGE)?.execute(params![sink, row.seq])?;
-                db.conn.prepare_cached(sql::INCREMENT_SINK_DROPPED)?.execute([&sink])?;
+                db.conn.prepare_cached(sql::INCREMENT_SINK_PUBLISHED)?.execute([&sink])?;
             }
             Ok(())
         };
@@ -76,28 +76,41 @@ impl JournalStore for SqliteStore {
 impl SqliteCore {
     /// Journals a delivery's state change for every sink. `seq` is the delivery's row key, and `previous` its earlier
     /// state unless it is new.
-    pub(super) fn journal_change(&self, seq: i64, previous: Option<StateName>, next: &Delivery) -> Result<()> {
+    pub(super) fn journal_change(
+        &self,
+        seq: i64,
+        previous_state: Option<StateName>,
+        delivery: &Delivery,
+    ) -> Result<()> {
         let is_in_progress = |state| {
             matches!(state, StateName::Scheduled | StateName::Queued | StateName::Deferred | StateName::Sending)
         };
-        let state = next.state.name();
-        let is_reportable =
-            previous.is_none_or(|previous| previous != state && !(is_in_progress(previous) && is_in_progress(state)));
+        let state = delivery.state.name();
+        let is_reportable = previous_state.is_none_or(|previous_state| {
+            previous_state != state && !(is_in_progress(previous_state) && is_in_progress(state))
+        });
         if !is_reportable {
             return Ok(());
         }
-        self.append_to_journals(seq, next, previous.and(next.timeline.last_entry_at()), false)
+        self.append_to_journals(seq, delivery, previous_state.and(delivery.timeline.last_entry_at()), false)
     }
 
     /// Journals that the recipient has seen a delivery, for the sinks that subscribe to seen events.
-    pub(super) fn journal_seen(&self, seq: i64, next: &Delivery) -> Result<()> {
-        self.append_to_journals(seq, next, next.timeline.last_entry_at(), true)
+    pub(super) fn journal_seen(&self, seq: i64, delivery: &Delivery) -> Result<()> {
+        self.append_to_journals(seq, delivery, delivery.timeline.last_entry_at(), true)
     }
 
-    fn append_to_journals(&self, seq: i64, next: &Delivery, at: Option<UnixMs>, is_seen: bool) -> Result<()> {
+    fn append_to_journals(&self, seq: i64, delivery: &Delivery, at: Option<UnixMs>, is_seen: bool) -> Result<()> {
         if self.conn.prepare_cached(sql::INCREMENT_SINKS_ADDED)?.execute([is_seen])? > 0 {
-            let (state, at) = (next.state.name(), at.map(|at| at.0));
-            let row = params![seq / DELIVERY_SLOTS, next.id.0.as_bytes(), signed(next.rev), state.name(), at, is_seen];
+            let (state, at) = (delivery.state.name(), at.map(|at| at.0));
+            let row = params![
+                seq / DELIVERY_KEYS_PER_NOTIFICATION,
+                delivery.id.0.as_bytes(),
+                signed(delivery.rev),
+                state.name(),
+                at,
+                is_seen
+            ];
             self.conn.prepare_cached(sql::ADD_CHANGE)?.execute(row)?;
         }
         Ok(())

@@ -56,6 +56,7 @@ impl SqliteCore {
         // Overwrite the files, because older Belfry versions stored attachments inline in them.
         let row = params![version, template.files, now.0, self.session];
         let id: i64 = self.conn.prepare_cached(sql::PUT_TEMPLATE)?.query_row(row, |row| row.get(0))?;
+        // Attachment holders that are templates have negated ids, to distinguish them from notifications.
         self.attach(-id, &template.attachments)
     }
 }

@@ -15,12 +15,12 @@ impl SqliteCore {
     /// [`crate::errors::DbError`], as for every operation in this module.
     pub fn add_message(&mut self, message: &OutboxMessage, max_messages: u32) -> Result<u64> {
         let owner = Owner { tenant: message.tenant.clone(), environment: message.environment.clone() };
-        let owner = self.intern_owner(&owner)?;
+        let owner_id = self.intern_owner(&owner)?;
         let body = rows::to_json(message)?;
-        self.conn.prepare_cached(sql::ADD_OUTBOX)?.execute(params![owner, fold_case(&message.to), body])?;
+        self.conn.prepare_cached(sql::ADD_OUTBOX)?.execute(params![owner_id, fold_case(&message.to), body])?;
         let seq = self.conn.last_insert_rowid();
         self.adjust_counter("outbox", 1);
-        let excess_count = self.current_count("outbox")? - i64::from(max_messages);
+        let excess_count = self.counter_value("outbox")? - i64::from(max_messages);
         if excess_count > 0 {
             let deleted_count = self.conn.prepare_cached(sql::TRIM_OUTBOX)?.execute([excess_count])?;
             self.adjust_counter("outbox", -i64::try_from(deleted_count).unwrap_or(0));
@@ -31,10 +31,10 @@ impl SqliteCore {
     /// # Errors
     /// As [`SqliteCore::add_message`].
     pub fn clear_messages(&mut self, owner: &Owner, to: Option<&str>) -> Result<u64> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(0) };
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(0) };
         let deleted_count = match to {
-            None => self.conn.prepare_cached(sql::CLEAR_OUTBOX)?.execute([owner])?,
-            Some(to) => self.conn.prepare_cached(sql::CLEAR_OUTBOX_TO)?.execute(params![owner, fold_case(to)])?,
+            None => self.conn.prepare_cached(sql::CLEAR_OUTBOX)?.execute([owner_id])?,
+            Some(to) => self.conn.prepare_cached(sql::CLEAR_OUTBOX_TO)?.execute(params![owner_id, fold_case(to)])?,
         };
         self.adjust_counter("outbox", -i64::try_from(deleted_count).unwrap_or(0));
         Ok(deleted_count as u64)
@@ -51,7 +51,7 @@ impl ReadQueries<'_> {
         range: SeqRange,
         limit: u16,
     ) -> Result<Vec<OutboxMessage>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(Vec::new()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(Vec::new()) };
         let after = signed(range.after.unwrap_or(0).min(i64::MAX as u64));
         let before = signed(range.before.unwrap_or(u64::MAX).min(i64::MAX as u64));
         let from_row = |row: &Row<'_>| Ok((row.get(0)?, row.get(1)?));
@@ -59,12 +59,12 @@ impl ReadQueries<'_> {
             None => self
                 .conn
                 .prepare_cached(sql::OUTBOX_ALL)?
-                .query_map(params![owner, after, limit, before], from_row)?
+                .query_map(params![owner_id, after, limit, before], from_row)?
                 .collect::<rusqlite::Result<_>>()?,
             Some(to) => self
                 .conn
                 .prepare_cached(sql::OUTBOX_TO)?
-                .query_map(params![owner, after, limit, before, fold_case(to)], from_row)?
+                .query_map(params![owner_id, after, limit, before, fold_case(to)], from_row)?
                 .collect::<rusqlite::Result<_>>()?,
         };
         message_rows

@@ -80,8 +80,8 @@ impl ReadQueries<'_> {
             let notification = if include_notifications { self.load_notification(&delivery)? } else { None };
             Ok((delivery, notification))
         };
-        let waiting = page.deliveries.into_iter().map(with_notification).collect::<Result<_>>()?;
-        Ok(WaitingPage { deliveries: waiting, next_cursor: page.next_cursor })
+        let deliveries = page.deliveries.into_iter().map(with_notification).collect::<Result<_>>()?;
+        Ok(WaitingPage { deliveries, next_cursor: page.next_cursor })
     }
 
     pub(super) fn load_notification(&self, delivery: &Delivery) -> Result<Option<Notification>> {

@@ -17,11 +17,11 @@ impl SqliteCore {
         expected: Option<&PreferenceRecord>,
         new_record: Option<&PreferenceRecord>,
     ) -> Result<bool> {
-        let current = self.reads().load_preferences(recipient)?;
-        if current.as_ref() == new_record {
+        let stored_record = self.reads().load_preferences(recipient)?;
+        if stored_record.as_ref() == new_record {
             return Ok(true);
         }
-        if current.as_ref() != expected {
+        if stored_record.as_ref() != expected {
             return Ok(false);
         }
         let key = recipient.preferences_key();
@@ -40,7 +40,7 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::write_preferences`].
     pub fn load_preferences(&self, recipient: &RecipientRef) -> Result<Option<PreferenceRecord>> {
-        let mut statement = self.conn.prepare_cached(sql::PREFERENCES_OF)?;
+        let mut statement = self.conn.prepare_cached(sql::RECIPIENT_PREFERENCES)?;
         let body: Option<String> =
             statement.query_row([recipient.preferences_key().as_bytes()], |row| row.get(0)).optional()?;
         body.map(|body| serde_json::from_str(&body).map_err(json_parse_error("preferences"))).transpose()

@@ -76,7 +76,7 @@ impl SqliteCore {
             records: self.purge_records(request, lease, &mut leased_records)?,
             tombstones: self.delete_expired(sql::EXPIRED_TOMBSTONES, sql::DROP_TOMBSTONE, request)?,
         };
-        self.delete_expired(sql::EXPIRED_COLLAPSE_GROUPS, sql::DROP_COLLAPSE, request)?;
+        self.delete_expired(sql::EXPIRED_COLLAPSE_GROUPS, sql::DROP_COLLAPSE_GROUP, request)?;
         self.purge_templates(request)?;
         self.delete_expired_dead_tokens(request.now, request.limit)?;
         self.delete_expired_reservations(request.now, request.limit)?;
@@ -175,7 +175,7 @@ impl SqliteCore {
     pub(super) fn delete_record(&mut self, seq: i64) -> Result<()> {
         let states: Vec<StateColumn> = self
             .conn
-            .prepare_cached(sql::STATES_OF)?
+            .prepare_cached(sql::DELIVERY_STATES)?
             .query_map([seq], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         for state in states {
@@ -189,8 +189,8 @@ impl SqliteCore {
         Ok(())
     }
 
-    /// Deletes template versions that an earlier session stored, that this session has not stored again, and that no
-    /// content uses any more.
+    /// Deletes template versions that no content uses any more and that have not been stored again in this session
+    /// (since the database was opened).
     fn purge_templates(&self, request: PurgeRequest) -> Result<()> {
         let stored_before = request.now.minus(request.record_retention).0;
         let expired_ids: Vec<i64> = self

@@ -46,7 +46,8 @@ impl<'a> ReadQueries<'a> {
         Ok(self.conn.prepare_cached(sql::GET_META)?.query_row([key], |row| row.get(0)).optional()?)
     }
 
-    /// Returns the earliest due time later than `after` in a lane partition, whether past or future.
+    /// Returns the earliest due time later than `after`, past or future, among a lane's isolated deliveries if `alone`
+    /// is set, and otherwise among the rest.
     pub(super) fn next_due_at(&self, lane_id: i64, alone: bool, after: i64) -> Result<Option<i64>> {
         let mut statement = self.conn.prepare_cached(sql::NEXT_DUE)?;
         Ok(statement.query_row(params![lane_id, alone, after], |row| row.get(0)).optional()?)
@@ -84,7 +85,7 @@ impl<'a> ReadQueries<'a> {
     }
 
     pub(super) fn load_deliveries(&self, notification_seq: i64) -> Result<Vec<Delivery>> {
-        query_deliveries(self.conn, sql::DELIVERIES_OF, [notification_seq])
+        query_deliveries(self.conn, sql::DELIVERIES_OF_NOTIFICATION, [notification_seq])
     }
 
     /// # Errors
@@ -100,7 +101,7 @@ impl<'a> ReadQueries<'a> {
         let mut statement = self.conn.prepare_cached(sql::DELIVERY_SEQ)?;
         let delivery_seq: Option<i64> = statement.query_row([delivery_key(&id)], |row| row.get(0)).optional()?;
         let Some(seq) = delivery_seq else { return Ok(None) };
-        Ok(self.load_record(seq / schema::DELIVERY_SLOTS)?.filter(|record| owner.owns(record)))
+        Ok(self.load_record(seq / schema::DELIVERY_KEYS_PER_NOTIFICATION)?.filter(|record| owner.owns(record)))
     }
 
     /// # Errors
@@ -150,8 +151,8 @@ impl<'a> ReadQueries<'a> {
         let hold_cutoff = self.hold_cutoff_ms()?;
         let mut depths = QueueDepths { restored_at: hold_cutoff.map(rows::timestamp), ..QueueDepths::default() };
         for lane_row in lane_rows {
-            let on_hold_count =
-                hold_cutoff.map_or(Ok(0), |hold_cutoff| self.count_due(lane_row.0, (i64::MIN, hold_cutoff)))?;
+            let on_hold_count = hold_cutoff
+                .map_or(Ok(0), |hold_cutoff| self.count_due_in_range(lane_row.0, (i64::MIN, hold_cutoff)))?;
             depths.on_hold_count += on_hold_count;
             depths.lanes.push(self.lane_depth((hold_cutoff.unwrap_or(i64::MIN), now.0), on_hold_count, lane_row)?);
         }
@@ -174,7 +175,7 @@ impl<'a> ReadQueries<'a> {
         let lane = name.parse().map_err(|_| DbError::Corrupt("a lane name".into()))?;
         let waiting_count = u64::try_from(waiting_count).unwrap_or(0);
         let (hold_cutoff, now) = claimable_range;
-        let due_count = self.count_due(lane_id, claimable_range)?;
+        let due_count = self.count_due_in_range(lane_id, claimable_range)?;
         let due_count = if due_count < MAX_ROWS_COUNTED {
             due_count
         } else {
@@ -201,13 +202,15 @@ impl<'a> ReadQueries<'a> {
         })
     }
 
-    fn count_due(&self, lane_id: i64, (after, until): (i64, i64)) -> Result<u64> {
+    fn count_due_in_range(&self, lane_id: i64, (after, until): (i64, i64)) -> Result<u64> {
         let mut count = 0;
-        for alone in [false, true] {
-            let mut statement = self.conn.prepare_cached(sql::DUE_UP_TO)?;
+        for is_isolated in [false, true] {
+            let mut statement = self.conn.prepare_cached(sql::COUNT_DUE_IN_RANGE)?;
             count += non_negative(
                 statement
-                    .query_row(params![lane_id, alone, until, remaining_count_limit(count), after], |row| row.get(0))?,
+                    .query_row(params![lane_id, is_isolated, until, remaining_count_limit(count), after], |row| {
+                        row.get(0)
+                    })?,
             );
         }
         Ok(count)
@@ -215,10 +218,11 @@ impl<'a> ReadQueries<'a> {
 
     fn count_due_after(&self, lane_id: i64, after: i64) -> Result<u64> {
         let mut count = 0;
-        for alone in [false, true] {
-            let mut statement = self.conn.prepare_cached(sql::DUE_AFTER)?;
+        for is_isolated in [false, true] {
+            let mut statement = self.conn.prepare_cached(sql::COUNT_DUE_AFTER)?;
             count += non_negative(
-                statement.query_row(params![lane_id, alone, after, remaining_count_limit(count)], |row| row.get(0))?,
+                statement
+                    .query_row(params![lane_id, is_isolated, after, remaining_count_limit(count)], |row| row.get(0))?,
             );
         }
         Ok(count)
@@ -230,6 +234,7 @@ impl<'a> ReadQueries<'a> {
     }
 }
 
+/// Returns how many more rows may be counted after `count`, as a SQL `LIMIT`.
 fn remaining_count_limit(count: u64) -> i64 {
     i64::try_from(MAX_ROWS_COUNTED.saturating_sub(count)).unwrap_or(0)
 }

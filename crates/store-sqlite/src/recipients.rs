@@ -28,37 +28,39 @@ impl SqliteCore {
     /// # Errors
     /// [`crate::errors::DbError`], as for every operation in this module.
     pub fn put_profile(&mut self, owner: &Owner, recipient: &str, profile: &Profile) -> Result<()> {
-        let owner = self.intern_owner(owner)?;
-        self.conn.prepare_cached(sql::PUT_PROFILE)?.execute(params![owner, recipient, rows::to_json(profile)?])?;
+        let owner_id = self.intern_owner(owner)?;
+        self.conn.prepare_cached(sql::PUT_PROFILE)?.execute(params![owner_id, recipient, rows::to_json(profile)?])?;
         Ok(())
     }
 
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn remove_recipient(&mut self, owner: &Owner, recipient: &str) -> Result<bool> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(false) };
-        let deleted_profile_count = self.conn.prepare_cached(sql::DROP_PROFILE)?.execute(params![owner, recipient])?;
-        let deleted_device_count = self.conn.prepare_cached(sql::DROP_DEVICES)?.execute(params![owner, recipient])?;
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(false) };
+        let deleted_profile_count =
+            self.conn.prepare_cached(sql::DROP_PROFILE)?.execute(params![owner_id, recipient])?;
+        let deleted_device_count =
+            self.conn.prepare_cached(sql::DROP_DEVICES)?.execute(params![owner_id, recipient])?;
         Ok(deleted_profile_count + deleted_device_count > 0)
     }
 
     /// # Errors
     /// As [`SqliteCore::put_profile`].
-    pub fn register(
+    pub fn register_device(
         &mut self,
         owner: &Owner,
         recipient: &str,
         new_device: &NewDevice,
         now: UnixMs,
     ) -> Result<RegisterDeviceResult> {
-        let owner = self.intern_owner(owner)?;
-        let existing = self.reads().load_device(owner, recipient, &new_device.id)?;
-        if existing.is_none() && self.reads().count_devices(owner, recipient)? >= MAX_DEVICES {
+        let owner_id = self.intern_owner(owner)?;
+        let existing = self.reads().load_device(owner_id, recipient, &new_device.id)?;
+        if existing.is_none() && self.reads().count_devices(owner_id, recipient)? >= MAX_DEVICES {
             return Ok(RegisterDeviceResult::TooMany);
         }
         let device = devices::apply_registration(existing.as_ref(), new_device, now);
-        self.put_device(owner, recipient, &device)?;
-        let args = params![owner, device.token.hash, device.kind.name(), device.app, recipient, device.id];
+        self.put_device(owner_id, recipient, &device)?;
+        let args = params![owner_id, device.token.hash, device.kind.name(), device.app, recipient, device.id];
         self.conn.prepare_cached(sql::DROP_OTHER_TOKEN_HOLDERS)?.execute(args)?;
         Ok(RegisterDeviceResult::Stored(Box::new(device)))
     }
@@ -73,9 +75,9 @@ impl SqliteCore {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn remove_device(&mut self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(false) };
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(false) };
         Ok(self.conn.prepare_cached(sql::DROP_DEVICE)?.execute(params![
-            owner,
+            owner_id,
             device_ref.recipient,
             device_ref.device
         ])? > 0)
@@ -85,14 +87,14 @@ impl SqliteCore {
     /// As [`SqliteCore::put_profile`].
     pub fn invalidate_token(&mut self, owner: &Owner, report: &DeadToken, now: UnixMs) -> Result<bool> {
         self.delete_expired_dead_tokens(now, CLEANUP_PER_REPORT)?;
-        let owner = self.intern_owner(owner)?;
+        let owner_id = self.intern_owner(owner)?;
         let id = devices::dead_token_id(report);
         let sort_key = devices::sortable_time(report.reported_at) + &id;
-        let row = params![owner, id, sort_key, report.reported_at.0, rows::to_json(report)?];
+        let row = params![owner_id, id, sort_key, report.reported_at.0, rows::to_json(report)?];
         self.conn.prepare_cached(sql::PUT_DEAD_TOKEN)?.execute(row)?;
-        let Some((recipient, device)) = self.find_reported_device(owner, report)? else { return Ok(false) };
+        let Some((recipient, device)) = self.find_reported_device(owner_id, report)? else { return Ok(false) };
         match devices::apply_invalidation(device, report) {
-            TokenInvalidation::Changed(device) => self.put_device(owner, &recipient, &device).map(|()| true),
+            TokenInvalidation::Changed(device) => self.put_device(owner_id, &recipient, &device).map(|()| true),
             TokenInvalidation::AlreadyApplied => Ok(true),
             TokenInvalidation::Unchanged => Ok(false),
         }
@@ -110,10 +112,10 @@ impl SqliteCore {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn reactivate_device(&mut self, owner: &Owner, report: &DeadToken) -> Result<()> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(()) };
-        let Some((recipient, device)) = self.find_reported_device(owner, report)? else { return Ok(()) };
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(()) };
+        let Some((recipient, device)) = self.find_reported_device(owner_id, report)? else { return Ok(()) };
         match devices::revert_invalidation(device, report) {
-            Some(device) => self.put_device(owner, &recipient, &device),
+            Some(device) => self.put_device(owner_id, &recipient, &device),
             None => Ok(()),
         }
     }
@@ -138,16 +140,16 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn recipient(&self, owner: &Owner, recipient: &str) -> Result<Option<Recipient>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         let profile_body: Option<String> = self
             .conn
             .prepare_cached(sql::PROFILE)?
-            .query_row(params![owner, recipient], |row| row.get(0))
+            .query_row(params![owner_id, recipient], |row| row.get(0))
             .optional()?;
         let device_bodies: Vec<String> = self
             .conn
             .prepare_cached(sql::DEVICES)?
-            .query_map(params![owner, recipient], |row| row.get(0))?
+            .query_map(params![owner_id, recipient], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         if profile_body.is_none() && device_bodies.is_empty() {
             return Ok(None);
@@ -164,10 +166,10 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn recipients_page(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<RecipientPage> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(RecipientPage::default()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(RecipientPage::default()) };
         let (after, limit) = (after.unwrap_or_default(), limit.clamp(1, MAX_RECIPIENT_PAGE_SIZE));
         // Fetch one extra row to learn whether there is another page.
-        let args = params![owner, after, limit + 1];
+        let args = params![owner_id, after, limit + 1];
         let profile_rows: Vec<(String, String)> = self
             .conn
             .prepare_cached(sql::PROFILES)?
@@ -192,8 +194,8 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Option<Device>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
-        self.load_device(owner, &device_ref.recipient, &device_ref.device)
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
+        self.load_device(owner_id, &device_ref.recipient, &device_ref.device)
     }
 
     fn load_device(&self, owner_id: i64, recipient: &str, id: &str) -> Result<Option<Device>> {
@@ -212,13 +214,13 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_profile`].
     pub fn dead_tokens(&self, owner: &Owner, since: UnixMs, after: Option<&str>, limit: u16) -> Result<DeadTokensPage> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(DeadTokensPage::default()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(DeadTokensPage::default()) };
         let (after, limit) = (devices::dead_tokens_start_key(since, after), limit.clamp(1, MAX_DEAD_TOKEN_PAGE_SIZE));
         // Fetch one extra row to learn whether there is another page.
         let token_rows: Vec<(String, String)> = self
             .conn
             .prepare_cached(sql::DEAD_TOKENS)?
-            .query_map(params![owner, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?
+            .query_map(params![owner_id, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?
             .collect::<rusqlite::Result<_>>()?;
         devices::dead_tokens_page(token_rows, usize::from(limit), |body| {
             serde_json::from_str(&body).map_err(json_parse_error("a dead token"))

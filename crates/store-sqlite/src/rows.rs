@@ -95,8 +95,8 @@ pub fn external_id_key(id: &str) -> i64 {
     i64::from_be_bytes(std::array::from_fn(|index| digest[index]))
 }
 
-/// A delivery as stored in its row: the JSON body, and the columns that override it because claiming and marking as
-/// attempted update only those.
+/// A delivery as stored in its row: the JSON body, and the columns that override it. Claiming a delivery and marking it
+/// as attempted update only the columns.
 pub struct RawDelivery {
     pub state: StateName,
     pub rev: u64,
@@ -106,7 +106,7 @@ pub struct RawDelivery {
 }
 
 impl RawDelivery {
-    /// Reads a row that begins with `state, rev, fence, spent, body`.
+    /// Reads a row that begins with the columns `state, rev, fence, spent, body`. `spent` is the attempted mark.
     pub fn from_row(row: &Row<'_>) -> rusqlite::Result<Self> {
         Self::from_row_at(row, 0)
     }
@@ -155,6 +155,7 @@ pub fn lease_ms(delivery: &Delivery) -> i64 {
 /// The column values derived from a delivery and stored alongside its body.
 pub struct DeliveryColumns {
     pub state: StateName,
+    /// Whether the delivery is isolated: it must be claimed in a batch of its own.
     pub alone: bool,
     pub due_at: Option<i64>,
     pub ended_at: Option<i64>,
@@ -185,6 +186,7 @@ pub struct Rollup {
 }
 
 impl Rollup {
+    /// Combines each delivery's state and end time.
     pub fn from_states(states: &[(StateName, Option<i64>)]) -> Self {
         let end_times: Option<Vec<i64>> = states.iter().map(|(_, ended_at)| *ended_at).collect();
         Self {
@@ -211,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_fingerprint_round_trips() {
+    fn fingerprint_column_round_trips_hex_and_other_text() {
         let conn = rusqlite::Connection::open_in_memory().unwrap();
         for text in ["00ff", &"ab".repeat(32), "", "f", "FF", "zz", "é"] {
             let decoded: FingerprintColumn =
@@ -221,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_hashes_have_equal_keys() {
+    fn address_key_depends_only_on_the_hash_prefix() {
         assert_eq!(address_key(&"0f".repeat(32)), 0x0f0f_0f0f_0f0f_0f0f);
         assert_eq!(address_key("0f0f0f0f0f0f0f0fxyz"), 0x0f0f_0f0f_0f0f_0f0f);
         assert_ne!(address_key("ann"), address_key("bob"));

@@ -78,19 +78,19 @@ impl SqliteCore {
         if !is_unchanged && current_json.as_deref() != expected {
             return Ok(WriteScheduleResult::Conflict);
         }
-        let owner = self.intern_owner(owner)?;
+        let owner_id = self.intern_owner(owner)?;
         let Some((check_at, body)) = new_row else {
-            self.conn.prepare_cached(sql::DROP_SCHEDULE)?.execute(params![owner, name])?;
+            self.conn.prepare_cached(sql::DROP_SCHEDULE)?.execute(params![owner_id, name])?;
             return Ok(WriteScheduleResult::Done);
         };
         if current_json.is_none() {
             let schedule_count: i64 =
-                self.conn.prepare_cached(sql::COUNT_SCHEDULES)?.query_row([owner], |row| row.get(0))?;
+                self.conn.prepare_cached(sql::COUNT_SCHEDULES)?.query_row([owner_id], |row| row.get(0))?;
             if usize::try_from(schedule_count).is_ok_and(|schedule_count| schedule_count >= MAX_SCHEDULES) {
                 return Ok(WriteScheduleResult::TooMany);
             }
         }
-        let row = params![owner, name, check_at.map(|at| at.0), body];
+        let row = params![owner_id, name, check_at.map(|at| at.0), body];
         self.conn.prepare_cached(sql::PUT_SCHEDULE)?.execute(row)?;
         Ok(WriteScheduleResult::Done)
     }
@@ -115,16 +115,16 @@ impl SqliteCore {
 impl ReadQueries<'_> {
     /// Returns a schedule's stored JSON.
     fn schedule_json(&self, owner: &Owner, name: &str) -> Result<Option<String>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::SCHEDULE)?;
-        Ok(statement.query_row(params![owner, name], |row| row.get(0)).optional()?)
+        Ok(statement.query_row(params![owner_id, name], |row| row.get(0)).optional()?)
     }
 
     fn schedules(&self, owner: &Owner, after: &str, limit: u16) -> Result<SchedulePage> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(SchedulePage::default()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(SchedulePage::default()) };
         let mut statement = self.conn.prepare_cached(sql::SCHEDULES)?;
         // Fetch one extra row to learn whether there is another page.
-        let rows = statement.query_map(params![owner, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?;
+        let rows = statement.query_map(params![owner_id, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?;
         Ok(schedules::build_page(rows.collect::<rusqlite::Result<_>>()?, limit.into()))
     }
 

@@ -22,7 +22,7 @@ pub const VERSION: i64 = 15;
 pub const APPLICATION_ID: i64 = 0x4245_4c46;
 
 /// Number of delivery keys reserved for each notification (2¹²; the API allows 50 deliveries).
-pub const DELIVERY_SLOTS: i64 = 4096;
+pub const DELIVERY_KEYS_PER_NOTIFICATION: i64 = 4096;
 
 /// Why a database file cannot be opened.
 #[derive(Debug, Error)]
@@ -151,8 +151,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sql_uses_the_same_delivery_slot_count() {
-        assert!(super::super::sql::DELIVERIES_OF.contains(&DELIVERY_SLOTS.to_string()));
-        assert!(FULL_SCHEMA.concat().contains(&format!("* {DELIVERY_SLOTS} +")));
+    fn sql_literals_match_the_delivery_keys_per_notification() {
+        assert!(super::super::sql::DELIVERIES_OF_NOTIFICATION.contains(&DELIVERY_KEYS_PER_NOTIFICATION.to_string()));
+        assert!(FULL_SCHEMA.concat().contains(&format!("* {DELIVERY_KEYS_PER_NOTIFICATION} +")));
     }
 }

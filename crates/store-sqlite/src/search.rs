@@ -28,20 +28,20 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`ReadQueries::read`].
     pub fn search(&self, query: &SearchQuery) -> Result<SearchPage> {
-        let Some(owner) = self.owner_id(&query.owner)? else { return Ok(SearchPage::default()) };
-        if let Some((ids, next)) = query.next_id_page() {
-            let mut page = SearchPage { records: Vec::new(), next_cursor: next };
+        let Some(owner_id) = self.owner_id(&query.owner)? else { return Ok(SearchPage::default()) };
+        if let Some((ids, next_cursor)) = query.next_id_page() {
+            let mut page = SearchPage { records: Vec::new(), next_cursor };
             for id in ids {
                 let Some(seq) = self.notification_seq(*id)? else { continue };
-                page.records.extend(self.check_candidate(query, owner, seq)?.record);
+                page.records.extend(self.check_candidate(query, owner_id, seq)?.record);
             }
             return Ok(page);
         }
         // A forged cursor beyond the last possible key is treated as no cursor.
-        let max_seq = i64::MAX / crate::schema::DELIVERY_SLOTS;
+        let max_seq = i64::MAX / crate::schema::DELIVERY_KEYS_PER_NOTIFICATION;
         let before_seq =
             query.after.and_then(|after| i64::try_from(after).ok()).map_or(max_seq, |after| after.min(max_seq));
-        let mut candidates = self.find_candidate_seqs(query, owner, before_seq)?;
+        let mut candidates = self.find_candidate_seqs(query, owner_id, before_seq)?;
         let hit_scan_limit = candidates.len() == MAX_SCANNED_RECORDS;
         let last_candidate = candidates.last().copied();
         // A record is listed once for each of its deliveries that matches, so remove the repetitions.
@@ -54,7 +54,7 @@ impl ReadQueries<'_> {
         let candidate_count = candidates.len();
         let mut all_too_old = true;
         for (index, seq) in candidates.into_iter().enumerate() {
-            let candidate_match = self.check_candidate(query, owner, seq)?;
+            let candidate_match = self.check_candidate(query, owner_id, seq)?;
             all_too_old &= candidate_match.is_too_old;
             let Some(record) = candidate_match.record else { continue };
             page.records.push(record);
@@ -69,7 +69,7 @@ impl ReadQueries<'_> {
     }
 
     /// Returns the notifications that may have a delivery to an address, one list per owner, each newest first.
-    pub(super) fn notifications_by_owner(&self, address_hash: &str) -> Result<Vec<Vec<i64>>> {
+    pub(super) fn notification_seqs_by_owner(&self, address_hash: &str) -> Result<Vec<Vec<i64>>> {
         let mut by_owner: BTreeMap<i64, Vec<i64>> = BTreeMap::new();
         let mut statement = self.conn.prepare_cached(sql::OWNERS_OF_ADDRESS)?;
         let mut result_rows = statement.query([address_key(address_hash)])?;
@@ -150,17 +150,17 @@ impl ReadQueries<'_> {
         };
         if !columns_match {
             // An unreadable record must not fail a search that it does not match.
-            let too_old = rows::parse_notification(&body)
+            let is_too_old = rows::parse_notification(&body)
                 .is_ok_and(|notification| query.is_far_before_range(notification.created_at));
-            return Ok(CandidateMatch { record: None, is_too_old: too_old });
+            return Ok(CandidateMatch { record: None, is_too_old });
         }
         let notification = rows::parse_notification(&body)?;
-        let too_old = query.is_far_before_range(notification.created_at);
+        let is_too_old = query.is_far_before_range(notification.created_at);
         if !query.matches_notification(&notification) {
-            return Ok(CandidateMatch { record: None, is_too_old: too_old });
+            return Ok(CandidateMatch { record: None, is_too_old });
         }
         let record = NotificationRecord { notification, deliveries: self.load_deliveries(seq)?, duplicate_count };
-        Ok(CandidateMatch { record: Some(record).filter(|record| query.matches(record)), is_too_old: too_old })
+        Ok(CandidateMatch { record: Some(record).filter(|record| query.matches(record)), is_too_old })
     }
 }
 

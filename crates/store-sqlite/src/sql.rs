@@ -3,8 +3,9 @@
 //!
 //! Some stored names differ from the terms in the code. The table `repeats` holds duplicate requests, `said` broadcast
 //! content, `cap_places` cap reservations, and `gather_slots` and `gathered` digest slots and their items. The column
-//! `spent` is the attempted mark, `done_*` identifies the latest settle, `place` is a sort key, `word` is a
-//! suppression's rule key, `gone_at` is an expiry time, and `look_at` is the time of a schedule's next check.
+//! `spent` is the attempted mark, `alone` marks an isolated delivery, `done_*` identifies the latest settle, `place` is
+//! a sort key, `word` is a suppression's rule key, `gone_at` is an expiry time, and `look_at` is the time of a
+//! schedule's next check.
 
 macro_rules! statements {
     ($($name:ident = $text:expr;)+) => {
@@ -67,7 +68,7 @@ statements! {
     DUE_OF_TENANT = "SELECT seq, due_at FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND tenant = ?3 AND due_at <= ?4 AND (due_at, seq) > (?5, ?6)
         ORDER BY due_at, seq LIMIT ?7";
-    LONGEST_DUE = "SELECT tenant FROM deliveries
+    MOST_OVERDUE_TENANTS = "SELECT tenant FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?5 AND due_at <= ?3 ORDER BY due_at, seq LIMIT ?4";
     NEXT_DUE = "SELECT due_at FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 ORDER BY due_at LIMIT 1";
@@ -99,7 +100,7 @@ statements! {
         provider_ref = ?14 WHERE seq = ?1";
     // A delivery cancelled because its escalation was not needed counts as delivered, the most finished state, so it
     // does not affect the notification's state.
-    STATES_OF = "SELECT CASE WHEN state = 'cancelled' AND json_extract(body, '$.stop.stop') = 'unneeded'
+    DELIVERY_STATES = "SELECT CASE WHEN state = 'cancelled' AND json_extract(body, '$.stop.stop') = 'unneeded'
         THEN 'delivered' ELSE state END, ended_at FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
     PUT_ROLLUP = "UPDATE notifications SET state = ?2, ended_at = ?3,
         hold_until = CASE WHEN ?3 IS NOT NULL AND ?4 THEN remembered_until END,
@@ -107,7 +108,7 @@ statements! {
 
     // Read.
     NOTIFICATION = "SELECT id, owner, class, state, reference, grp, repeats, body FROM notifications WHERE seq = ?1";
-    DELIVERIES_OF = "SELECT state, rev, fence, spent, body FROM deliveries WHERE seq BETWEEN ?1 * 4096
+    DELIVERIES_OF_NOTIFICATION = "SELECT state, rev, fence, spent, body FROM deliveries WHERE seq BETWEEN ?1 * 4096
         AND ?1 * 4096 + 4095 ORDER BY seq";
     DELIVERY_SEQ = "SELECT seq FROM deliveries WHERE id = ?1";
     DELIVERY = "SELECT state, rev, fence, spent, body FROM deliveries WHERE id = ?1";
@@ -131,14 +132,14 @@ statements! {
     BY_PROVIDER_REF = "SELECT seq / 4096 FROM deliveries WHERE provider_ref = ?1 AND seq < ?2 * 4096
         ORDER BY seq DESC LIMIT ?3";
     LANES = "SELECT id, name, waiting, sending FROM lanes ORDER BY name";
-    DUE_UP_TO = "SELECT count(*) FROM (SELECT 1 FROM deliveries
+    COUNT_DUE_IN_RANGE = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND due_at > ?5 LIMIT ?4)";
     WAITING_DUE_BY = "SELECT due_at, seq, state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND (due_at, seq) > (?4, ?5) ORDER BY due_at, seq LIMIT ?6";
     LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 AND substr(name, 1, length(?2)) = ?2 ORDER BY id";
     FIRST_DUE = "SELECT state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 AND due_at <= ?4 ORDER BY due_at LIMIT ?5";
-    DUE_AFTER = "SELECT count(*) FROM (SELECT 1 FROM deliveries
+    COUNT_DUE_AFTER = "SELECT count(*) FROM (SELECT 1 FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 LIMIT ?4)";
     GET_COUNT = "SELECT n FROM counts WHERE name = ?1";
     OLDEST_UNKNOWN = "SELECT ended_at FROM deliveries WHERE state = 'unknown' ORDER BY ended_at LIMIT 1";
@@ -160,7 +161,7 @@ statements! {
     EXPIRED_TOMBSTONES = "SELECT seq FROM tombstones WHERE remembered_until <= ?1 ORDER BY remembered_until LIMIT ?2";
     DROP_TOMBSTONE = "DELETE FROM tombstones WHERE seq = ?1";
     EXPIRED_COLLAPSE_GROUPS = "SELECT id FROM collapse_groups WHERE kept_until <= ?1 ORDER BY kept_until LIMIT ?2";
-    DROP_COLLAPSE = "DELETE FROM collapse_groups WHERE id = ?1";
+    DROP_COLLAPSE_GROUP = "DELETE FROM collapse_groups WHERE id = ?1";
     EXPIRED_TEMPLATES = "SELECT id FROM templates t WHERE kept_at <= ?1 AND session < ?2
         AND NOT EXISTS (SELECT 1 FROM inputs i WHERE i.template = t.id) ORDER BY kept_at LIMIT ?3";
     DROP_TEMPLATE = "DELETE FROM templates WHERE id = ?1";
@@ -175,11 +176,11 @@ statements! {
     SCAN_FOR_MOVES = "SELECT n.seq, n.state, q.seq IS NOT NULL FROM notifications n
         LEFT JOIN move_queue q ON q.seq = n.seq WHERE n.seq > ?1 ORDER BY n.seq LIMIT ?2";
     DUPLICATE_COUNT = "SELECT repeats FROM notifications WHERE seq = ?1";
-    REVS_OF = "SELECT state, rev FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
+    DELIVERY_REVISIONS = "SELECT state, rev FROM deliveries WHERE seq BETWEEN ?1 * 4096 AND ?1 * 4096 + 4095";
     CONTENT_BYTES = "SELECT coalesce((SELECT length(body) FROM inputs WHERE seq = ?1), 0)
         + coalesce(sum(length(a.content)), 0)
         FROM attached h JOIN attachments a ON a.id = h.attachment WHERE h.holder = ?1";
-    KEEP_TEMPLATE_OF = "UPDATE templates SET kept_at = ?2
+    EXTEND_TEMPLATE_RETENTION = "UPDATE templates SET kept_at = ?2
         WHERE id = (SELECT template FROM inputs WHERE seq = ?1) AND kept_at < ?2";
     MOVED_REVISION = "SELECT revision FROM moved_revisions WHERE id = ?1";
     ADD_MOVED_REVISION = "INSERT OR REPLACE INTO moved_revisions (id, revision) VALUES (?1, ?2)";
@@ -256,17 +257,17 @@ statements! {
     // Suppressions.
     PUT_SUPPRESSION = "INSERT INTO suppressions (owner, address, word, place, body) VALUES (?1, ?2, ?3, ?4, ?5)
         ON CONFLICT (address, word) DO UPDATE SET place = excluded.place, body = excluded.body";
-    SUPPRESSIONS_OF = "SELECT body FROM suppressions WHERE address = ?1";
+    SUPPRESSIONS_OF_ADDRESS = "SELECT body FROM suppressions WHERE address = ?1";
     SUPPRESSION = "SELECT body FROM suppressions WHERE address = ?1 AND word = ?2";
     COUNT_SUPPRESSIONS = "SELECT count(*) FROM suppressions WHERE address = ?1";
-    SUPPRESSION_ENTRIES_OF = "SELECT word, body FROM suppressions WHERE address = ?1";
+    KEYED_SUPPRESSIONS_OF_ADDRESS = "SELECT word, body FROM suppressions WHERE address = ?1";
     DROP_SUPPRESSION = "DELETE FROM suppressions WHERE address = ?1 AND word = ?2";
     LIFT_SUPPRESSION = "DELETE FROM suppressions WHERE owner = ?1 AND address = ?2 AND word = ?3";
     SUPPRESSIONS = "SELECT place, body FROM suppressions WHERE owner = ?1 AND place < ?2
         ORDER BY place DESC LIMIT ?3";
 
     // Preferences.
-    PREFERENCES_OF = "SELECT body FROM preferences WHERE person = ?1";
+    RECIPIENT_PREFERENCES = "SELECT body FROM preferences WHERE person = ?1";
     PUT_PREFERENCES = "INSERT INTO preferences (person, body) VALUES (?1, ?2)
         ON CONFLICT (person) DO UPDATE SET body = excluded.body";
     DROP_PREFERENCES = "DELETE FROM preferences WHERE person = ?1";
@@ -281,14 +282,14 @@ statements! {
         (SELECT seq FROM documents WHERE gone_at <= ?1 ORDER BY gone_at LIMIT ?2)";
     // The journal.
     REGISTER_SINK = "INSERT INTO sinks (name, named_at) VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET named_at = ?2";
-    DROP_SINKS = "DELETE FROM sinks WHERE name > '' AND named_at < ?1 RETURNING name";
+    DROP_STALE_SINKS = "DELETE FROM sinks WHERE name > '' AND named_at < ?1 RETURNING name";
     DROP_JOURNAL = "DELETE FROM journal WHERE sink = ?1";
     INCREMENT_SINKS_ADDED = "UPDATE sinks SET added = added + 1 WHERE name > '' AND (substr(name, -5) = ':seen') = ?1";
     ADD_CHANGE = "INSERT INTO journal SELECT name, added, ?1, ?2, ?3, ?4, ?5 FROM sinks
         WHERE name > '' AND (substr(name, -5) = ':seen') = ?6";
     CHANGES = "SELECT seq, notification, delivery, rev, state, at FROM journal WHERE sink = ?1 ORDER BY seq LIMIT 128";
     DROP_CHANGE = "DELETE FROM journal WHERE sink = ?1 AND seq = ?2";
-    INCREMENT_SINK_DROPPED = "UPDATE sinks SET dropped = dropped + 1 WHERE name = ?1";
+    INCREMENT_SINK_PUBLISHED = "UPDATE sinks SET dropped = dropped + 1 WHERE name = ?1";
     SINK_LAG = "SELECT added - dropped FROM sinks WHERE name = ?1";
     // Pauses.
     PUT_PAUSE = "INSERT INTO pauses (id, body) VALUES (?1, ?2) ON CONFLICT (id) DO UPDATE SET body = excluded.body";
@@ -385,19 +386,19 @@ statements! {
     DROP_EXPIRED_RESERVATIONS = "DELETE FROM cap_places WHERE seq IN
         (SELECT seq FROM cap_places WHERE gone_at <= ?1 ORDER BY gone_at LIMIT ?2)";
     OPEN_SLOT = "SELECT until, items FROM gather_slots WHERE grp = ?1 AND open = 1";
-    LAST_SLOT = "SELECT max(until) FROM gather_slots WHERE grp = ?1";
+    LAST_SLOT_END = "SELECT max(until) FROM gather_slots WHERE grp = ?1";
     CLOSE_SLOTS = "UPDATE gather_slots SET open = 0 WHERE grp = ?1 AND open = 1";
     PUT_SLOT = "INSERT INTO gather_slots (grp, until, due_at, open, items, tenant, environment)
         VALUES (?1, ?2, ?2, ?3, 0, ?4, ?5) ON CONFLICT (grp, until) DO UPDATE SET due_at = excluded.due_at";
     UPDATE_SLOT_COUNT = "UPDATE gather_slots SET items = ?3, open = NOT ?4, due_at = iif(?4, ?5, due_at)
         WHERE grp = ?1 AND until = ?2";
-    PUT_ITEM = "INSERT OR IGNORE INTO gathered (grp, until, item) VALUES (?1, ?2, ?3)";
-    DROP_ITEM = "DELETE FROM gathered WHERE grp = ?1 AND until = ?2 AND item = ?3";
+    PUT_SLOT_ITEM = "INSERT OR IGNORE INTO gathered (grp, until, item) VALUES (?1, ?2, ?3)";
+    DROP_SLOT_ITEM = "DELETE FROM gathered WHERE grp = ?1 AND until = ?2 AND item = ?3";
     DROP_EMPTY_SLOT = "DELETE FROM gather_slots WHERE grp = ?1 AND until = ?2
         AND NOT EXISTS (SELECT 1 FROM gathered WHERE grp = ?1 AND until = ?2)";
     POSTPONE_SLOT = "UPDATE gather_slots SET due_at = ?3 WHERE grp = ?1 AND until = ?2";
     DUE_SLOTS = "SELECT grp, until, tenant, environment FROM gather_slots WHERE due_at <= ?1 ORDER BY due_at LIMIT ?2";
-    NEXT_SLOT = "SELECT due_at FROM gather_slots WHERE due_at > ?1 ORDER BY due_at LIMIT 1";
+    NEXT_SLOT_DUE_AT = "SELECT due_at FROM gather_slots WHERE due_at > ?1 ORDER BY due_at LIMIT 1";
     SLOT_ITEMS = "SELECT item FROM gathered WHERE grp = ?1 AND until = ?2 LIMIT ?3";
 }
 

@@ -183,7 +183,7 @@ impl DeliveryStore for SqliteStore {
 
     async fn latest_sms_to(&self, address_hash: &str) -> StoreResult<Vec<(Owner, Delivery)>> {
         let hash = address_hash.to_owned();
-        let seqs_by_owner = self.executor.read(move |reads, _| reads.notifications_by_owner(&hash)).await?;
+        let seqs_by_owner = self.executor.read(move |reads, _| reads.notification_seqs_by_owner(&hash)).await?;
         let mut latest_per_owner = Vec::with_capacity(seqs_by_owner.len());
         // In batches, so that each read stays short however many owners there are.
         for batch in seqs_by_owner.chunks(MAX_BATCH_ITEMS) {
@@ -375,7 +375,7 @@ impl RecipientStore for SqliteStore {
         now: UnixMs,
     ) -> StoreResult<RegisterDeviceResult> {
         let (owner, recipient, device) = (owner.clone(), recipient.to_owned(), device.clone());
-        self.executor.write(OnDisk, move |db, _| db.register(&owner, &recipient, &device, now)).await
+        self.executor.write(OnDisk, move |db, _| db.register_device(&owner, &recipient, &device, now)).await
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> StoreResult<bool> {

@@ -40,6 +40,7 @@ impl SqliteCore {
         Ok(())
     }
 
+    /// Deletes the oldest reservations until the cap has room for one more.
     fn lift_cap_once(&self, now: UnixMs, cap: CapLimit) -> Result<()> {
         let excess_count = (self.reads().cap_usage(now, cap)?.reservation_count + 1).saturating_sub(cap.limit);
         let args = params![cap.ledger_key.as_bytes(), now.minus(cap.window).0, excess_count];
@@ -84,7 +85,7 @@ impl SupportStore for SqliteStore {
     }
 
     async fn lift_cap_once(&self, cap: CapLimit) -> StoreResult<()> {
-        self.executor.write(OnDisk, move |core, now| core.lift_cap_once(now, cap)).await
+        self.executor.write(OnDisk, move |db, now| db.lift_cap_once(now, cap)).await
     }
 
     async fn list_waiting_for_provider(&self, provider: &str, after: Option<&str>) -> StoreResult<HeldPage> {

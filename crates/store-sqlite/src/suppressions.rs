@@ -1,5 +1,5 @@
-//! Suppressions. An id contains the address key, which in turn is specific to the owner, so a lookup needs only one
-//! index.
+//! Suppressions. A suppression's id contains the address key, which is specific to the owner, so a lookup needs only
+//! one index.
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
@@ -32,16 +32,22 @@ impl SqliteCore {
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
         let id = new_entry.id(owner);
-        let owner = self.intern_owner(owner)?;
+        let owner_id = self.intern_owner(owner)?;
         let existing = self.reads().suppression(id)?;
         if existing.is_none() && !self.ensure_suppression_capacity(id, new_entry)? {
             return Ok(PutSuppressionResult::TooMany);
         }
-        let merged = suppressions::merge_entry(existing.as_ref(), new_entry, on_conflict);
-        let sort_key = suppressions::sort_key(merged.since, id);
-        let row = params![owner, id.address_key.as_bytes(), id.rule_key.as_bytes(), sort_key, rows::to_json(&merged)?];
+        let merged_entry = suppressions::merge_entry(existing.as_ref(), new_entry, on_conflict);
+        let sort_key = suppressions::sort_key(merged_entry.since, id);
+        let row = params![
+            owner_id,
+            id.address_key.as_bytes(),
+            id.rule_key.as_bytes(),
+            sort_key,
+            rows::to_json(&merged_entry)?
+        ];
         self.conn.prepare_cached(sql::PUT_SUPPRESSION)?.execute(row)?;
-        Ok(PutSuppressionResult::Stored(Box::new(merged)))
+        Ok(PutSuppressionResult::Stored(Box::new(merged_entry)))
     }
 
     /// Whether the address has capacity for another suppression. If it is full, expired entries are deleted first.
@@ -60,8 +66,8 @@ impl SqliteCore {
     /// # Errors
     /// As [`SqliteCore::put_suppression`].
     pub fn remove_suppression(&mut self, owner: &Owner, id: SuppressionId) -> Result<()> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(()) };
-        let row = params![owner, id.address_key.as_bytes(), id.rule_key.as_bytes()];
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(()) };
+        let row = params![owner_id, id.address_key.as_bytes(), id.rule_key.as_bytes()];
         self.conn.prepare_cached(sql::LIFT_SUPPRESSION)?.execute(row)?;
         Ok(())
     }
@@ -77,7 +83,7 @@ impl ReadQueries<'_> {
 
     /// Returns the entry keys of the address's expired suppressions.
     fn expired_suppression_keys(&self, id: SuppressionId, now: UnixMs) -> Result<Vec<Vec<u8>>> {
-        let mut statement = self.conn.prepare_cached(sql::SUPPRESSION_ENTRIES_OF)?;
+        let mut statement = self.conn.prepare_cached(sql::KEYED_SUPPRESSIONS_OF_ADDRESS)?;
         let rows =
             statement.query_map([id.address_key.as_bytes()], |row| Ok((row.get(0)?, row.get::<_, String>(1)?)))?;
         let mut expired_keys = Vec::new();
@@ -99,7 +105,7 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_suppression`].
     pub fn load_suppressions(&self, addressee: &Addressee) -> Result<Vec<SuppressionEntry>> {
-        let mut statement = self.conn.prepare_cached(sql::SUPPRESSIONS_OF)?;
+        let mut statement = self.conn.prepare_cached(sql::SUPPRESSIONS_OF_ADDRESS)?;
         let bodies = statement.query_map([addressee.key().as_bytes()], |row| row.get::<_, String>(0))?;
         bodies.map(|body| parse_suppression(&body?)).collect()
     }
@@ -107,12 +113,12 @@ impl ReadQueries<'_> {
     /// # Errors
     /// As [`SqliteCore::put_suppression`].
     pub fn suppressions(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SuppressionEntryPage> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(SuppressionEntryPage::default()) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(SuppressionEntryPage::default()) };
         let after = after.and_then(suppressions::parse_cursor).unwrap_or(START_CURSOR);
         let limit = limit.clamp(1, MAX_SUPPRESSIONS_PER_PAGE);
         let mut statement = self.conn.prepare_cached(sql::SUPPRESSIONS)?;
         // Fetch one extra row to learn whether there is another page.
-        let rows = statement.query_map(params![owner, after, limit + 1], |row| {
+        let rows = statement.query_map(params![owner_id, after, limit + 1], |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))
         })?;
         let entries = rows.map(|row| {

@@ -50,7 +50,7 @@ impl SyncerHandle {
         self.send(SyncerCommand::Committed(operations));
     }
 
-    /// Whether a sync is running or about to start. Anything committed now must wait for the next one anyway.
+    /// Whether a sync is running or about to start. Anything committed now must wait for the following sync anyway.
     pub fn is_busy(&self) -> bool {
         self.unsynced_count.load(Ordering::SeqCst) > 0
     }

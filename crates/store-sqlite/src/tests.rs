@@ -115,7 +115,7 @@ async fn a_panic_aborts_only_its_own_transaction() {
     expect_unavailable(store.executor.read(|_, _| -> Result<()> { panic!("on purpose") }).await);
     store.probe().await.unwrap();
     assert_eq!(store.list().await.unwrap(), []);
-    let outbox_count = store.executor.write(AckMode::OnDisk, |db, _| db.current_count("outbox")).await.unwrap();
+    let outbox_count = store.executor.write(AckMode::OnDisk, |db, _| db.counter_value("outbox")).await.unwrap();
     assert_eq!(outbox_count, 0);
 }
 
@@ -136,7 +136,7 @@ fn a_failed_operation_does_not_affect_others_in_its_transaction() {
     assert_eq!(db.commit().unwrap(), None);
     let exists = |tenant| db.reads().owner_id(&owner(tenant)).unwrap().is_some();
     assert_eq!((exists("first"), exists("second"), exists("third")), (true, false, true));
-    assert_eq!(db.current_count("parked").unwrap(), 0);
+    assert_eq!(db.counter_value("parked").unwrap(), 0);
 }
 
 /// A mock WAL. The test decides when each sync finishes and with what result.

@@ -59,8 +59,8 @@ impl TopicStore for SqliteStore {
     ) -> StoreResult<TopicPage<TopicSummary>> {
         let (owner, after, plan) = (owner.clone(), after.unwrap_or_default().to_owned(), PagePlan::new(limit));
         let query = move |reads: ReadQueries<'_>, _| {
-            let Some(owner) = reads.owner_id(&owner)? else { return Ok(TopicPage::default()) };
-            Ok(plan.topics(vec![reads.scan_names(sql::TOPICS, params![owner, after, plan.scan_size])?]))
+            let Some(owner_id) = reads.owner_id(&owner)? else { return Ok(TopicPage::default()) };
+            Ok(plan.topics(vec![reads.scan_names(sql::TOPICS, params![owner_id, after, plan.scan_size])?]))
         };
         self.executor.read(query).await
     }
@@ -91,8 +91,8 @@ impl TopicStore for SqliteStore {
         let (owner, recipient) = (owner.clone(), recipient.to_owned());
         let (after, plan) = (after.unwrap_or_default().to_owned(), PagePlan::new(limit));
         let query = move |reads: ReadQueries<'_>, _| {
-            let Some(owner) = reads.owner_id(&owner)? else { return Ok(TopicPage::default()) };
-            let scan = |sql: &str| reads.scan_names(sql, params![owner, recipient, after, plan.scan_size]);
+            let Some(owner_id) = reads.owner_id(&owner)? else { return Ok(TopicPage::default()) };
+            let scan = |sql: &str| reads.scan_names(sql, params![owner_id, recipient, after, plan.scan_size]);
             Ok(plan.recipient_topics(scan(sql::RECIPIENT_SUBSCRIPTIONS)?, scan(sql::RECIPIENT_MUTES)?))
         };
         self.executor.read(query).await
@@ -101,9 +101,9 @@ impl TopicStore for SqliteStore {
     async fn set_topic_muted(&self, owner: &Owner, recipient: &str, topic: &str, is_muted: bool) -> StoreResult<()> {
         let (owner, recipient, topic) = (owner.clone(), recipient.to_owned(), topic.to_owned());
         let operation = move |db: &mut SqliteCore, _| {
-            let owner = db.intern_owner(&owner)?;
+            let owner_id = db.intern_owner(&owner)?;
             let sql = if is_muted { sql::ADD_MUTE } else { sql::DROP_MUTE };
-            db.conn.prepare_cached(sql)?.execute(params![owner, recipient, topic])?;
+            db.conn.prepare_cached(sql)?.execute(params![owner_id, recipient, topic])?;
             Ok(())
         };
         self.executor.write(OnDisk, operation).await
@@ -167,13 +167,13 @@ impl SqliteCore {
             None => self.conn.prepare_cached(sql::ADD_TOPIC)?.insert(params![owner_id, name])?,
         };
         let mut counts = SubscriberChangeCounts::default();
-        let mut add = self.conn.prepare_cached(sql::ADD_SUBSCRIPTION)?;
+        let mut insert_statement = self.conn.prepare_cached(sql::ADD_SUBSCRIPTION)?;
         for recipient in &changes.add {
-            counts.added += u32::from(add.execute(params![topic_id, recipient, owner_id, name])? > 0);
+            counts.added += u32::from(insert_statement.execute(params![topic_id, recipient, owner_id, name])? > 0);
         }
-        let mut remove = self.conn.prepare_cached(sql::DROP_SUBSCRIPTION)?;
+        let mut delete_statement = self.conn.prepare_cached(sql::DROP_SUBSCRIPTION)?;
         for recipient in &changes.remove {
-            counts.removed += u32::from(remove.execute(params![topic_id, recipient])? > 0);
+            counts.removed += u32::from(delete_statement.execute(params![topic_id, recipient])? > 0);
         }
         self.add_to_subscriber_count(topic_id, i64::from(counts.added) - i64::from(counts.removed))?;
         Ok(counts)
@@ -195,11 +195,11 @@ impl SqliteCore {
 
     /// Removes one batch of a recipient's subscriptions, including those of deleted topics, and returns its size.
     fn remove_subscriptions(&self, owner: &Owner, recipient: &str) -> Result<usize> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(0) };
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(0) };
         let topic_ids: Vec<i64> = self
             .conn
             .prepare_cached(sql::RECIPIENT_TOPIC_IDS)?
-            .query_map(params![owner, recipient, REMOVAL_BATCH_SIZE], |row| row.get(0))?
+            .query_map(params![owner_id, recipient, REMOVAL_BATCH_SIZE], |row| row.get(0))?
             .collect::<rusqlite::Result<_>>()?;
         for topic_id in &topic_ids {
             self.conn.prepare_cached(sql::DROP_SUBSCRIPTION)?.execute(params![topic_id, recipient])?;
@@ -210,16 +210,16 @@ impl SqliteCore {
 
     /// Removes one batch of a recipient's mutes and returns its size.
     fn remove_mutes(&self, owner: &Owner, recipient: &str) -> Result<usize> {
-        let Some(owner) = self.reads().owner_id(owner)? else { return Ok(0) };
-        Ok(self.conn.prepare_cached(sql::DROP_MUTES)?.execute(params![owner, recipient, REMOVAL_BATCH_SIZE])?)
+        let Some(owner_id) = self.reads().owner_id(owner)? else { return Ok(0) };
+        Ok(self.conn.prepare_cached(sql::DROP_MUTES)?.execute(params![owner_id, recipient, REMOVAL_BATCH_SIZE])?)
     }
 }
 
 impl ReadQueries<'_> {
     fn find_topic(&self, owner: &Owner, name: &str) -> Result<Option<TopicRow>> {
-        let Some(owner) = self.owner_id(owner)? else { return Ok(None) };
+        let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::TOPIC)?;
-        let topic = statement.query_row(params![owner, name], |row| {
+        let topic = statement.query_row(params![owner_id, name], |row| {
             Ok(TopicRow { id: row.get(0)?, subscriber_count: unsigned(row.get(1)?) })
         });
         Ok(topic.optional()?)

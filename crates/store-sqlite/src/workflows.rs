@@ -49,12 +49,13 @@ impl WorkflowStore for SqliteStore {
 
     async fn list_records(&self, query: ListQuery) -> StoreResult<Vec<ListEntry>> {
         let read_page = move |reads: ReadQueries<'_>, _| {
-            let position = query.after.map_or(0, |after| after.position);
-            let key = query.after.as_ref().map_or(&[][..], |after| after.key.as_bytes());
+            let after_position = query.after.map_or(0, |after| after.position);
+            let after_key = query.after.as_ref().map_or(&[][..], |after| after.key.as_bytes());
             let mut statement = reads.conn.prepare_cached(sql::WORKFLOW_LIST)?;
-            let rows = statement.query_map(params![query.list.as_bytes(), position, key, query.limit], |row| {
-                Ok(ListEntry { position: row.get(0)?, key: Key::from_bytes(row.get(1)?) })
-            })?;
+            let rows = statement
+                .query_map(params![query.list.as_bytes(), after_position, after_key, query.limit], |row| {
+                    Ok(ListEntry { position: row.get(0)?, key: Key::from_bytes(row.get(1)?) })
+                })?;
             Ok(rows.collect::<rusqlite::Result<_>>()?)
         };
         self.executor.read(read_page).await
@@ -72,7 +73,7 @@ impl WorkflowStore for SqliteStore {
 
 impl SqliteCore {
     fn commit_records(&self, transactions: &[Transaction]) -> Result<Vec<CommitResult>> {
-        // Most transactions of a call change the same few counters, so each is written once, at the end.
+        // Most transactions of a call change the same few counters, so each counter is written once, at the end.
         let mut deltas: BTreeMap<(Key, &str), i64> = BTreeMap::new();
         let mut results = Vec::with_capacity(transactions.len());
         for Transaction { writes, counters } in transactions {

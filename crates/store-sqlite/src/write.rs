@@ -84,9 +84,9 @@ struct ClaimRow {
 }
 
 impl DeliveryRow {
-    /// Whether `next` was derived from the stored revision.
-    fn is_predecessor_of(&self, next: &Delivery) -> bool {
-        next.rev.checked_sub(1) == Some(self.rev)
+    /// Whether `updated` was derived from the stored revision.
+    fn is_predecessor_of(&self, updated: &Delivery) -> bool {
+        updated.rev.checked_sub(1) == Some(self.rev)
     }
 
     fn is_held_by(&self, token: ClaimToken) -> bool {
@@ -122,21 +122,21 @@ impl SqliteCore {
     }
 
     fn settle_one(&mut self, SettleUpdate { update, token }: &SettleUpdate) -> Result<WriteResult> {
-        let next = &update.next;
-        let Some(row) = self.load_delivery_row(next.id)? else { return Ok(WriteResult::NotFound) };
-        let marker = SettleMarker { token: *token, rev: next.rev };
+        let updated = &update.next;
+        let Some(row) = self.load_delivery_row(updated.id)? else { return Ok(WriteResult::NotFound) };
+        let marker = SettleMarker { token: *token, rev: updated.rev };
         if row.last_settle == marker {
             return Ok(WriteResult::Done);
         }
         if !row.is_held_by(*token) {
             return Ok(WriteResult::Stale);
         }
-        if !row.is_predecessor_of(next) || !preserves_fence(next, row.fence) {
+        if !row.is_predecessor_of(updated) || !preserves_fence(updated, row.fence) {
             return self.conflict_result(&row);
         }
         self.write_delivery(&row, update, marker)?;
-        if !matches!(next.state, State::Sending { .. }) {
-            self.end_claim(next.id)?;
+        if !matches!(updated.state, State::Sending { .. }) {
+            self.end_claim(updated.id)?;
         }
         Ok(WriteResult::Done)
     }
@@ -148,15 +148,15 @@ impl SqliteCore {
     }
 
     fn apply_one(&mut self, update: &DeliveryUpdate) -> Result<WriteResult> {
-        let next = &update.next;
-        let Some(row) = self.load_delivery_row(next.id)? else { return Ok(WriteResult::NotFound) };
+        let updated = &update.next;
+        let Some(row) = self.load_delivery_row(updated.id)? else { return Ok(WriteResult::NotFound) };
         // A write without a claim may neither end a claim nor create one.
         let is_claimed = row.state == StateName::Sending;
-        let next_is_sending = matches!(next.state, State::Sending { .. });
-        if !row.is_predecessor_of(next) || is_claimed != next_is_sending || !preserves_fence(next, row.fence) {
+        let next_is_sending = matches!(updated.state, State::Sending { .. });
+        if !row.is_predecessor_of(updated) || is_claimed != next_is_sending || !preserves_fence(updated, row.fence) {
             // A retry after a lost reply finds its own write already stored.
             let stored = self.load_delivery(&row)?;
-            return Ok(if stored == **next { WriteResult::Done } else { WriteResult::Conflict(Box::new(stored)) });
+            return Ok(if stored == **updated { WriteResult::Done } else { WriteResult::Conflict(Box::new(stored)) });
         }
         self.write_delivery(&row, update, row.last_settle)?;
         Ok(WriteResult::Done)
@@ -173,11 +173,11 @@ impl SqliteCore {
         now: UnixMs,
         ReclaimUpdate { update, observed_claim }: &ReclaimUpdate,
     ) -> Result<WriteResult> {
-        let next = &update.next;
-        let Some(row) = self.load_delivery_row(next.id)? else { return Ok(WriteResult::NotFound) };
+        let updated = &update.next;
+        let Some(row) = self.load_delivery_row(updated.id)? else { return Ok(WriteResult::NotFound) };
         let Some(claim) = &row.claim else {
             // Either the reply to this same reclaim was lost, or the delivery was settled meanwhile.
-            return Ok(if self.load_delivery(&row)? == **next { WriteResult::Done } else { WriteResult::Stale });
+            return Ok(if self.load_delivery(&row)? == **updated { WriteResult::Done } else { WriteResult::Stale });
         };
         if claim.token != observed_claim.token
             || claim.lease_until != observed_claim.lease_until.0
@@ -185,11 +185,11 @@ impl SqliteCore {
         {
             return Ok(WriteResult::Stale);
         }
-        if !row.is_predecessor_of(next) || matches!(next.state, State::Sending { .. }) {
+        if !row.is_predecessor_of(updated) || matches!(updated.state, State::Sending { .. }) {
             return self.conflict_result(&row);
         }
         self.write_delivery(&row, update, row.last_settle)?;
-        self.end_claim(next.id)?;
+        self.end_claim(updated.id)?;
         Ok(WriteResult::Done)
     }
 
@@ -235,44 +235,44 @@ impl SqliteCore {
 
     /// Overwrites `row` with `update`, and updates the journal, the counters and the notification's state.
     fn write_delivery(&mut self, row: &DeliveryRow, update: &DeliveryUpdate, last_settle: SettleMarker) -> Result<()> {
-        let next = &update.next;
-        let lane_id = self.intern_lane(&next.lane)?;
-        if next.is_current_send_seen() && !self.load_delivery(row)?.is_current_send_seen() {
-            self.journal_seen(row.seq, next)?;
+        let updated = &update.next;
+        let lane_id = self.intern_lane(&updated.lane)?;
+        if updated.is_current_send_seen() && !self.load_delivery(row)?.is_current_send_seen() {
+            self.journal_seen(row.seq, updated)?;
         }
-        let columns = DeliveryColumns::from_delivery(next);
+        let columns = DeliveryColumns::from_delivery(updated);
         self.conn.prepare_cached(sql::PUT_DELIVERY)?.execute(params![
             row.seq,
             lane_id,
             columns.state.name(),
             columns.alone,
             columns.due_at,
-            signed(next.rev),
-            next.marked_attempted,
+            signed(updated.rev),
+            updated.marked_attempted,
             signed(last_settle.token.fence),
             signed(last_settle.token.nonce),
             signed(last_settle.rev),
             columns.ended_at,
             columns.receipt_until,
             update.body,
-            next.provider_ref.as_deref().map(crate::rows::external_id_key),
+            updated.provider_ref.as_deref().map(crate::rows::external_id_key),
         ])?;
-        self.journal_change(row.seq, Some(row.state), next)?;
+        self.journal_change(row.seq, Some(row.state), updated)?;
         self.adjust_state_count(row.lane_id, row.state, -1);
         self.adjust_state_count(lane_id, columns.state, 1);
-        self.pending_wake = self.pending_wake.max(columns.due_at.map(|_| DueUrgency::from_lane(&next.lane)));
-        self.track_change(row.seq / schema::DELIVERY_SLOTS, next)?;
-        self.update_rollup(row.seq, row.sibling_count, next)
+        self.pending_wake = self.pending_wake.max(columns.due_at.map(|_| DueUrgency::from_lane(&updated.lane)));
+        self.queue_for_move_if_finished(row.seq / schema::DELIVERY_KEYS_PER_NOTIFICATION, updated)?;
+        self.update_rollup(row.seq, row.sibling_count, updated)
     }
 
     /// Recomputes the notification's state columns from its deliveries after `written` was stored.
-    fn update_rollup(&self, delivery_seq: i64, sibling_count: i64, written: &Delivery) -> Result<()> {
-        let notification_seq = delivery_seq / schema::DELIVERY_SLOTS;
+    fn update_rollup(&self, delivery_seq: i64, sibling_count: i64, written_delivery: &Delivery) -> Result<()> {
+        let notification_seq = delivery_seq / schema::DELIVERY_KEYS_PER_NOTIFICATION;
         let states: Vec<(StateName, Option<i64>)> = if sibling_count == 1 {
-            vec![(written.state.name(), written.ended_at.map(|at| at.0))]
+            vec![(written_delivery.state.name(), written_delivery.ended_at.map(|at| at.0))]
         } else {
             self.conn
-                .prepare_cached(sql::STATES_OF)?
+                .prepare_cached(sql::DELIVERY_STATES)?
                 .query_map([notification_seq], |row| Ok((row.get::<_, StateColumn>(0)?.0, row.get(1)?)))?
                 .collect::<rusqlite::Result<_>>()?
         };
@@ -287,9 +287,9 @@ impl SqliteCore {
     }
 }
 
-/// A settle may stay in `Sending` under its own claim's fence, never under another fence.
-const fn preserves_fence(next: &Delivery, current_fence: u64) -> bool {
-    match next.state {
+/// Returns false if `updated` is `Sending` under a fence other than `current_fence`, which no write may store.
+const fn preserves_fence(updated: &Delivery, current_fence: u64) -> bool {
+    match updated.state {
         State::Sending { fence } => fence == current_fence,
         _ => true,
     }

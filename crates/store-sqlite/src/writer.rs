@@ -95,7 +95,7 @@ fn aborted_error() -> DbError {
     DbError::Unavailable("the operation was aborted".into())
 }
 
-/// Sends a reply, ignoring a dropped receiver: the write is still stored, and a retry detects that.
+/// Sends a reply. A dropped receiver is ignored: the write is still stored, and the caller's retry will find it.
 pub fn send_reply<T>(reply: oneshot::Sender<T>, value: T) {
     drop(reply.send(value));
 }
@@ -172,8 +172,8 @@ impl Writer {
         self.db.vacuum_if_needed();
     }
 
-    /// Runs the operations, plus any that arrive while a sync is running: an earlier commit would have to wait for the
-    /// next sync anyway. If an operation fails, all are rerun, each in its own savepoint.
+    /// Runs the operations, plus any that arrive while a sync is running, because committing sooner would still have to
+    /// wait for the next sync. If an operation fails, all are rerun, each in its own savepoint.
     fn run_all(&mut self, operations: &mut OperationBatch, commands: &mut mpsc::Receiver<WriterCommand>) -> Result<()> {
         let (mut completed_count, mut use_savepoints) = (0, false);
         loop {
@@ -226,17 +226,21 @@ impl Writer {
     }
 }
 
-/// Adds `first` and any other queued commands to the batch.
-fn drain_commands(first: WriterCommand, operations: &mut OperationBatch, commands: &mut mpsc::Receiver<WriterCommand>) {
-    let mut next = Some(first);
-    while let Some(command) = next {
+/// Adds `first_command` and any other queued commands to the batch.
+fn drain_commands(
+    first_command: WriterCommand,
+    operations: &mut OperationBatch,
+    commands: &mut mpsc::Receiver<WriterCommand>,
+) {
+    let mut next_command = Some(first_command);
+    while let Some(command) = next_command {
         match command {
             WriterCommand::Run(operation) => operations.push(operation),
             WriterCommand::Synced => {}
             // Reject new commands; those already queued still run.
             WriterCommand::Close => commands.close(),
         }
-        next = if operations.len() < MAX_BATCH_OPERATIONS { commands.try_recv().ok() } else { None };
+        next_command = if operations.len() < MAX_BATCH_OPERATIONS { commands.try_recv().ok() } else { None };
     }
 }
 

@@ -12,6 +12,7 @@ pub struct ClaimHeader {
     pub worker: String,
     pub lease_until: UnixMs,
     pub lease_ms: u64,
+    /// Whether the delivery was claimed in a batch of its own.
     pub alone: bool,
 }
 

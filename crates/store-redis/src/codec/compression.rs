@@ -1,4 +1,4 @@
-//! Compresses stored inputs with a dictionary of the text that nearly all of them share.
+//! Compresses a notification's stored inputs (its content or template data) with a dictionary of common text.
 
 use belfry_core::message::attachments::{AttachmentBlob, DIGEST_LEN};
 use belfry_core::ports::StoreError;

@@ -34,7 +34,7 @@ struct StoredDelivery<'a> {
     slot: &'a str,
     #[b(3)]
     class: &'a str,
-    /// End time of a scheduled or deferred state.
+    /// Time until which the delivery is scheduled or deferred.
     #[n(4)]
     state_until: Option<i64>,
     #[b(5)]
@@ -178,7 +178,7 @@ struct StoredStop<'a> {
     digest: Option<ByteArray<12>>,
 }
 
-/// A manual action. A resolution has `to`, a send-again has `send_again`, and anything else is a redrive.
+/// An operator's action: a resolution if `to` is set, a send-again if `send_again` is set, and otherwise a redrive.
 #[derive(Encode, Decode)]
 #[cbor(map)]
 struct StoredAction<'a> {
@@ -208,7 +208,7 @@ pub struct DeliveryHeader {
     pub ended_at: Option<UnixMs>,
 }
 
-/// Returns `None` for the default value, which is by far the most common and then takes no space.
+/// Returns `None` for the default value, so that this most common value takes no space in the encoding.
 fn non_default<T: Default + PartialEq>(value: T) -> Option<T> {
     Some(value).filter(|value| *value != T::default())
 }
@@ -230,7 +230,7 @@ pub(super) fn to_cbor<T: Encode<()>>(value: &T) -> Vec<u8> {
 }
 
 pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
-    let (until, state_reason) = match delivery.state {
+    let (state_until, state_reason) = match delivery.state {
         State::Scheduled { until } => (Some(until.0), None),
         State::Deferred { until, reason } => (Some(until.0), Some(reason.name())),
         State::Parked { reason } => (None, Some(reason.name())),
@@ -241,7 +241,7 @@ pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
         channel: delivery.channel.name(),
         slot: &delivery.slot,
         class: &delivery.class,
-        state_until: until,
+        state_until,
         state_reason,
         send_number: delivery.send,
         attempt_count: non_default(delivery.attempts),

@@ -19,7 +19,7 @@ impl<'a> HeaderReader<'a> {
     }
 
     pub fn read_u64(&self, field: Field) -> Result<u64> {
-        Ok(self.read_bytes(field)?.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
+        Ok(self.read_bytes(field)?.iter().fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
     pub fn read_u8(&self, field: Field) -> Result<u8> {

@@ -47,11 +47,11 @@ impl IndexKind {
 #[must_use]
 pub fn index_hash(kind: IndexKind, parts: &[&str]) -> u64 {
     let digest = belfry_domain::sha256_of_parts(&[kind.code()], parts.iter().map(|part| part.as_bytes()));
-    digest[..index_entry::HASH.len].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))
+    digest[..index_entry::HASH.len].iter().fold(0, |hash, byte| hash << 8 | u64::from(*byte))
 }
 
-/// Returns the index hash of an owner's records in one of the states that are indexed because they are rare. Must match
-/// `index_state` in `record.lua`.
+/// Returns the index hash under which an owner's records in `state` are listed. Only rare states are indexed. Must
+/// match `index_state` in `record.lua`.
 #[must_use]
 pub fn state_hash(owner_hash: u64, state: StateName) -> u64 {
     (owner_hash + (u64::from(state_code(state)) + 1) * STATE_HASH_MULTIPLIER) % (1 << 48)
@@ -64,7 +64,7 @@ pub fn provider_hash(tenant: &str, provider_ref: &str) -> u64 {
     index_hash(IndexKind::Provider, &[tenant, provider_ref])
 }
 
-/// Encodes an entry as scripts write it and search for it.
+/// Encodes the search term that begins an index entry: the kind, then the hash.
 #[must_use]
 pub fn encode_index_entry(kind: IndexKind, hash: u64) -> [u8; INDEX_TERM_LEN] {
     let mut term = HeaderWriter::<INDEX_TERM_LEN>::new();
@@ -73,13 +73,13 @@ pub fn encode_index_entry(kind: IndexKind, hash: u64) -> [u8; INDEX_TERM_LEN] {
     term.0
 }
 
-/// Returns the term under which a phone number is indexed.
+/// Returns the search term under which a phone number is indexed.
 #[must_use]
 pub fn phone_term(address_hash: &str) -> [u8; INDEX_TERM_LEN] {
     encode_index_entry(IndexKind::Phone, index_hash(IndexKind::Phone, &[address_hash]))
 }
 
-/// Returns the terms of the phone numbers that `deliveries` go to.
+/// Returns the search term of each SMS delivery's phone number.
 pub fn phone_terms(deliveries: &[Delivery]) -> impl Iterator<Item = [u8; INDEX_TERM_LEN]> {
     deliveries.iter().filter(|delivery| delivery.channel == ChannelKind::Sms).map(|sms| phone_term(&sms.address_hash))
 }

@@ -21,14 +21,14 @@ pub const TAG_ATTACHMENTS: u8 = 2;
 /// The ordinal (sequence number within a shard) of every record that was restored from the history store.
 pub const RESTORED_ORDINAL: u64 = (1 << 40) - 1;
 
-/// The delivery must be claimed alone. Scripts rely on this being the lowest bit.
+/// The delivery is isolated: it must be claimed in a batch of its own. Scripts rely on this being the lowest bit.
 pub const FLAG_CLAIM_ALONE: u8 = 1;
 /// The provider may have been called under the current claim.
 pub const FLAG_ATTEMPTED: u8 = 2;
 /// The current claim was made for this delivery alone, not as part of a batch.
 pub const FLAG_HELD_ALONE: u8 = 4;
 pub const FLAG_AWAITS_RECEIPT: u8 = 8;
-/// The delivery does not count towards its notification's state.
+/// The delivery is a skipped escalation stage, so it does not count towards its notification's state.
 pub const FLAG_UNNEEDED: u8 = 16;
 /// The provider's id for the delivery is in the search index.
 pub const FLAG_HAS_PROVIDER_REF: u8 = 32;
@@ -61,7 +61,7 @@ pub struct Layout {
     pub fields: &'static [(&'static str, Field)],
 }
 
-/// Defines consecutive fields from an offset on, and their total length.
+/// Defines a constant for each of the consecutive fields that start at `$offset`, and `LEN` for their total length.
 macro_rules! fields {
     ($offset:expr;) => { pub const LEN: usize = $offset; };
     ($offset:expr; $(#[$doc:meta])* $field:ident: $len:expr, $($rest:tt)*) => {
@@ -109,7 +109,8 @@ layouts! {
         WORKER: 24,
         LEASE_MS: 6,
         DUE_AT: 6,
-        /// With the next two fields, identifies the last settle so that its retry is recognised.
+        /// `SETTLED_FENCE`, `SETTLED_NONCE` and `SETTLED_REV` identify the last settle, so that a retry of it is
+        /// recognised.
         SETTLED_FENCE: 6,
         SETTLED_NONCE: 8,
         SETTLED_REV: 6,
@@ -133,7 +134,7 @@ layouts! {
         INPUTS_LEN: 4,
         FINGERPRINT: 32,
     }
-    /// The script argument that carries a delivery's next header fields.
+    /// The script argument that carries the new values of a delivery's header fields.
     update {
         STATE: 1,
         FLAGS: 1,
@@ -143,7 +144,7 @@ layouts! {
         DUE_AT: 6,
         RECEIPT_UNTIL: 6,
         CHANGED_AT: 6,
-        /// Omitted unless the delivery has a provider's id.
+        /// Search term of the provider's message id. Omitted if the delivery has no such id.
         PROVIDER_TERM: INDEX_TERM_LEN,
     }
     /// A claim token as a script argument.
@@ -152,7 +153,7 @@ layouts! {
     claim_reply { DELIVERY: ID_LEN, FENCE: delivery::FENCE.len, }
     /// What remains of a purged notification. The fingerprint is truncated.
     tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, }
-    /// The tombstone of a record that is in the history store. Older nodes read it as an ordinary one.
+    /// The tombstone of a record that is in the history store. Older nodes read it as an ordinary tombstone.
     moved_tombstone { FINGERPRINT: 16, STATE: 1, REMEMBERED_UNTIL: 6, REVISION: 6, }
     /// An entry of the search index.
     index_entry { KIND: 1, HASH: 6, POSITION: notification::POSITION.len, NOTIFICATION: ID_LEN, }

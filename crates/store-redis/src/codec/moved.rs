@@ -17,7 +17,7 @@ use super::{
 use crate::search::shard_position;
 use crate::store::{decimal_arg, signed_arg};
 
-/// Encodes an ordinary tombstone or, with a revision, a moved one.
+/// Encodes a tombstone. `moved_revision` is set if the record was moved to the history store instead of deleted.
 pub fn encode_tombstone(tombstone: &Tombstone, moved_revision: Option<u64>) -> Result<Vec<u8>> {
     let fingerprint = decode_hex(&tombstone.fingerprint)
         .filter(|bytes| bytes.len() == moved_tombstone::FINGERPRINT.len)
@@ -31,7 +31,7 @@ pub fn encode_tombstone(tombstone: &Tombstone, moved_revision: Option<u64>) -> R
     Ok(value.0.to_vec())
 }
 
-/// Decodes a tombstone of either kind.
+/// Decodes a tombstone into the state it stands for: the record was deleted, or moved to the history store.
 pub fn read_tombstone_state(id: NotificationId, value: &[u8]) -> Result<LiveState> {
     let tombstone = read_tombstone(id, value)?;
     if value.len() < moved_tombstone::LEN {
@@ -41,7 +41,7 @@ pub fn read_tombstone_state(id: NotificationId, value: &[u8]) -> Result<LiveStat
     Ok(LiveState::Moved(MovedTombstone { tombstone, revision }))
 }
 
-/// Returns one item's arguments for `restore.lua`.
+/// Returns the arguments of `restore.lua` for one record.
 pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
     let RestoreRequest { whole, moved_revision, recipient_hash, collapse_groups } = request;
     let WholeRecord { position, record, content, duplicates } = whole;
@@ -53,8 +53,8 @@ pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
         NewNotification { notification, entry_point, deliveries, inputs, attachments, recipient_hash, collapse_groups };
     let encoded = EncodedNotification::new(&new_notification)?;
 
-    let position = low_bytes(shard_position(position), layout::notification::POSITION);
-    let ordinal = low_bytes(RESTORED_ORDINAL, layout::notification::ORDINAL);
+    let position = encode_field_value(shard_position(position), layout::notification::POSITION);
+    let ordinal = encode_field_value(RESTORED_ORDINAL, layout::notification::ORDINAL);
     let mut value = [position.as_slice(), &ordinal, &encoded.notification].concat();
     set_number(&mut value, layout::notification::STATE, state_code(state).into())?;
     set_number(&mut value, layout::notification::DUPLICATES, duplicate_count.into())?;
@@ -63,11 +63,11 @@ pub fn encode_restore_args(request: RestoreRequest) -> Result<Vec<Vec<u8>>> {
         value.truncate(value.len() - inputs_len);
         set_number(&mut value, layout::notification::INPUTS_LEN, 0)?;
     }
-    let mut terms = encoded.index_entries;
-    terms.extend(new_notification.deliveries.iter().filter_map(provider_term).flatten());
+    let mut search_terms = encoded.index_entries;
+    search_terms.extend(new_notification.deliveries.iter().filter_map(provider_term).flatten());
     let duplicates = &duplicates[duplicates.len().saturating_sub(MAX_STORED_DUPLICATES)..];
 
-    let mut args = vec![decimal_arg(moved_revision), value, terms];
+    let mut args = vec![decimal_arg(moved_revision), value, search_terms];
     args.extend([duplicates.len(), encoded.attachments.len()].map(|count| decimal_arg(count as u64)));
     args.extend(duplicates.iter().map(|duplicate| duplicate.to_line().into_bytes()));
     for (delivery, encoded) in new_notification.deliveries.iter().zip(encoded.deliveries) {
@@ -86,13 +86,13 @@ fn provider_term(delivery: &Delivery) -> Option<[u8; layout::INDEX_TERM_LEN]> {
 }
 
 /// Encodes a number in as many bytes as `field` has.
-fn low_bytes(number: u64, field: Field) -> Vec<u8> {
+fn encode_field_value(number: u64, field: Field) -> Vec<u8> {
     number.to_be_bytes()[8 - field.len..].to_vec()
 }
 
 fn set_number(value: &mut [u8], field: Field, number: u64) -> Result<()> {
     let bytes = value.get_mut(field.offset..field.end()).ok_or_else(|| corrupt("a header"))?;
-    bytes.copy_from_slice(&low_bytes(number, field));
+    bytes.copy_from_slice(&encode_field_value(number, field));
     Ok(())
 }
 

@@ -168,7 +168,7 @@ pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
 /// Decodes a notification's body. `fingerprint` is the hash of the whole request, which is stored in the header.
 pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Notification> {
     let stored: StoredNotification<'_> = minicbor::decode(body).map_err(|_| corrupt("a notification"))?;
-    let part = |part: StoredFingerprintPart<'_>| (part.pointer.to_owned(), part.hash.0.into_owned());
+    let decode_part = |part: StoredFingerprintPart<'_>| (part.pointer.to_owned(), part.hash.0.into_owned());
     let to_owned = |text: Option<&str>| text.map(str::to_owned);
     Ok(Notification {
         id: NotificationId(Key::from_bytes(stored.id.into())),
@@ -193,7 +193,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         metadata: to_owned(stored.metadata),
         fingerprint: Fingerprint {
             request_hash: fingerprint,
-            field_hashes: stored.fingerprint_parts.into_iter().map(part).collect(),
+            field_hashes: stored.fingerprint_parts.into_iter().map(decode_part).collect(),
         },
         keep_content_ms: stored.keep_content_ms,
         recipient: to_owned(stored.recipient),

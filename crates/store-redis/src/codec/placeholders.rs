@@ -66,9 +66,9 @@ fn resolve_placeholder(name: &str) -> Option<String> {
 /// for a Lua number.
 fn struct_format(layout: &Layout, range: &str) -> Option<String> {
     let (first_field, last_field) = range.split_once('-').unwrap_or((range, range));
-    let position = |name: &str| layout.fields.iter().position(|(field_name, _)| *field_name == name);
+    let field_index = |name: &str| layout.fields.iter().position(|(field_name, _)| *field_name == name);
     let fields =
-        layout.fields.get(position(first_field)?..=position(last_field)?).filter(|fields| !fields.is_empty())?;
+        layout.fields.get(field_index(first_field)?..=field_index(last_field)?).filter(|fields| !fields.is_empty())?;
     let codes = fields.iter().map(|(_, field)| match field.len {
         1 => "B".to_owned(),
         len @ 2..=7 => format!("I{len}"),

@@ -22,13 +22,16 @@ fn sample_request_fingerprint() -> Fingerprint {
     let parts = ["/class", "/to/email", "/template", "/data/order", "/reference"];
     Fingerprint {
         request_hash: fake_hex_hash(7),
-        field_hashes: (0..).zip(parts).map(|(n, part)| (part.to_owned(), fake_hex_hash(n)[..8].to_owned())).collect(),
+        field_hashes: (0..)
+            .zip(parts)
+            .map(|(seed, part)| (part.to_owned(), fake_hex_hash(seed)[..8].to_owned()))
+            .collect(),
     }
 }
 
 #[test]
 fn a_notification_keeps_its_workflow_origin() {
-    let mut notification = sample_intent().notification;
+    let mut notification = sample_new_notification().notification;
     let run = belfry_domain::workflow::RunId(notification.id.0);
     let origin = belfry_domain::notification::WorkflowOrigin { name: "comment".into(), run, step: "mail".into() };
     notification.workflow = Some(Box::new(origin));
@@ -37,7 +40,7 @@ fn a_notification_keeps_its_workflow_origin() {
     assert_eq!(super::notification::decode_notification_body(&body, fingerprint).unwrap(), notification);
 }
 
-fn sample_intent() -> NewNotification {
+fn sample_new_notification() -> NewNotification {
     let id = NotificationId::from_idempotency_key("acme", "live", "keys", "order-42/shipped");
     let notification = Notification {
         id,
@@ -98,15 +101,15 @@ fn sample_intent() -> NewNotification {
 
 /// Returns the notification and delivery values with the prefixes that `accept.lua` adds.
 fn stored_values(intent: &NewNotification) -> (Vec<u8>, Vec<u8>) {
-    let values = EncodedNotification::new(intent).unwrap();
-    let notification = [&[0; NOTIFICATION_PREFIX_LEN][..], &values.notification].concat();
-    let delivery = [&[0; DELIVERY_PREFIX_LEN][..], &values.deliveries[0].value].concat();
+    let encoded = EncodedNotification::new(intent).unwrap();
+    let notification = [&[0; NOTIFICATION_PREFIX_LEN][..], &encoded.notification].concat();
+    let delivery = [&[0; DELIVERY_PREFIX_LEN][..], &encoded.deliveries[0].value].concat();
     (notification, delivery)
 }
 
 #[test]
 fn notification_and_delivery_round_trip() {
-    let intent = sample_intent();
+    let intent = sample_new_notification();
     let (notification, delivery) = stored_values(&intent);
     let decoded = read_notification(&notification).unwrap();
     assert_eq!(
@@ -119,8 +122,8 @@ fn notification_and_delivery_round_trip() {
 
 #[test]
 fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
-    let without_recipient = sample_intent();
-    let mut with_recipient = sample_intent();
+    let without_recipient = sample_new_notification();
+    let mut with_recipient = sample_new_notification();
     with_recipient.recipient_hash = Some("ab".repeat(16));
     with_recipient.notification.recipient = Some("user-42".into());
     let reasons = [SkipReason::Dead, SkipReason::Quarantined];
@@ -152,7 +155,7 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
 
 #[test]
 fn truncated_or_malformed_values_are_errors() {
-    let (notification, delivery) = stored_values(&sample_intent());
+    let (notification, delivery) = stored_values(&sample_new_notification());
     for length in 0..notification.len() {
         // Decoding may succeed, because a value without its last part is a record whose inputs were purged.
         drop(read_notification(&notification[..length]));
@@ -169,7 +172,7 @@ fn truncated_or_malformed_values_are_errors() {
 /// Keeps the encoding well below the size of JSON, to stay within the memory budget of a pending delivery.
 #[test]
 fn encoded_record_is_much_smaller_than_json() {
-    let intent = sample_intent();
+    let intent = sample_new_notification();
     let json_len = serde_json::to_vec(&intent.notification).unwrap().len();
     let encoded_len = notification::encode_notification_body(&intent.notification).len();
     assert!(encoded_len * 100 < json_len * 40, "{encoded_len} of {json_len}");
@@ -197,7 +200,7 @@ fn encoded_versions_sort_in_numeric_order() {
 
 #[test]
 fn the_attempted_flag_and_claim_in_the_header_override_the_body() {
-    let intent = sample_intent();
+    let intent = sample_new_notification();
     let (_, mut delivery) = stored_values(&intent);
     delivery[23] = state_code(StateName::Sending);
     delivery[layout::delivery::FLAGS.offset] |= FLAG_ATTEMPTED;
@@ -211,7 +214,7 @@ fn the_attempted_flag_and_claim_in_the_header_override_the_body() {
 
 fn sample_timeline_events() -> [TimelineEvent; 15] {
     let claim = || ClaimRef { worker: "node-1".into(), fence: 7 };
-    let why = || Reason::with_detail(ReasonCode::TryLater, "450 later");
+    let sample_reason = || Reason::with_detail(ReasonCode::TryLater, "450 later");
     [
         TimelineEvent::Received { entry_point: EntryPoint::Batch },
         TimelineEvent::Attempt {
@@ -219,7 +222,7 @@ fn sample_timeline_events() -> [TimelineEvent; 15] {
             attempt: 3,
             claim: claim(),
             outcome: OutcomeKind::NotAccepted,
-            reason: why(),
+            reason: sample_reason(),
             duration: Duration::from_millis(12),
         },
         TimelineEvent::LeaseExpired { claim: claim(), may_have_sent: true },
@@ -246,7 +249,7 @@ fn sample_timeline_events() -> [TimelineEvent; 15] {
 
 /// Returns deliveries that together cover every kind of value a body can hold.
 fn sample_deliveries() -> Vec<Delivery> {
-    let base = sample_intent().deliveries[0].clone();
+    let base = sample_new_notification().deliveries[0].clone();
     let requests = [
         ActionRequest::Redrive { after_send: 0 },
         ActionRequest::SendAgain { after_send: 1 },
@@ -317,7 +320,7 @@ fn every_delivery_field_round_trips() {
 
 #[test]
 fn fields_added_by_a_newer_version_are_skipped() {
-    let delivery = &sample_intent().deliveries[0];
+    let delivery = &sample_new_notification().deliveries[0];
     let body = encode_body(delivery);
     // Append one entry to the CBOR map: key 99 with the value "new".
     let (field_count, map_entries) =
@@ -335,12 +338,12 @@ fn fields_added_by_a_newer_version_are_skipped() {
 /// When running beside a newer version, values that this version does not know must not prevent decoding.
 #[test]
 fn unknown_kinds_reasons_and_codes_do_not_prevent_decoding() {
-    let mut delivery = sample_intent().deliveries.remove(0);
+    let mut delivery = sample_new_notification().deliveries.remove(0);
     let created_at = delivery.created_at;
-    let why = Reason::new(ReasonCode::RateLimited);
+    let reason = Reason::new(ReasonCode::RateLimited);
     delivery.timeline.push(created_at, TimelineEvent::LookedUp { found: true });
     delivery.timeline.push(created_at, TimelineEvent::Redriven { actor: "key \"night\"".into() });
-    delivery.last_reason = Some(why.clone());
+    delivery.last_reason = Some(reason.clone());
     delivery.state = State::Parked { reason: ParkReason::Drift };
     let mut value = EncodedDelivery::new(&delivery, 0, None).unwrap().value;
     let replace_bytes = |value: &mut Vec<u8>, from: &[u8], to: &[u8]| {

@@ -50,8 +50,8 @@ struct SkewListener(mpsc::Sender<Option<i64>>);
 
 impl StoreHealthListener for SkewListener {
     fn report(&self, event: StoreHealthEvent) {
-        if let StoreHealthEvent::NodeClockSkewed { skew_ms: ms } = event {
-            self.0.try_send(ms).unwrap();
+        if let StoreHealthEvent::NodeClockSkewed { skew_ms } = event {
+            self.0.try_send(skew_ms).unwrap();
         }
     }
 }
@@ -83,11 +83,11 @@ impl Node {
         }
     }
 
-    /// Advances the schedule to its next slot, as a node that believes the current slot has passed would.
+    /// Advances the schedule to its next due time, as a node would if its clock showed that the current one had passed.
     async fn advance_schedule(&self, current: &Schedule) -> Result<WriteScheduleResult, StoreError> {
         let stored_json = self.store.get_schedule(&acme(), "daily").await.unwrap().unwrap().raw;
         let advanced =
-            Schedule { next_slot: current.next_slot.map(|advanced| UnixMs(advanced.0 + HOUR_MS)), ..current.clone() };
+            Schedule { next_slot: current.next_slot.map(|slot_time| UnixMs(slot_time.0 + HOUR_MS)), ..current.clone() };
         self.store.write_schedule(&acme(), "daily", Some(&stored_json), Some(&advanced)).await
     }
 
@@ -102,16 +102,20 @@ async fn a_node_whose_clock_disagrees_with_the_others_does_no_work_until_it_is_f
     let server = RedisServer::start_default();
     let (accurate_node, mut skewed_node) = (Node::connect(&server, 0), Node::connect(&server, HOUR_MS));
     accurate_node.store.join("right", true).await;
-    let until = UnixMs(accurate_node.clock.now().0 + HOUR_MS / 2);
-    let paused = Pause {
+    let pause_end = UnixMs(accurate_node.clock.now().0 + HOUR_MS / 2);
+    let global_pause = Pause {
         target: PauseTarget::All,
         tenant: None,
         since: accurate_node.clock.now(),
-        until: Some(until),
+        until: Some(pause_end),
         forced: false,
     };
-    accurate_node.store.save_pause(&PauseRecord { pause: paused, set_by: "key_1".into(), reason: None }).await.unwrap();
-    let daily = Schedule { next_slot: Some(until), ..schedule("daily", 0) };
+    accurate_node
+        .store
+        .save_pause(&PauseRecord { pause: global_pause, set_by: "key_1".into(), reason: None })
+        .await
+        .unwrap();
+    let daily = Schedule { next_slot: Some(pause_end), ..schedule("daily", 0) };
     assert_eq!(
         accurate_node.store.write_schedule(&acme(), "daily", None, Some(&daily)).await,
         Ok(WriteScheduleResult::Done)

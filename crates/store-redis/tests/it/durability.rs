@@ -25,34 +25,37 @@ fn start_primary_and_replica() -> (RedisServer, RedisServer) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_durable_calls_wait_for_the_replica() {
     let (primary, replica) = start_primary_and_replica();
-    let scripts = ScriptClient::with_durability(&primary.url(), "s", Durability::Replicas(1));
-    scripts.add("both", WaitFor::Durable).await.unwrap();
+    let script_client = ScriptClient::with_durability(&primary.url(), "s", Durability::Replicas(1));
+    script_client.add("both", WaitFor::Durable).await.unwrap();
     assert_eq!(replica.query::<usize>(&["SISMEMBER", "test:{s}:set", "both"]), 1);
     replica.signal(Signal::STOP);
     let started_at = Instant::now();
-    let error = scripts.add("one", WaitFor::Durable).await.unwrap_err().to_string();
+    let error = script_client.add("one", WaitFor::Durable).await.unwrap_err().to_string();
     assert!(error.contains("the record was written, but is not yet as durable"), "{error}");
     assert!(started_at.elapsed() < Duration::from_millis(1_600), "{:?}", started_at.elapsed());
     // A call that needs no durability is not blocked by calls that are waiting for it.
-    let (durable_result, non_durable_result) = futures::join!(scripts.add("two", WaitFor::Durable), async {
+    let (durable_result, non_durable_result) = futures::join!(script_client.add("two", WaitFor::Durable), async {
         let started_at = Instant::now();
-        scripts.contains("one", WaitFor::Executed).await.map(|has_member| (has_member, started_at.elapsed()))
+        script_client.contains("one", WaitFor::Executed).await.map(|has_member| (has_member, started_at.elapsed()))
     });
     assert!(durable_result.is_err());
     let (has_member, elapsed) = non_durable_result.unwrap();
     assert_eq!(has_member, Value::Int(1), "the record must still be stored");
     assert!(elapsed < Duration::from_millis(400), "{elapsed:?}");
     // Neither the reply to a repeated call nor an earlier read counts as durable.
-    assert!(scripts.contains("one", WaitFor::Durable).await.is_err());
-    assert!(scripts.client.wait_durable().await.is_err());
-    assert_eq!(scripts.client.check().await.iter().map(|finding| finding.code).collect::<Vec<_>>(), ["durability"]);
+    assert!(script_client.contains("one", WaitFor::Durable).await.is_err());
+    assert!(script_client.client.wait_durable().await.is_err());
+    assert_eq!(
+        script_client.client.check().await.iter().map(|finding| finding.code).collect::<Vec<_>>(),
+        ["durability"]
+    );
     replica.signal(Signal::CONT);
-    retry_until_ok(Duration::from_secs(5), async || scripts.contains("one", WaitFor::Durable).await).await;
+    retry_until_ok(Duration::from_secs(5), async || script_client.contains("one", WaitFor::Durable).await).await;
     assert_eq!(replica.query::<usize>(&["SISMEMBER", "test:{s}:set", "one"]), 1);
-    scripts.client.wait_durable().await.unwrap();
+    script_client.client.wait_durable().await.unwrap();
 }
 
-/// Another connection wrote the value, so the reader's own last write says nothing about its durability.
+/// Another connection wrote the value, so waiting for the reader's own last write would not make that value durable.
 #[tokio::test]
 async fn a_durable_read_also_waits_for_replication() {
     let (primary, replica) = start_primary_and_replica();
@@ -103,9 +106,9 @@ async fn fsynced_writes_survive_a_kill() {
     let mut server = RedisServer::start(
         RedisOptions::default().with_config_line("appendonly yes").with_config_line("appendfsync always"),
     );
-    let scripts = ScriptClient::with_durability(&server.url(), "s", Durability::Fsync);
+    let script_client = ScriptClient::with_durability(&server.url(), "s", Durability::Fsync);
     for index in 0..20 {
-        scripts.add(&index.to_string(), WaitFor::Durable).await.unwrap();
+        script_client.add(&index.to_string(), WaitFor::Durable).await.unwrap();
     }
     server.kill();
     server.restart();
@@ -117,12 +120,13 @@ async fn a_newer_server_supports_fsync_durability_with_appendfsync_everysec() {
     let Some(options) = valkey_options() else { return };
     let mut server =
         RedisServer::start(options.with_config_line("appendonly yes").with_config_line("appendfsync everysec"));
-    let scripts =
+    let script_client =
         ScriptClient::new(RedisClient::open(client_settings(&server.url(), Durability::Fsync)).await.unwrap(), "s");
-    assert_eq!(scripts.client.check().await, []);
+    assert_eq!(script_client.client.check().await, []);
     // All calls finish within their own timeout, even though the server fsyncs only once a second.
-    let all_adds =
-        futures::future::join_all((0..300).map(async |index| scripts.add(&index.to_string(), WaitFor::Durable).await));
+    let all_adds = futures::future::join_all(
+        (0..300).map(async |index| script_client.add(&index.to_string(), WaitFor::Durable).await),
+    );
     let results = all_adds.await;
     assert_eq!(
         results.iter().filter(|result| result.is_err()).count(),
@@ -135,15 +139,15 @@ async fn a_newer_server_supports_fsync_durability_with_appendfsync_everysec() {
     assert_eq!(server.query::<usize>(&["SCARD", "test:{s}:set"]), 300);
 }
 
-/// The change must be detected although the connection stays open and no readiness check runs.
+/// A weaker `appendfsync` setting must be detected although the connection stays open and no readiness check runs.
 #[tokio::test]
 async fn reducing_the_servers_durability_is_detected_at_runtime() {
     let server = RedisServer::start(
         RedisOptions::default().with_config_line("appendonly yes").with_config_line("appendfsync always"),
     );
-    let scripts =
+    let script_client =
         ScriptClient::new(RedisClient::open(client_settings(&server.url(), Durability::Fsync)).await.unwrap(), "s");
-    scripts.add("before", WaitFor::Durable).await.unwrap();
+    script_client.add("before", WaitFor::Durable).await.unwrap();
     let () = server.query(&["CONFIG", "SET", "appendfsync", "everysec"]);
     let mut token_count = 0;
     let mut next_token = || {
@@ -151,12 +155,12 @@ async fn reducing_the_servers_durability_is_detected_at_runtime() {
         format!("n{token_count}")
     };
     let error = loop {
-        if let Err(error) = scripts.add(&next_token(), WaitFor::Durable).await {
+        if let Err(error) = script_client.add(&next_token(), WaitFor::Durable).await {
             break error.to_string();
         }
     };
     assert!(error.contains("needs appendfsync always"), "{error}");
-    assert!(scripts.add(&next_token(), WaitFor::Durable).await.is_err(), "later calls must also be rejected");
+    assert!(script_client.add(&next_token(), WaitFor::Durable).await.is_err(), "later calls must also be rejected");
     let () = server.query(&["CONFIG", "SET", "appendfsync", "always"]);
-    retry_until_ok(REDIS_TIMEOUT, async || scripts.add("after", WaitFor::Durable).await).await;
+    retry_until_ok(REDIS_TIMEOUT, async || script_client.add("after", WaitFor::Durable).await).await;
 }

@@ -79,7 +79,7 @@ fn each_error_maps_to_its_recovery_action() {
 }
 
 #[test]
-fn only_the_error_code_and_belfrys_own_messages_are_passed_on() {
+fn error_messages_include_only_the_code_and_belfrys_own_text() {
     for text in [
         "WRONGTYPE of ann@example.com",
         "ERR value ann@example.com is not an integer",
@@ -120,7 +120,7 @@ impl ErrorProvoker {
     }
 
     /// Asserts the error for a direct command, a script run by hash, a script rejected before it starts, and `pcall`.
-    fn assert_error_everywhere(&mut self, code: &str) {
+    fn assert_error_in_all_call_forms(&mut self, code: &str) {
         let hash = self.script_hash.clone();
         self.assert_error(code, &["SET", "key", "1"]);
         self.assert_error(code, &["EVALSHA", &hash, "1", "key", "1"]);
@@ -146,7 +146,8 @@ fn expect_error(code: &str, connection: &mut Connection, args: &[&str]) {
 #[track_caller]
 fn assert_known_error(code: &str, text: &str) {
     assert_eq!(classify(text).code(), code, "{text}");
-    let is_known = known_errors().iter().any(|(_, known_text)| normalise(known_text) == normalise(text));
+    let is_known =
+        known_errors().iter().any(|(_, known_text)| strip_hashes_and_ports(known_text) == strip_hashes_and_ports(text));
     if !is_known && std::env::var_os("BELFRY_WRITE_SNAPSHOTS").is_some() {
         let mut file = fs::File::options().append(true).open(ERROR_TEXTS_FILE).unwrap();
         return file.write_all(format!("{code}\t{text}\n").as_bytes()).unwrap();
@@ -155,7 +156,7 @@ fn assert_known_error(code: &str, text: &str) {
 }
 
 /// Removes the parts that differ between runs: hashes and ports.
-fn normalise(text: &str) -> String {
+fn strip_hashes_and_ports(text: &str) -> String {
     let is_script_hash = |word: &&str| word.len() > 40 && word.starts_with(|ch: char| ch.is_ascii_hexdigit());
     let stable_words = text.split_whitespace().filter(|word| !is_script_hash(word) && !word.starts_with("127.0.0.1:"));
     stable_words.collect::<Vec<_>>().join(" ")
@@ -165,10 +166,10 @@ fn provoke_on_single_server(options: RedisOptions) {
     let mut provoker = ErrorProvoker::new(options);
     provoker.assert_error("NOSCRIPT", &["EVALSHA", "ffffffffffffffffffffffffffffffffffffffff", "0"]);
     provoker.set_config("maxmemory", "1");
-    provoker.assert_error_everywhere("OOM");
+    provoker.assert_error_in_all_call_forms("OOM");
     provoker.set_config("maxmemory", "0");
     provoker.set_config("min-replicas-to-write", "1");
-    provoker.assert_error_everywhere("NOREPLICAS");
+    provoker.assert_error_in_all_call_forms("NOREPLICAS");
     provoker.set_config("min-replicas-to-write", "0");
     provoke_as_replica(&mut provoker);
     provoke_auth_errors(&mut provoker);
@@ -189,7 +190,7 @@ fn provoke_on_single_server(options: RedisOptions) {
     wait_until("the save fails", REDIS_TIMEOUT, || {
         provoker.server.try_query::<String>(&["SET", "key", "1"]).is_err().then_some(())
     });
-    provoker.assert_error_everywhere("MISCONF");
+    provoker.assert_error_in_all_call_forms("MISCONF");
     provoker.set_config("maxclients", "1");
     let stream = TcpStream::connect(provoker.server.address()).unwrap();
     let mut line = String::new();
@@ -207,7 +208,7 @@ fn provoke_as_replica(provoker: &mut ErrorProvoker) {
     });
     let () = provoker.server.query(&["REPLICAOF", "127.0.0.1", "1"]);
     wait_thread.join().unwrap();
-    provoker.assert_error_everywhere("READONLY");
+    provoker.assert_error_in_all_call_forms("READONLY");
     provoker.set_config("replica-serve-stale-data", "no");
     provoker.assert_error("MASTERDOWN", &["GET", "key"]);
     let hash = provoker.script_hash.clone();

@@ -16,21 +16,21 @@ use crate::script_client::{ScriptClient, retry_until_ok};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failover_under_load_loses_no_replicated_write() {
     let group = SentinelGroup::start(2, 3);
-    let scripts = Arc::new(ScriptClient::with_durability(&group.url(), "s", Durability::Replicas(1)));
-    scripts.add("first", WaitFor::Durable).await.unwrap();
+    let script_client = Arc::new(ScriptClient::with_durability(&group.url(), "s", Durability::Replicas(1)));
+    script_client.add("first", WaitFor::Durable).await.unwrap();
     let acknowledged_tokens: Arc<Mutex<BTreeSet<String>>> = Arc::default();
     let should_stop = Arc::new(AtomicBool::new(false));
     let tasks: tokio::task::JoinSet<()> = (0..4)
-        .map(|task| {
-            let (scripts, acknowledged_tokens, should_stop) =
-                (scripts.clone(), acknowledged_tokens.clone(), should_stop.clone());
+        .map(|task_index| {
+            let (script_client, acknowledged_tokens, should_stop) =
+                (script_client.clone(), acknowledged_tokens.clone(), should_stop.clone());
             async move {
                 for call_index in 0.. {
                     if should_stop.load(Ordering::SeqCst) {
                         return;
                     }
-                    let token = format!("{task}-{call_index}");
-                    if scripts.add(&token, WaitFor::Durable).await.is_ok() {
+                    let token = format!("{task_index}-{call_index}");
+                    if script_client.add(&token, WaitFor::Durable).await.is_ok() {
                         acknowledged_tokens.lock().unwrap().insert(token);
                     }
                 }
@@ -57,46 +57,46 @@ async fn a_failover_under_load_loses_no_replicated_write() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_client_leaves_a_demoted_primary_whose_connection_stays_open() {
+async fn the_client_switches_to_the_new_primary_while_the_old_connection_stays_open() {
     let group = SentinelGroup::start(1, 1);
-    let scripts = ScriptClient::for_url(&group.url(), "s");
-    scripts.add("before", WaitFor::Executed).await.unwrap();
+    let script_client = ScriptClient::for_url(&group.url(), "s");
+    script_client.add("before", WaitFor::Executed).await.unwrap();
     let (old_primary, new_primary, sentinel) = (&group.servers[0], &group.servers[1], &group.sentinels[0]);
     // Swap roles without the sentinel's involvement, so that it closes no client connections.
     let () = sentinel.query(&["SENTINEL", "REMOVE", MASTER_NAME]);
     let () = new_primary.query(&["REPLICAOF", "NO", "ONE"]);
     let () = old_primary.query(&["REPLICAOF", "127.0.0.1", &new_primary.port().to_string()]);
-    let error = scripts.add("during", WaitFor::Executed).await.unwrap_err().to_string();
+    let error = script_client.add("during", WaitFor::Executed).await.unwrap_err().to_string();
     assert!(error.contains("read-only replica") || error.contains("no known server"), "{error}");
     let () = sentinel.query(&["SENTINEL", "MONITOR", MASTER_NAME, "127.0.0.1", &new_primary.port().to_string(), "1"]);
-    retry_until_ok(REDIS_TIMEOUT, async || scripts.add("after", WaitFor::Executed).await).await;
+    retry_until_ok(REDIS_TIMEOUT, async || script_client.add("after", WaitFor::Executed).await).await;
     assert_eq!(new_primary.query::<usize>(&["SISMEMBER", "test:{s}:set", "after"]), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slot_migration_under_load_is_followed_and_loses_nothing() {
     let cluster = Cluster::start();
-    let scripts = ScriptClient::for_url(&cluster.url(), "moving");
-    let slot = key_slot(&scripts.key("set"));
+    let script_client = ScriptClient::for_url(&cluster.url(), "moving");
+    let slot = key_slot(&script_client.key("set"));
     let source_index = cluster.slot_owner(slot);
     let target_index = (source_index + 1) % 3;
-    scripts.add("before", WaitFor::Durable).await.unwrap();
+    script_client.add("before", WaitFor::Durable).await.unwrap();
     cluster.begin_migration(slot, source_index, target_index);
     // No keys have moved yet.
-    scripts.add("begun", WaitFor::Durable).await.unwrap();
+    script_client.add("begun", WaitFor::Durable).await.unwrap();
     assert_eq!(cluster.move_keys(slot, source_index, target_index, 1), 1);
-    let error = scripts.add("half", WaitFor::Durable).await.unwrap_err().to_string();
+    let error = script_client.add("half", WaitFor::Durable).await.unwrap_err().to_string();
     assert!(error.contains("the shard is unavailable until the migration completes"), "{error}");
     while cluster.move_keys(slot, source_index, target_index, 10) > 0 {}
-    let error = scripts.add("all but done", WaitFor::Durable).await.unwrap_err().to_string();
+    let error = script_client.add("all but done", WaitFor::Durable).await.unwrap_err().to_string();
     assert!(error.contains("(ASK)"), "{error}");
     // Other slots are served meanwhile.
     ScriptClient::for_url(&cluster.url(), "resting").add("one", WaitFor::Durable).await.unwrap();
     cluster.finish_migration(slot, source_index, target_index);
-    scripts.add("after", WaitFor::Durable).await.unwrap();
+    script_client.add("after", WaitFor::Durable).await.unwrap();
     let members: BTreeSet<String> = cluster.servers[target_index].query(&["SMEMBERS", "test:{moving}:set"]);
     assert_eq!(members, BTreeSet::from(["before", "begun", "after"].map(str::to_owned)));
-    assert_eq!(scripts.client.check().await, []);
+    assert_eq!(script_client.client.check().await, []);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,25 +108,31 @@ async fn cluster_is_discovered_from_any_seed_and_a_failed_server_affects_only_it
     let hash_tags: Vec<String> = (0..3).map(|index| hash_tag_on_server(&cluster, index)).collect();
     // The URL lists only the last server.
     let url = format!("redis+cluster://{}", cluster.servers[2].address());
-    let scripts: Vec<ScriptClient> = hash_tags.iter().map(|hash_tag| ScriptClient::for_url(&url, hash_tag)).collect();
-    for client in &scripts {
+    let script_clients: Vec<ScriptClient> =
+        hash_tags.iter().map(|hash_tag| ScriptClient::for_url(&url, hash_tag)).collect();
+    for client in &script_clients {
         client.add("before", WaitFor::Executed).await.unwrap();
     }
     cluster.servers[0].kill();
-    assert!(scripts[0].add("during", WaitFor::Executed).await.is_err());
-    for client in &scripts[1..] {
+    assert!(script_clients[0].add("during", WaitFor::Executed).await.is_err());
+    for client in &script_clients[1..] {
         retry_until_ok(REDIS_TIMEOUT, async || client.add("during", WaitFor::Executed).await).await;
     }
     assert!(
-        scripts[0].client.check().await.iter().any(|finding| finding.code == "unreachable" || finding.code == "slots")
+        script_clients[0]
+            .client
+            .check()
+            .await
+            .iter()
+            .any(|finding| finding.code == "unreachable" || finding.code == "slots")
     );
     cluster.servers[0].restart();
-    retry_until_ok(REDIS_TIMEOUT, async || scripts[0].add("after", WaitFor::Executed).await).await;
+    retry_until_ok(REDIS_TIMEOUT, async || script_clients[0].add("after", WaitFor::Executed).await).await;
 }
 
 fn hash_tag_on_server(cluster: &Cluster, index: usize) -> String {
     (0..)
-        .map(|number: u32| number.to_string())
+        .map(|candidate: u32| candidate.to_string())
         .find(|tag| cluster.slot_owner(key_slot(tag.as_bytes())) == index)
         .unwrap()
 }

@@ -118,7 +118,7 @@ async fn a_lost_attempted_mark_is_restored_for_a_claim_made_at_accept() {
 }
 
 #[tokio::test]
-async fn nothing_is_claimed_at_accept_during_the_quiet_period() {
+async fn nothing_is_claimed_at_accept_during_the_recovery_grace_period() {
     let (fixture, node, lost_claim) = RollbackFixture::with_lost_attempt_mark().await;
     assert!(node.accept_and_claim(2, intent(&node, "during")).await.is_empty());
     fixture.clock.step(5_000);
@@ -129,14 +129,14 @@ async fn nothing_is_claimed_at_accept_during_the_quiet_period() {
 
 #[tokio::test]
 async fn a_lost_settle_is_restored() {
-    let (mut fixture, node, events) = RollbackFixture::with_saved_intent("k").await;
+    let (mut fixture, node, listener) = RollbackFixture::with_saved_intent("k").await;
     let settled_delivery = node.claim_and_finish(1, State::Accepted).await;
     fixture.roll_back();
     assert_eq!(node.load_delivery(&settled_delivery).await, settled_delivery);
     assert_eq!(node.load_record("k").await.unwrap().state(), StateName::Accepted);
     assert!(node.claim_batch(claim_request(2, 10)).await.claims.is_empty());
     // Nothing was lost permanently, and the rollback was reported once.
-    let events = events.0.lock().unwrap().clone();
+    let events = listener.0.lock().unwrap().clone();
     assert!(
         matches!(&events[..], [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] if lost.is_empty()),
         "{events:?}"
@@ -150,14 +150,15 @@ async fn a_lost_accept_is_reported_by_id() {
     fixture.roll_back();
     assert!(node.load_record("kept").await.is_some());
     let events = listener.0.lock().unwrap().clone();
-    let [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] = &events[..] else { panic!("{events:?}") };
-    assert_eq!(lost[..], [notification_id("lost")]);
+    let [StoreHealthEvent::WritesLost { lost_notifications: lost_ids, .. }] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(lost_ids[..], [notification_id("lost")]);
     // The loss is not reported again after a second rollback.
     fixture.roll_back();
     assert!(node.load_record("kept").await.is_some());
     let later_events = listener.0.lock().unwrap().clone();
     assert!(
-        matches!(&later_events[..], [_, StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] if lost.is_empty()),
+        matches!(&later_events[..], [_, StoreHealthEvent::WritesLost { lost_notifications: lost, .. }]
+            if lost.is_empty()),
         "{later_events:?}"
     );
     // Resubmitting the intent recreates it.
@@ -191,7 +192,7 @@ async fn fences_after_a_rollback_exceed_all_earlier_ones() {
 async fn a_node_that_saw_later_writes_runs_recovery_again() {
     let mut fixture = RollbackFixture::new();
     let (first_node, _) = fixture.start_node();
-    let (second_node, events) = fixture.start_node();
+    let (second_node, listener) = fixture.start_node();
     first_node.create(intent(&first_node, "k")).await;
     fixture.save_snapshot();
     first_node.create(intent(&first_node, "a")).await;
@@ -201,9 +202,9 @@ async fn a_node_that_saw_later_writes_runs_recovery_again() {
     fixture.roll_back();
     assert!(first_node.load_record("a").await.is_none());
     assert!(second_node.load_record("b").await.is_none());
-    let events = events.0.lock().unwrap().clone();
-    let [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] = &events[..] else { panic!("{events:?}") };
-    assert_eq!(lost[..], ["b", "c", "d"].map(notification_id));
+    let events = listener.0.lock().unwrap().clone();
+    let [StoreHealthEvent::WritesLost { lost_notifications: lost_ids, .. }] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(lost_ids[..], ["b", "c", "d"].map(notification_id));
 }
 
 /// How long no claims are granted after a server restart: long enough for every node to detect the restart.
@@ -240,7 +241,7 @@ async fn unclaimed_deliveries_resume_after_the_grace_period() {
 /// A node unaware of the loss has kept writing, so the sequence number alone does not reveal the rollback.
 #[tokio::test]
 async fn data_loss_is_detected_despite_later_writes() {
-    let (mut fixture, node, events) = RollbackFixture::with_saved_intent("kept").await;
+    let (mut fixture, node, listener) = RollbackFixture::with_saved_intent("kept").await;
     node.create(intent(&node, "lost")).await;
     fixture.roll_back();
     let (new_node, _) = fixture.start_node();
@@ -248,9 +249,9 @@ async fn data_loss_is_detected_despite_later_writes() {
         new_node.create(intent(&new_node, &format!("new-{index}"))).await;
     }
     assert!(node.load_record("lost").await.is_none());
-    let events = events.0.lock().unwrap().clone();
-    let [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] = &events[..] else { panic!("{events:?}") };
-    assert_eq!(lost[..], [notification_id("lost")]);
+    let events = listener.0.lock().unwrap().clone();
+    let [StoreHealthEvent::WritesLost { lost_notifications: lost_ids, .. }] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(lost_ids[..], [notification_id("lost")]);
 }
 
 /// The first node restores its claim too late, but its provider call may have happened, so no second call may be made.
@@ -269,8 +270,8 @@ async fn an_attempted_claim_wins_over_one_granted_after_the_rollback() {
     assert!(depths.lanes.iter().all(|lane| (lane.due, lane.sending) == (0, 0)), "{depths:?}");
 }
 
-/// The server's clock is set back during the grace period. Waiting deliveries must not be delayed by the size of that
-/// step.
+/// The server's clock is set back during the grace period. Waiting deliveries must not be delayed by the amount that
+/// the clock was set back.
 #[tokio::test]
 async fn clock_stepping_back_does_not_extend_the_grace_period() {
     let (mut fixture, _, _) = RollbackFixture::with_saved_intent("k").await;
@@ -298,10 +299,10 @@ async fn clock_stepping_back_does_not_extend_the_grace_period() {
 /// The sequence number cannot reveal this restart: the new node has not seen one before, and its writes then raise it
 /// above the number that the first node saw.
 #[tokio::test]
-async fn a_restart_is_detected_without_info() {
+async fn a_restart_is_detected_when_the_info_command_is_disabled() {
     let server = RedisServer::start(RedisOptions::default().with_config_line("rename-command INFO \"\""));
     let mut fixture = RollbackFixture { server, clock: ManualClock::new() };
-    let (node, events) = fixture.start_node();
+    let (node, listener) = fixture.start_node();
     node.create(intent(&node, "kept")).await;
     fixture.save_snapshot();
     // A node that starts while the server stays up does not suspend claims.
@@ -317,41 +318,41 @@ async fn a_restart_is_detected_without_info() {
         new_node.create(intent(&new_node, &format!("new-{index}"))).await;
     }
     assert!(node.load_record("lost").await.is_none());
-    let events = events.0.lock().unwrap().clone();
-    let [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] = &events[..] else { panic!("{events:?}") };
-    assert_eq!(lost[..], [notification_id("lost")]);
+    let events = listener.0.lock().unwrap().clone();
+    let [StoreHealthEvent::WritesLost { lost_notifications: lost_ids, .. }] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(lost_ids[..], [notification_id("lost")]);
 }
 
 #[tokio::test]
 async fn a_record_whose_settle_and_move_were_lost_is_not_sent_again_and_moves_again() {
     let (mut fixture, node, _) = RollbackFixture::with_saved_intent("k").await;
     node.claim_and_finish(1, State::Delivered).await;
-    let moved = node.move_all_finished().await;
+    let moved_records = node.move_all_finished().await;
     fixture.roll_back();
-    assert_eq!(node.load_record("k").await.as_ref(), Some(&moved[0].record));
-    assert_eq!(node.move_all_finished().await, moved);
+    assert_eq!(node.load_record("k").await.as_ref(), Some(&moved_records[0].record));
+    assert_eq!(node.move_all_finished().await, moved_records);
 }
 
 #[tokio::test]
 async fn replayed_writes_do_not_bring_back_a_moved_record_or_overwrite_a_restored_one() {
-    let (mut fixture, node, events) = RollbackFixture::with_saved_intent("k").await;
-    let failed = node.claim_and_finish(1, State::Failed).await;
-    let moved = node.move_all_finished().await.remove(0);
+    let (mut fixture, node, listener) = RollbackFixture::with_saved_intent("k").await;
+    let failed_delivery = node.claim_and_finish(1, State::Failed).await;
+    let moved_record = node.move_all_finished().await.remove(0);
     fixture.save_snapshot();
     // This restore is lost, so the record is in the history store again.
-    assert!(node.try_restore(restore_request(&moved)).await);
+    assert!(node.try_restore(restore_request(&moved_record)).await);
     fixture.roll_back();
     assert_eq!(node.load_record("k").await, None);
-    let events = events.0.lock().unwrap().clone();
+    let events = listener.0.lock().unwrap().clone();
     assert!(
         matches!(&events[..], [StoreHealthEvent::WritesLost { lost_notifications: lost, .. }] if lost.is_empty()),
         "{events:?}"
     );
 
-    assert!(node.try_restore(restore_request(&moved)).await);
-    let resolved = ended(&node, &failed, State::Delivered);
-    assert_eq!(node.apply(&resolved).await, WriteResult::Done);
+    assert!(node.try_restore(restore_request(&moved_record)).await);
+    let resolved_delivery = ended(&node, &failed_delivery, State::Delivered);
+    assert_eq!(node.apply(&resolved_delivery).await, WriteResult::Done);
     fixture.save_snapshot();
     fixture.roll_back();
-    assert_eq!(node.load_delivery(&resolved).await, resolved);
+    assert_eq!(node.load_delivery(&resolved_delivery).await, resolved_delivery);
 }

@@ -70,7 +70,7 @@ async fn after_a_flush_the_installation_record_is_restored_and_lost_api_keys_are
     });
     assert_eq!(start_node(&server).await.get_or_init_secret([9; 32]).await.unwrap(), SECRET);
     expect_unavailable(store.find_key_by_hash(&api_key(1).hash).await);
-    // Creating a new key shows that the operator knows of the loss, so unknown keys are simply not found again.
+    // Creating a new key shows that the operator knows of the loss, so an unknown key is "not found" again.
     store.create(api_key(2)).await.unwrap();
     assert_eq!(store.find_key_by_hash(&api_key(1).hash).await.unwrap(), None);
     assert_eq!(store.find_key_by_hash(&api_key(2).hash).await.unwrap(), Some(api_key(2)));
@@ -98,7 +98,7 @@ async fn node_is_unavailable_while_its_installation_is_replaced() {
     let server = RedisServer::start_default();
     let store = start_node(&server).await;
     store.probe().await.unwrap();
-    let probe_reports = async |expected_text: &str| match store
+    let expect_probe_error = async |expected_text: &str| match store
         .probe()
         .await
         .err()
@@ -111,10 +111,10 @@ async fn node_is_unavailable_while_its_installation_is_replaced() {
     for (field, foreign_value) in [("secret", "another"), ("shards", "16"), ("layout", "99")] {
         let original: Vec<u8> = server.query(&["HGET", INSTALL_KEY, field]);
         let () = server.query(&["HSET", INSTALL_KEY, field, foreign_value]);
-        retry_until_ok(DETECTION_TIMEOUT, async || probe_reports("another installation").await).await;
+        retry_until_ok(DETECTION_TIMEOUT, async || expect_probe_error("another installation").await).await;
         expect_unavailable(store.find_key_by_hash(&api_key(1).hash).await);
         let () = server.query_bytes(&[b"HSET", INSTALL_KEY.as_bytes(), field.as_bytes(), &original]);
-        retry_until_ok(DETECTION_TIMEOUT, async || probe_reports("").await).await;
+        retry_until_ok(DETECTION_TIMEOUT, async || expect_probe_error("").await).await;
     }
 }
 

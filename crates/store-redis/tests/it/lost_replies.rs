@@ -247,14 +247,20 @@ async fn register_with_lost_replies(drop_count: usize) -> Vec<bool> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registration_succeeds_whichever_reply_is_lost() {
-    let failed = register_with_lost_replies(1).await;
-    assert!(failed.len() >= REGISTRATION_STEPS, "every step's reply must have been dropped: {failed:?}");
-    assert!(failed.iter().all(|failed| !failed));
+    let failed_per_run = register_with_lost_replies(1).await;
+    assert!(
+        failed_per_run.len() >= REGISTRATION_STEPS,
+        "every step's reply must have been dropped: {failed_per_run:?}"
+    );
+    assert!(failed_per_run.iter().all(|has_failed| !has_failed));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_registration_is_completed_by_repeating_it() {
-    let failed = register_with_lost_replies(usize::MAX).await;
+    let failed_per_run = register_with_lost_replies(usize::MAX).await;
     // Replies to the client's own periodic calls are dropped too, and those drops do not fail the registration.
-    assert!(failed.iter().filter(|failed| **failed).count() >= REGISTRATION_STEPS, "{failed:?}");
+    assert!(
+        failed_per_run.iter().filter(|has_failed| **has_failed).count() >= REGISTRATION_STEPS,
+        "{failed_per_run:?}"
+    );
 }

@@ -42,7 +42,7 @@ fn tenant_key(n: i64) -> ApiKey {
     ApiKey { tenant: format!("t{n:05}"), ..api_key(n) }
 }
 
-/// Stores keys as the first release does, which has no tenant index.
+/// Stores API keys as Belfry's first release did, without adding them to the tenant index.
 fn create_unindexed_keys(server: &RedisServer, keys: impl IntoIterator<Item = ApiKey>) {
     let existing_count: usize = server.query(&["HLEN", "belfry:{i}:keys"]);
     let (mut store_bodies, mut store_creation_times) = (redis::cmd("HSET"), redis::cmd("ZADD"));
@@ -78,7 +78,7 @@ async fn keys_that_older_nodes_create_are_indexed_before_and_during_an_upgrade()
 }
 
 #[tokio::test]
-async fn an_unreadable_key_hides_no_other_tenant() {
+async fn an_unreadable_api_key_does_not_prevent_listing_other_tenants() {
     let server = RedisServer::start_default();
     create_unindexed_keys(&server, (1..=3).map(tenant_key));
     let _: usize = server.query(&["HSET", "belfry:{i}:keys", &api_key(2).id, "{"]);

@@ -15,14 +15,14 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
 
-const ROOT: &str = "belfry:{0}:";
+const SHARD_KEY_PREFIX: &str = "belfry:{0}:";
 
 fn new_harness(server: &RedisServer) -> Harness {
     let clock = ManualClock::new();
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     let client = RedisClient::from_url(&server.url()).unwrap();
-    let (names, marker) = (KeyNames::new("belfry".into(), 1), belfry_test_support::redis::unique_instance_id());
-    Harness::with_store(RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), marker), &clock)
+    let (names, instance_id) = (KeyNames::new("belfry".into(), 1), belfry_test_support::redis::unique_instance_id());
+    Harness::with_store(RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), instance_id), &clock)
 }
 
 /// Stores finished SMS notifications, of which every tenth has failed.
@@ -47,7 +47,7 @@ async fn move_and_compact(harness: &Harness) -> usize {
 }
 
 fn shard_keys(server: &RedisServer) -> Vec<Vec<u8>> {
-    server.query(&["KEYS", &format!("{ROOT}*")])
+    server.query(&["KEYS", &format!("{SHARD_KEY_PREFIX}*")])
 }
 
 #[tokio::test]
@@ -60,8 +60,8 @@ async fn a_moved_record_takes_under_64_bytes_even_beside_scheduled_ones() {
     harness.create(due_in(intent(&harness, "scheduled"), 100 * MOVE_AFTER_MS)).await;
     store_finished(&harness, COUNT).await;
     assert_eq!(move_and_compact(&harness).await, COUNT);
-    let size_of = |key: &Vec<u8>| server.query_bytes::<usize>(&[b"MEMORY", b"USAGE", key, b"SAMPLES", b"0"]);
-    let byte_count: usize = shard_keys(&server).iter().map(size_of).sum();
+    let memory_usage = |key: &Vec<u8>| server.query_bytes::<usize>(&[b"MEMORY", b"USAGE", key, b"SAMPLES", b"0"]);
+    let byte_count: usize = shard_keys(&server).iter().map(memory_usage).sum();
     assert!(byte_count < 64 * COUNT, "{} bytes per record", byte_count / COUNT);
     assert_eq!(harness.store.search(query_all(acme())).await.unwrap().records.len(), 1);
 }
@@ -75,7 +75,7 @@ async fn only_tombstones_and_counters_remain_after_a_restore_and_a_second_move()
         assert!(harness.try_restore(restore_request(&whole_record)).await);
     }
     assert_eq!(move_and_compact(&harness).await, 40);
-    let to_name = |key: &Vec<u8>| String::from_utf8_lossy(&key[ROOT.len()..]).into_owned();
+    let to_name = |key: &Vec<u8>| String::from_utf8_lossy(&key[SHARD_KEY_PREFIX.len()..]).into_owned();
     let mut names: BTreeSet<String> = shard_keys(&server).iter().map(to_name).collect();
     for name in "z0 buckets counts epochs era keeps live mover movescan ord phonegap pos run seq tombs".split(' ') {
         names.remove(name);
@@ -87,7 +87,7 @@ async fn only_tombstones_and_counters_remain_after_a_restore_and_a_second_move()
 async fn changes_are_tracked_only_while_a_mover_runs() {
     let server = RedisServer::start_default();
     let harness = new_harness(&server);
-    let is_tracking = || server.query::<bool>(&["EXISTS", &format!("{ROOT}changed")]);
+    let is_tracking = || server.query::<bool>(&["EXISTS", &format!("{SHARD_KEY_PREFIX}changed")]);
     let finish = async |nonce: u64| {
         harness.create(intent(&harness, &format!("k{nonce}"))).await;
         harness.claim_and_finish(nonce, State::Failed).await;

@@ -53,9 +53,9 @@ async fn deliveries_in_progress_are_settled_and_purged_when_memory_is_full() {
         assert_eq!(harness.mark_attempted(claim, claim.delivery.rev).await, WriteResult::Done);
     }
     let settles = claims.iter().map(|claim| {
-        let mut next = ended(&harness, &claim.delivery, State::Accepted);
-        next.rev += 1;
-        SettleRequest::new(next, claim.token)
+        let mut settled_delivery = ended(&harness, &claim.delivery, State::Accepted);
+        settled_delivery.rev += 1;
+        SettleRequest::new(settled_delivery, claim.token)
     });
     assert_eq!(harness.store.settle(settles.collect()).await.unwrap(), vec![WriteResult::Done; 8]);
     let purge_request = PurgeRequest { now: harness.now(), record_retention: Duration::from_secs(60), limit: 100 };

@@ -202,7 +202,7 @@ async fn suppression_lookups_succeed_for_every_address_whose_server_is_available
     assert!(expected_availability.contains(&true) && expected_availability.contains(&false));
 }
 
-/// Every send looks for its tenant's default brand, so that must not depend on any one server.
+/// Every send looks up its tenant's default brand, so that lookup must not depend on any one server.
 #[tokio::test(flavor = "multi_thread")]
 async fn unused_and_cached_brands_are_looked_up_whichever_server_is_frozen() {
     let cluster = Cluster::start();
@@ -212,15 +212,15 @@ async fn unused_and_cached_brands_are_looked_up_whichever_server_is_frozen() {
     let (harness, clock) = (harness_for(&cluster), Arc::new(ShiftedClock::frozen()));
     let new_node = || BrandStore::new(Vault::new(harness.store.clone(), clock.clone(), "", &[7; 32]), clock.clone());
     let (node, brand) = (new_node(), Brand { id: "default".into(), name: "Acme".into(), ..Brand::default() });
-    let (owner, other) = (acme(), Owner { tenant: "other".into(), ..acme() });
+    let (owner, other_owner) = (acme(), Owner { tenant: "other".into(), ..acme() });
     retry_until_ok(REDIS_TIMEOUT, async || node.put(&owner, &brand).await).await;
     for server in &cluster.servers {
         retry_until_ok(REDIS_TIMEOUT, async || node.get(&owner, "default").await).await;
         server.signal(Signal::STOP);
         clock.advance(Duration::from_secs(3_600));
-        assert_eq!(retry_until_ok(REDIS_TIMEOUT, async || new_node().get(&other, "default").await).await, None);
-        let cached = retry_until_ok(REDIS_TIMEOUT, async || node.get(&owner, "default").await).await;
-        assert_eq!(cached.as_deref(), Some(&brand));
+        assert_eq!(retry_until_ok(REDIS_TIMEOUT, async || new_node().get(&other_owner, "default").await).await, None);
+        let cached_brand = retry_until_ok(REDIS_TIMEOUT, async || node.get(&owner, "default").await).await;
+        assert_eq!(cached_brand.as_deref(), Some(&brand));
         server.signal(Signal::CONT);
         cluster.wait_until_healthy();
     }
@@ -266,7 +266,7 @@ async fn claims_granted_by_a_frozen_server_when_it_resumes_are_recovered() {
     };
     // The server runs the calls that had reached it, one for each of its shards.
     wait_until("the resumed server has granted claims", REDIS_TIMEOUT, || (total_lease_count() > 0).then_some(()));
-    // The other servers may have marked it as failed.
+    // The other servers may have marked the frozen server as failed.
     cluster.wait_until_healthy();
     let mut claims_after_resume = Vec::new();
     for nonce in 2..6 {

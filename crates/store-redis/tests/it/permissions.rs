@@ -43,12 +43,12 @@ fn create_documented_user(server: &RedisServer, acl_changes: &[&str]) -> String 
     format!("redis://belfry:word@{}", server.address())
 }
 
-/// Uses the server's clock, as production does.
+/// Opens a store that uses the server's clock for leases, as production does.
 async fn open_store(url: &str, durability: Durability, clock: &Arc<ManualClock>) -> Arc<RedisStore> {
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Server };
     let client = RedisClient::open(client_settings(url, durability)).await.unwrap();
-    let (names, marker) = (KeyNames::new("belfry".into(), 2), belfry_test_support::redis::unique_instance_id());
-    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), marker)
+    let (names, instance_id) = (KeyNames::new("belfry".into(), 2), belfry_test_support::redis::unique_instance_id());
+    RedisStore::new(client, names, clocks, Arc::new(NoopHealthListener), instance_id)
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn the_documented_acl_has_exactly_the_required_commands() {
 }
 
 #[tokio::test]
-async fn a_refused_command_is_named_by_the_check_and_by_the_script_that_needs_it() {
+async fn health_check_and_script_errors_name_the_refused_command() {
     for options in [RedisOptions::default()].into_iter().chain(valkey_options()) {
         let server = RedisServer::start(options.with_config_line("rename-command HVALS \"\""));
         let url = format!("redis://belfry:word@{}", server.address());
@@ -86,13 +86,14 @@ async fn a_refused_command_is_named_by_the_check_and_by_the_script_that_needs_it
 }
 
 #[tokio::test]
-async fn the_store_works_without_info_and_reports_its_limitations() {
+async fn the_store_works_without_the_info_command_and_reports_its_limitations() {
     let (server, clock) = (RedisServer::start_default(), ManualClock::new());
     let store = open_store(&create_documented_user(&server, &["-info"]), Durability::Ack, &clock).await;
-    let notes = store.server_limitations().await;
+    let limitations = store.server_limitations().await;
     assert!(
-        matches!(&notes[..], [restart_note, eviction_note] if restart_note.contains("INFO") && eviction_note.contains("maxmemory-policy")),
-        "{notes:?}"
+        matches!(&limitations[..], [restart_note, eviction_note]
+            if restart_note.contains("INFO") && eviction_note.contains("maxmemory-policy")),
+        "{limitations:?}"
     );
     exercise_store(store.clone(), &clock).await;
     // With CONFIG GET, the eviction policy is still checked.
@@ -168,7 +169,7 @@ async fn exercise_schedules(harness: &Harness) {
     assert_eq!(harness.load_schedule(&acme(), "daily").await, None);
 }
 
-/// Uses the server's clock, so that a reservation ends at the moment it is reported as ended.
+/// Expects a store that uses the server's clock, so that a reservation ends at the moment it is reported as ended.
 async fn exercise_caps(harness: &Harness) {
     let cap = |name: &[u8]| CapLimit {
         ledger_key: derive_key(KeyKind::Cap, &[name]),
@@ -263,10 +264,10 @@ async fn a_node_that_leaves_stops_sending_heartbeats() {
         (last_heartbeat("leaving").is_some() && last_heartbeat("staying").is_some()).then_some(())
     });
     leaving_node.leave("leaving").await.unwrap();
-    let baseline = last_heartbeat("staying").unwrap();
+    let heartbeat_at_leave = last_heartbeat("staying").unwrap();
     // Wait for two heartbeat intervals.
     wait_until("the remaining node has sent two more heartbeats", REDIS_TIMEOUT, || {
         assert_eq!(last_heartbeat("leaving"), None);
-        (last_heartbeat("staying").unwrap() >= baseline + 2_000).then_some(())
+        (last_heartbeat("staying").unwrap() >= heartbeat_at_leave + 2_000).then_some(())
     });
 }

@@ -105,7 +105,7 @@ async fn a_partly_applied_hold_is_completed_by_the_next_startup() {
 }
 
 #[tokio::test]
-async fn a_shard_rolled_back_to_before_the_hold_gets_it_again_before_granting_claims() {
+async fn recovery_reapplies_a_lost_hold_before_the_shard_grants_claims() {
     let (server, clock) = (RedisServer::start_default(), ManualClock::new());
     let first_node = start_node(&server.url(), 1, &clock);
     first_node.create(intent(&first_node, "k")).await;

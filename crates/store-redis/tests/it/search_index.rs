@@ -57,7 +57,7 @@ async fn purge(harness: &Harness) {
 }
 
 #[tokio::test]
-async fn an_epoch_is_compacted_to_its_surviving_records_and_deleted_with_the_last() {
+async fn an_index_epoch_is_compacted_by_purges_and_deleted_with_its_last_record() {
     let server = RedisServer::start_default();
     let harness = open_store(&server, 1);
     let mut long_lived = due_in(intent(&harness, "lasting"), 3_600_000);
@@ -133,12 +133,12 @@ async fn reaching_the_scan_limit_in_one_shard_skips_no_record_of_another() {
         (0..100).map(|n| format!("k{n}")).filter(|key| names.shard_of(&notification_id(key).0) == shard).collect()
     };
     let shard_keys = [0, 1].map(keys_in_shard);
-    let (oldest, middle, newest) = (&shard_keys[1][0], &shard_keys[0][0], &shard_keys[1][1]);
-    for key in [oldest, middle, newest] {
+    let (oldest_key, middle_key, newest_key) = (&shard_keys[1][0], &shard_keys[0][0], &shard_keys[1][1]);
+    for key in [oldest_key, middle_key, newest_key] {
         harness.create(intent(&harness, key)).await;
         harness.clock.step(1_000);
     }
-    // Between `middle` and `newest`, shard 0 has more epochs without a match than one search scans.
+    // Between `middle_key` and `newest_key`, shard 0 has more epochs without a match than one search scans.
     let middle_position: f64 = server.query(&["ZSCORE", "belfry:{0}:epochs", "0"]);
     for epoch in 1..=100_u32 {
         let position = (middle_position + f64::from(epoch)).to_string();
@@ -146,7 +146,7 @@ async fn reaching_the_scan_limit_in_one_shard_skips_no_record_of_another() {
     }
 
     let mut query = query_all(acme());
-    for expected_keys in [vec![newest], vec![middle, oldest]] {
+    for expected_keys in [vec![newest_key], vec![middle_key, oldest_key]] {
         let page = harness.store.search(query.clone()).await.unwrap();
         assert_eq!(
             Vec::from_iter(page.records.iter().map(|record| record.notification.id)),

@@ -56,7 +56,7 @@ async fn expect_call_error(client: ScriptClient) -> String {
 async fn a_certificate_problem_is_reported_by_name() {
     let (valid_cert, expired_cert) = (Certificate::valid_for("127.0.0.1"), Certificate::new("127.0.0.1", 2000));
     let wrong_name_cert = Certificate::valid_for("redis.example");
-    for (server_cert, trusted_cert, problem) in [
+    for (server_cert, trusted_cert, expected_error) in [
         (&valid_cert, &wrong_name_cert, "has an unknown issuer"),
         (&expired_cert, &expired_cert, "has expired"),
         (&wrong_name_cert, &wrong_name_cert, "is not valid for the name 127.0.0.1"),
@@ -64,7 +64,7 @@ async fn a_certificate_problem_is_reported_by_name() {
         let [port] = free_ports();
         let _server = RedisServer::start(server_cert.server_options(port));
         let error = expect_call_error(trusted_cert.trusting_client(&format!("rediss://127.0.0.1:{port}"), "s")).await;
-        assert!(error.contains(&format!("TLS certificate {problem}")), "{error}");
+        assert!(error.contains(&format!("TLS certificate {expected_error}")), "{error}");
     }
 }
 
@@ -84,12 +84,12 @@ async fn a_client_certificate_may_be_optional_but_not_required() {
 }
 
 /// Starts a Cluster whose primaries announce 127.0.0.1 and have one certificate each. Returns them and their TLS ports.
-fn start_cluster(certificates: [&Certificate; 2], ca_file: &Certificate) -> ([RedisServer; 2], [u16; 2]) {
+fn start_cluster(certificates: [&Certificate; 2], ca_bundle: &Certificate) -> ([RedisServer; 2], [u16; 2]) {
     let (ports, bus_ports): ([u16; 2], [u16; 2]) = (free_ports(), free_ports());
     let servers = [0, 1].map(|index| {
         let options = certificates[index]
             .server_options(ports[index])
-            .with_config_line(&format!("tls-ca-cert-file {}", ca_file.path().display()))
+            .with_config_line(&format!("tls-ca-cert-file {}", ca_bundle.path().display()))
             .with_config_line("cluster-enabled yes")
             .with_config_line("tls-cluster yes")
             .with_config_line("cluster-announce-ip 127.0.0.1")

@@ -87,12 +87,12 @@ async fn an_unreadable_delivery_blocks_no_claim_settle_or_sweep() {
     let loaded_deliveries =
         harness.store.load(vec![claims[0].delivery.id, broken_id, claims[1].delivery.id]).await.unwrap();
     assert_eq!(loaded_deliveries.len(), 2);
-    let settle_request = |claim: usize| {
-        SettleRequest::new(ended(harness, &claims[claim].delivery, State::Accepted), claims[claim].token)
+    let settle_request = |index: usize| {
+        SettleRequest::new(ended(harness, &claims[index].delivery, State::Accepted), claims[index].token)
     };
     let mut broken_settle = settle_request(0);
-    let next = Arc::make_mut(&mut broken_settle.next);
-    (next.id, next.rev) = (broken_id, 99);
+    let broken_delivery = Arc::make_mut(&mut broken_settle.next);
+    (broken_delivery.id, broken_delivery.rev) = (broken_id, 99);
     broken_settle.token = harness
         .store
         .list_active_claims(10)
@@ -181,15 +181,15 @@ async fn callers_batched_after_an_unreadable_record_get_their_own_results() {
     let harness = &fixture.harness;
     fixture.corrupt_delivery("broken");
     // The runtime has one thread, so all three requests are queued before the shard's batch task runs.
-    let (failed, created, duplicate) = futures::join!(
+    let (corrupt_result, created_result, duplicate_result) = futures::join!(
         harness.store.accept(vec![intent(harness, "broken"), intent(harness, "a")]),
         harness.store.accept(vec![intent(harness, "new")]),
         harness.store.accept(vec![intent(harness, "b")])
     );
-    assert!(matches!(failed, Err(StoreError::Corrupt(_))), "{failed:?}");
-    let (created, duplicate) = (created.unwrap(), duplicate.unwrap());
-    assert!(matches!(created[..], [AcceptResult::Created]), "{created:?}");
-    let [AcceptResult::Duplicate(record)] = &duplicate[..] else { panic!("{duplicate:?}") };
+    assert!(matches!(corrupt_result, Err(StoreError::Corrupt(_))), "{corrupt_result:?}");
+    let (created_result, duplicate_result) = (created_result.unwrap(), duplicate_result.unwrap());
+    assert!(matches!(created_result[..], [AcceptResult::Created]), "{created_result:?}");
+    let [AcceptResult::Duplicate(record)] = &duplicate_result[..] else { panic!("{duplicate_result:?}") };
     assert_eq!(record.notification.id, notification_id("b"));
 }
 
@@ -242,20 +242,25 @@ async fn a_missing_suppression_hash_does_not_truncate_the_list() {
 async fn a_suppression_key_of_the_wrong_type_fails_only_its_own_address() {
     let fixture = RedisFixture::with_notifications(&[]).await;
     let store = &fixture.harness.store;
-    let [older, broken, absent] = [0, 1, 2].map(|n| manual_suppression(&n.to_string(), UnixMs(START.0 + n)));
-    for entry in [&older, &broken] {
+    let [valid_entry, corrupt_entry, unstored_entry] =
+        [0, 1, 2].map(|n| manual_suppression(&n.to_string(), UnixMs(START.0 + n)));
+    for entry in [&valid_entry, &corrupt_entry] {
         fixture.harness.suppress(&acme(), entry).await;
     }
-    let key = fixture.names.address_suppressions(&broken.id(&acme()).address_key);
+    let key = fixture.names.address_suppressions(&corrupt_entry.id(&acme()).address_key);
     let () = fixture.server.query_bytes(&[&b"SET"[..], &key, b"text"]);
-    let results =
-        store.find_suppressions([&older, &broken, &absent].map(|entry| entry.addressee(&acme())).into()).await;
-    assert_eq!((&results[0], &results[2]), (&Ok(vec![older.clone()]), &Ok(Vec::new())));
+    let results = store
+        .find_suppressions([&valid_entry, &corrupt_entry, &unstored_entry].map(|entry| entry.addressee(&acme())).into())
+        .await;
+    assert_eq!((&results[0], &results[2]), (&Ok(vec![valid_entry.clone()]), &Ok(Vec::new())));
     assert!(matches!(&results[1], Err(StoreError::Corrupt(what)) if what.contains("wrong type")), "{results:?}");
     // The listing continues past the broken entry.
     let first_page = store.list_suppressions(&acme(), None, 1).await.unwrap();
     assert!(first_page.entries.is_empty() && first_page.next_cursor.is_some(), "{first_page:?}");
-    assert_eq!(store.list_suppressions(&acme(), first_page.next_cursor.as_deref(), 1).await.unwrap().entries, [older]);
+    assert_eq!(
+        store.list_suppressions(&acme(), first_page.next_cursor.as_deref(), 1).await.unwrap().entries,
+        [valid_entry]
+    );
 }
 
 #[tokio::test]
@@ -269,7 +274,7 @@ async fn a_preference_key_of_the_wrong_type_fails_only_its_own_recipient() {
 }
 
 #[tokio::test]
-async fn a_long_run_of_missing_suppressions_does_not_end_the_list() {
+async fn many_consecutive_missing_suppressions_do_not_truncate_the_list() {
     let fixture = RedisFixture::with_notifications(&[]).await;
     let entries: Vec<_> = (0..40).map(|n| manual_suppression(&n.to_string(), UnixMs(START.0 + n))).collect();
     for entry in &entries {

@@ -38,9 +38,9 @@ fn used_memory(server: &RedisServer) -> usize {
 }
 
 /// A run with a 150-byte body that waits in a queue, and is listed under its trigger and under its recipient.
-fn sleeping_run(number: u32) -> Transaction {
-    let key = |kind: &str| -> Key { acme().document_key(kind, &[&number.to_string()]) };
-    let join_lists = [workflow_key(1, 1), key("recipient")].map(|list| ListMembership { list, position: number });
+fn sleeping_run(run_number: u32) -> Transaction {
+    let key = |kind: &str| -> Key { acme().document_key(kind, &[&run_number.to_string()]) };
+    let join_lists = [workflow_key(1, 1), key("recipient")].map(|list| ListMembership { list, position: run_number });
     transaction(RecordWrite {
         body: vec![1; 150],
         due: DUE_AT_START,
@@ -57,9 +57,9 @@ async fn a_sleeping_run_uses_at_most_600_bytes() {
     // The first call loads the script and creates the connections.
     retry_until_ok(REDIS_TIMEOUT, async || store.commit_records(vec![sleeping_run(RUN_COUNT)]).await).await;
     let memory_before = used_memory(&server);
-    for first in (0..RUN_COUNT).step_by(100) {
+    for batch_start in (0..RUN_COUNT).step_by(100) {
         // A call can time out on a busy machine. Repeating a commit stores nothing twice.
-        let commit = async || store.commit_records((first..first + 100).map(sleeping_run).collect()).await;
+        let commit = async || store.commit_records((batch_start..batch_start + 100).map(sleeping_run).collect()).await;
         assert_eq!(retry_until_ok(REDIS_TIMEOUT, commit).await, vec![CommitResult::Done; 100]);
     }
     let bytes_per_run = (used_memory(&server) - memory_before) / RUN_COUNT as usize;

@@ -28,7 +28,7 @@ const SEQ_FLOOR_KEY: &str = "seq_floor";
 
 /// The highest search position that can be used as a notification's `seq`. Higher ones come from another kind of live
 /// store, and would leave too little of the key range for deliveries.
-const MAX_POSITION: u64 = (i64::MAX / schema::DELIVERY_SLOTS / 2).cast_unsigned();
+const MAX_POSITION: u64 = (i64::MAX / schema::DELIVERY_KEYS_PER_NOTIFICATION / 2).cast_unsigned();
 
 #[async_trait]
 impl LiveRecordStore for SqliteStore {
@@ -38,7 +38,7 @@ impl LiveRecordStore for SqliteStore {
             return Ok(MovableBatch { records: Vec::new(), has_more });
         }
         // Parse the records on a reader, to keep that work off the single writer thread.
-        let records = self.executor.read(move |reads, _| reads.export(&seqs)).await?;
+        let records = self.executor.read(move |reads, _| reads.export_records(&seqs)).await?;
         // Wait for the disk first, so that the history store never gets a revision that a power failure could undo
         // here.
         self.wait_until_durable().await?;
@@ -90,10 +90,10 @@ impl SqliteCore {
 impl ReadQueries<'_> {
     /// Loads the leased records in full, omitting those that are unreadable, or have been deleted or reopened since
     /// they were leased.
-    fn export(&self, seqs: &[i64]) -> Result<Vec<WholeRecord>> {
+    fn export_records(&self, seqs: &[i64]) -> Result<Vec<WholeRecord>> {
         let mut records = Vec::with_capacity(seqs.len());
         for seq in seqs {
-            match self.export_one(*seq) {
+            match self.export_record(*seq) {
                 Err(DbError::Corrupt(_)) => {}
                 whole => records.extend(whole?),
             }
@@ -101,7 +101,7 @@ impl ReadQueries<'_> {
         Ok(records)
     }
 
-    fn export_one(&self, seq: i64) -> Result<Option<WholeRecord>> {
+    fn export_record(&self, seq: i64) -> Result<Option<WholeRecord>> {
         if self.finished_revision(seq)?.is_none() {
             return Ok(None);
         }

@@ -25,16 +25,16 @@ const fn is_in_progress(state: StateName) -> bool {
     matches!(state, StateName::Scheduled | StateName::Queued | StateName::Deferred | StateName::Sending)
 }
 
-fn last_change(delivery: &Delivery) -> UnixMs {
+fn last_changed_at(delivery: &Delivery) -> UnixMs {
     delivery.timeline.last_entry_at().max(delivery.ended_at).unwrap_or(delivery.due_at)
 }
 
 impl SqliteCore {
     /// Queues the notification `seq` for moving, if records are being moved to a history store and the delivery just
     /// written has finished.
-    pub(crate) fn track_change(&self, seq: i64, written: &Delivery) -> Result<()> {
-        if self.has_mover && !is_in_progress(written.state.name()) {
-            self.queue_for_move(seq, last_change(written))?;
+    pub(crate) fn queue_for_move_if_finished(&self, seq: i64, written_delivery: &Delivery) -> Result<()> {
+        if self.has_mover && !is_in_progress(written_delivery.state.name()) {
+            self.queue_for_move(seq, last_changed_at(written_delivery))?;
         }
         Ok(())
     }
@@ -57,10 +57,10 @@ impl SqliteCore {
             usize::from(limit) - candidates.len(),
         )?);
         let has_more = has_unscanned || candidates.len() == usize::from(limit);
-        let (mut leased, mut byte_count) = (Vec::new(), 0);
+        let (mut leased_seqs, mut byte_count) = (Vec::new(), 0);
         for seq in candidates {
             if byte_count >= MAX_LEASED_BYTES {
-                return Ok((leased, true));
+                return Ok((leased_seqs, true));
             }
             if self.reads().finished_revision(seq)?.is_none() {
                 // The record is no longer finished, so dequeue it. The write that finishes it will queue it again.
@@ -69,9 +69,9 @@ impl SqliteCore {
             }
             self.conn.prepare_cached(sql::LEASE_MOVE)?.execute([seq, now.plus(lease).0])?;
             byte_count += self.conn.prepare_cached(sql::CONTENT_BYTES)?.query_row([seq], |row| row.get::<_, i64>(0))?;
-            leased.push(seq);
+            leased_seqs.push(seq);
         }
-        Ok((leased, has_more))
+        Ok((leased_seqs, has_more))
     }
 
     fn select_queued(&self, sql: &str, cutoff_ms: i64, limit: usize) -> Result<Vec<i64>> {
@@ -96,7 +96,7 @@ impl SqliteCore {
             let changed_at = match self.reads().load_deliveries(*seq) {
                 // An unreadable record stays until it expires, and does not block the others.
                 Err(DbError::Corrupt(_)) => continue,
-                deliveries => deliveries?.iter().map(last_change).max(),
+                deliveries => deliveries?.iter().map(last_changed_at).max(),
             };
             self.queue_for_move(*seq, changed_at.unwrap_or(UnixMs(0)))?;
         }
@@ -115,7 +115,7 @@ impl ReadQueries<'_> {
         let duplicate_count: Option<i64> =
             self.conn.prepare_cached(sql::DUPLICATE_COUNT)?.query_row([seq], |row| row.get(0)).optional()?;
         let Some(mut revision) = duplicate_count else { return Ok(None) };
-        let mut statement = self.conn.prepare_cached(sql::REVS_OF)?;
+        let mut statement = self.conn.prepare_cached(sql::DELIVERY_REVISIONS)?;
         let mut deliveries = statement.query([seq])?;
         while let Some(row) = deliveries.next()? {
             if is_in_progress(row.get::<_, StateColumn>(0)?.0) {

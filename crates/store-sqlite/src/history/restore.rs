@@ -27,12 +27,16 @@ impl SqliteCore {
         let seq = self.restore_notification(request)?;
         self.restore_deliveries(seq, request)?;
         if let Some(content) = content {
-            let version = record.notification.template.as_ref().map(|template| template.version.as_str());
-            self.conn.prepare_cached(sql::ADD_INPUTS)?.execute(params![seq, version, content.inputs])?;
+            let template_version = record.notification.template.as_ref().map(|template| template.version.as_str());
+            self.conn.prepare_cached(sql::ADD_INPUTS)?.execute(params![seq, template_version, content.inputs])?;
             self.attach(seq, &content.attachments)?;
         }
-        for (number, duplicate) in (1..=record.duplicate_count).rev().zip(duplicates.iter().rev()) {
-            self.conn.prepare_cached(sql::ADD_DUPLICATE)?.execute(params![seq, number, duplicate.to_line()])?;
+        for (duplicate_number, duplicate) in (1..=record.duplicate_count).rev().zip(duplicates.iter().rev()) {
+            self.conn.prepare_cached(sql::ADD_DUPLICATE)?.execute(params![
+                seq,
+                duplicate_number,
+                duplicate.to_line()
+            ])?;
         }
         self.queue_for_move(seq, now)?;
         Ok(true)
@@ -82,11 +86,11 @@ impl SqliteCore {
         let deliveries = &request.whole.record.deliveries;
         let sibling_count = i64::try_from(deliveries.len()).unwrap_or(i64::MAX);
         let mut groups = request.collapse_groups.iter();
-        for (index, delivery) in (0..schema::DELIVERY_SLOTS).zip(deliveries) {
+        for (index, delivery) in (0..schema::DELIVERY_KEYS_PER_NOTIFICATION).zip(deliveries) {
             let lane_id = self.intern_lane(&delivery.lane)?;
             let columns = DeliveryColumns::from_delivery(delivery);
             self.conn.prepare_cached(sql::RESTORE_DELIVERY)?.execute(params![
-                seq * schema::DELIVERY_SLOTS + index,
+                seq * schema::DELIVERY_KEYS_PER_NOTIFICATION + index,
                 delivery_key(&delivery.id),
                 sibling_count,
                 groups.next().and_then(Option::as_ref).map(|group| group.group.as_str()),

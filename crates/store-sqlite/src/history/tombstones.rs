@@ -27,7 +27,7 @@ impl SqliteCore {
         // Retain the template, because the moved content still refers to it. The time is rounded up to a whole day, so
         // that the template's row is rarely rewritten.
         let needed_until = (moved.tombstone.dedup_until.0 / DAY_MS + 1).saturating_mul(DAY_MS);
-        self.conn.prepare_cached(sql::KEEP_TEMPLATE_OF)?.execute([seq, needed_until])?;
+        self.conn.prepare_cached(sql::EXTEND_TEMPLATE_RETENTION)?.execute([seq, needed_until])?;
         self.delete_record(seq)?;
         self.conn.prepare_cached(sql::UNQUEUE_MOVE)?.execute([seq])?;
         self.raise_seq_floor(seq)?;
@@ -64,12 +64,14 @@ impl SqliteCore {
         Ok(true)
     }
 
+    /// Stores the tombstone if it has not expired and its id has neither a record nor a tombstone.
     pub(crate) fn tombstone_if_unused(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
         let id = tombstone.id;
         let is_unused = self.reads().notification_seq(id)?.is_none() && self.reads().tombstone(id)?.is_none();
         if is_unused && tombstone.dedup_until > now { self.put_tombstone(tombstone, None) } else { Ok(()) }
     }
 
+    /// Replaces any stored tombstone with an ordinary one, or deletes it if the deduplication window has ended.
     fn put_erased_tombstone(&self, tombstone: &Tombstone, now: UnixMs) -> Result<()> {
         if tombstone.dedup_until > now {
             self.put_tombstone(tombstone, None)
