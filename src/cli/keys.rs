@@ -110,7 +110,7 @@ pub async fn run(context: &CommandContext, command: KeysCommand) -> anyhow::Resu
     match StoreAccess::open(&config, command.server(), "keys must be managed").await? {
         StoreAccess::Api(client) => run_via_api(context, &command, &client).await,
         StoreAccess::Store(stores) => {
-            let result = run_in_store(context, &command, &config, &stores).await;
+            let result = run_via_store(context, &command, &config, &stores).await;
             stores.close().await;
             result
         }
@@ -137,7 +137,7 @@ async fn run_via_api(context: &CommandContext, command: &KeysCommand, client: &C
     }
 }
 
-async fn run_in_store(
+async fn run_via_store(
     context: &CommandContext,
     command: &KeysCommand,
     config: &Config,
@@ -293,19 +293,19 @@ fn print_created_key(
         print_json(created_key)?;
         return Ok(Exit::Ok);
     }
-    let details = &created_key.about;
-    let name_text = details.name.as_ref().map(|name| format!(" \"{name}\"")).unwrap_or_default();
-    let can_send = details.can.contains(&KeyPermission::Send);
+    let key_view = &created_key.about;
+    let name_text = key_view.name.as_ref().map(|name| format!(" \"{name}\"")).unwrap_or_default();
+    let can_send = key_view.can.contains(&KeyPermission::Send);
     let destination_text =
-        if can_send { format!(" {}", describe_destination(&details.environment, config)) } else { String::new() };
-    let permissions: Vec<&str> = details.can.iter().map(|permission| describe_permission(*permission)).collect();
+        if can_send { format!(" {}", describe_destination(&key_view.environment, config)) } else { String::new() };
+    let permissions: Vec<&str> = key_view.can.iter().map(|permission| describe_permission(*permission)).collect();
     print(&format!(
         "{}\n\n{}{name_text}, for tenant {}, environment {}, namespace {}. The key is shown only once.\nIt can {}.{}\n",
         context.output.paint(Colour::Bold, &created_key.key),
-        details.id,
-        details.tenant,
-        details.environment,
-        details.namespace,
+        key_view.id,
+        key_view.tenant,
+        key_view.environment,
+        key_view.namespace,
         permissions.join("; "),
         destination_text,
     ))?;

@@ -7,7 +7,7 @@ use super::client::Client;
 use super::exit::{CommandError, Exit};
 use super::terminal::{Format, format_wrapping_table, print, print_json};
 
-/// Reads a list page by page. A page may be empty although later ones are not.
+/// Reads a list page by page. An empty page does not mean that the list has ended.
 pub struct Pager<'a> {
     client: &'a Client,
     path: &'a str,
@@ -41,7 +41,7 @@ impl<'a> Pager<'a> {
     }
 }
 
-/// The first items of a list.
+/// The items of a paged list, up to a limit.
 pub struct Listing {
     pub items: Vec<Value>,
     pub has_more: bool,

@@ -192,7 +192,7 @@ impl PauseResponse {
     }
 }
 
-/// Reports that nothing matched and lists the active pauses, so that a typo does not look like success.
+/// Formats the "no matching pause" message. It lists the active pauses, so that a typo does not look like success.
 fn format_no_match(active_pauses: &[String]) -> String {
     let active_pauses_text =
         if active_pauses.is_empty() { String::new() } else { format!("; active pauses: {}", active_pauses.join(", ")) };

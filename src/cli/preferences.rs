@@ -175,6 +175,7 @@ impl SetArgs {
         json!({ "every": every, "categories": categories })
     }
 
+    /// Returns the arguments to name in a validation error, in place of the API's JSON pointer.
     fn argument_label(&self) -> Option<String> {
         Some(format!("{} {}", self.category, self.channel))
     }
@@ -222,7 +223,7 @@ fn format_preferences(output: &OutputStyle, preferences: &PreferencesResponse) -
         std::iter::once(class_label).chain(cells).collect()
     };
     let rows: Vec<Vec<String>> = preferences.effective.iter().map(to_row).collect();
-    let changed_by = match (&preferences.changed_at, &preferences.changed_by) {
+    let last_change_text = match (&preferences.changed_at, &preferences.changed_by) {
         (Some(at), Some(changed_by)) if changed_by == "page" => {
             format!("changed {at} on the recipient's preference page")
         }
@@ -230,7 +231,7 @@ fn format_preferences(output: &OutputStyle, preferences: &PreferencesResponse) -
         _ => "no preferences set; showing the defaults".into(),
     };
     let legend = "* set by or for the recipient; all other values are class defaults. Suppressions are not shown here.";
-    format!("{}: {changed_by}\n\n{}\n{legend}\n", preferences.recipient, format_table(output, &headings, &rows))
+    format!("{}: {last_change_text}\n\n{}\n{legend}\n", preferences.recipient, format_table(output, &headings, &rows))
 }
 
 fn format_cell(

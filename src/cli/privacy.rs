@@ -65,7 +65,7 @@ impl DataSubjectArgs {
     }
 }
 
-async fn post(client: &Client, path: &str, body: &Value) -> Result<ApiResponse, CommandError> {
+async fn post_with_retries(client: &Client, path: &str, body: &Value) -> Result<ApiResponse, CommandError> {
     let flag_for_pointer = |pointer: &str| {
         let flags = [("/recipient", "--recipient"), ("/addresses", "--address"), ("/purposes", "--purpose")];
         flags.iter().find(|(field, _)| pointer.starts_with(field)).map(|(_, flag)| (*flag).to_owned())
@@ -95,7 +95,7 @@ pub async fn erase(context: &CommandContext, args: &EraseArgs) -> anyhow::Result
     body["purposes"] = json!(args.purposes);
     let (mut progress, mut time_waited) = (Progress::new("notifications", None), Duration::ZERO);
     let erasure = loop {
-        let erasure = post(&client, "/v1/erasures", &body).await.inspect_err(|_| progress.finish())?.body;
+        let erasure = post_with_retries(&client, "/v1/erasures", &body).await.inspect_err(|_| progress.finish())?.body;
         progress.update(erasure["notifications"].as_u64().unwrap_or(0) as usize, None);
         if erasure["done"] == true || (erasure["in_flight"] != 0 && time_waited >= args.wait.0) {
             break erasure;
@@ -162,7 +162,7 @@ pub async fn export(context: &CommandContext, args: &ExportArgs) -> anyhow::Resu
         (args.subject.to_body(), PersonalDataExport::default(), Progress::new("notifications", None));
     let mut suppressions_by_id = BTreeMap::new();
     loop {
-        let response = post(&client, "/v1/exports", &body).await.inspect_err(|_| progress.finish())?;
+        let response = post_with_retries(&client, "/v1/exports", &body).await.inspect_err(|_| progress.finish())?;
         let page: PersonalDataExport = serde_json::from_str(&response.text)?;
         (merged_export.recipient, merged_export.preferences) =
             (merged_export.recipient.or(page.recipient), merged_export.preferences.or(page.preferences));

@@ -11,6 +11,7 @@ pub struct Progress {
     unit: &'static str,
     /// Total number of items, if known.
     total: Option<usize>,
+    /// The percentage last drawn on the terminal, or the item count if the total is unknown.
     last_drawn_position: Option<usize>,
     lines_printed: usize,
     is_terminal: bool,

@@ -152,6 +152,7 @@ pub async fn run(context: &CommandContext, args: &ReconcileArgs) -> anyhow::Resu
     Ok(if report.total_findings() > 0 { Exit::Findings } else { Exit::Ok })
 }
 
+/// Selects the provider logs to read: those given with `--log`, or else the configured ones.
 fn resolve_logs(args: &ReconcileArgs, config: &Config, scope: &ReconcileScope) -> Result<ProviderLogs, CommandError> {
     let mut files_by_provider: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
     for (provider, file) in args.logs.iter().cloned() {

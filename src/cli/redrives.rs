@@ -19,6 +19,7 @@ use super::exit::Exit;
 use super::progress::Progress;
 use super::terminal::{Format, format_table, json_cells, print, print_json};
 
+/// The API name and the description of each category of dead letters in a redrive's preview.
 const PREVIEW_CATEGORIES: [(&str, &str); 7] = [
     ("safe", "not delivered to anyone"),
     ("already", "already handled; removed without sending"),
@@ -145,6 +146,7 @@ fn to_count(json_value: &Value) -> usize {
     usize::deserialize(json_value).unwrap_or(0)
 }
 
+/// Polls the redrive, showing its progress, until it is neither previewing nor running, and returns it.
 async fn wait_until_idle(client: &Client, id: &str) -> anyhow::Result<Value> {
     let (path, mut progress) = (format!("/v1/redrives/{id}"), None);
     loop {

@@ -134,7 +134,7 @@ impl RestoreHoldRunner<'_> {
         Err(CommandError::new(Exit::Usage, message).into())
     }
 
-    /// Rejects unknown classes. A mistyped class must not result in "0 cancelled", as if none of its deliveries were held.
+    /// Rejects unknown classes, so that a typo does not print "0 cancelled" as if nothing in that class were held.
     async fn validate_classes(&self, classes: &[String], first_page: HeldView) -> anyhow::Result<()> {
         let configured_classes: BTreeSet<&str> = self.config.classes.keys().map(String::as_str).collect();
         if classes.iter().all(|class| configured_classes.contains(class.as_str())) {
@@ -181,9 +181,9 @@ impl RestoreHoldRunner<'_> {
         text.push_str(&format_table(output, &["DELIVERY", "CLASS", "CHANNEL", "STATE", "DUE"], &rows));
         let example_class = held_view.counted.first().map_or("marketing", |entry| entry.class.as_str());
         text.push_str(&format!(
-            "\nRelease all:       belfry restored release --yes{again}\nCancel some first: belfry restored cancel \
-             --class {example_class}{again}\n",
-            again = self.common_flags
+            "\nRelease all:       belfry restored release --yes{flags}\nCancel some first: belfry restored cancel \
+             --class {example_class}{flags}\n",
+            flags = self.common_flags
         ));
         text
     }
@@ -231,7 +231,7 @@ impl StoreAccess {
     async fn release(&self, restored_at: &str) -> Result<(), CommandError> {
         match self {
             Self::Store(stores) => {
-                let request = build_request(restored_at, None)?;
+                let request = build_hold_request(restored_at, None)?;
                 let release_result = stores.offline_hold_service().release(&request).await.map_err(map_store_error)?;
                 ReleasedView::new(request.restored_at, release_result).map_err(problem_to_error).map(drop)
             }
@@ -250,7 +250,7 @@ impl StoreAccess {
     ) -> Result<CancelledView, CommandError> {
         match self {
             Self::Store(stores) => {
-                let request = build_request(restored_at, args.why.clone())?;
+                let request = build_hold_request(restored_at, args.why.clone())?;
                 let result = stores
                     .offline_hold_service()
                     .cancel(&request, &args.classes, cursor)
@@ -290,7 +290,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
     }
 }
 
-fn build_request(restored_at: &str, reason: Option<String>) -> Result<HoldRequest, CommandError> {
+fn build_hold_request(restored_at: &str, reason: Option<String>) -> Result<HoldRequest, CommandError> {
     let timestamp: jiff::Timestamp = restored_at
         .parse()
         .map_err(|_| CommandError::new(Exit::Failed, "the store reported an invalid restore time"))?;

@@ -58,7 +58,7 @@ pub async fn run(
         body: file::read_bytes(file, file::MAX_SMALL_FILE_BYTES).map_err(read_error)?,
         ..ReceivedMessage::default()
     };
-    let to_notification = |routed_event: RoutedEvent| RoutedNotification {
+    let to_routed_notification = |routed_event: RoutedEvent| RoutedNotification {
         route: routed_event.route_name,
         id: routed_event.trigger.map_or_else(|| routed_event.id.to_string(), |(_, id)| id.to_string()),
         request: routed_event.request.ok().and_then(|text| RawValue::from_string(text).ok()),
@@ -66,7 +66,7 @@ pub async fn run(
     let routes = route_event(&event, source_name, rules, SystemClock.now())
         .unwrap_or_default()
         .into_iter()
-        .map(to_notification)
+        .map(to_routed_notification)
         .collect();
     let outcome = dry_run(&config, source_name, rules, event).await?;
     let reason = match &outcome {

@@ -47,19 +47,19 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
         roles: args.roles,
         after_restore: args.after_restore,
     };
-    let saved_address = SavedAddress::default();
+    let address_file = AddressFileGuard::default();
     // An ephemeral server writes nothing to disk, and commands can only use a node with the API role.
     let saves_local_files = !args.ephemeral && args.roles.has(Role::Api);
     let local_dir = Some(LocalDir::from_config(&config)).filter(|_| saves_local_files);
     let on_listening = |address: SocketAddr| match &local_dir {
         // Redis is shared, so the address is saved as soon as the server listens. With SQLite it is saved only after
         // startup succeeds, because another server may own the file.
-        Some(local_dir) if config.store.kind == StoreKind::Redis => saved_address.save(local_dir, address),
+        Some(local_dir) if config.store.kind == StoreKind::Redis => address_file.save(local_dir, address),
         _ => {}
     };
     let app = tokio::select! {
         biased;
-        // Startup may wait for the store; a shutdown signal must not.
+        // Startup may block while it waits for the store, so let a shutdown signal interrupt it.
         () = signals.wait_for_shutdown() => return Ok(Exit::Ok),
         app = start_with_callback(config.clone(), options, on_listening) => app.map_err(map_roles_error)?,
     };
@@ -67,7 +67,7 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
         if let Some(key) = &app.first_api_key {
             local_dir.save_key(key)?;
         }
-        saved_address.save(local_dir, app.address);
+        address_file.save(local_dir, app.address);
     }
     print_startup_info(context, &config, &app, local_dir.as_ref()).await?;
     signals.reload_requested = app.admin.reload_requested.clone();
@@ -85,9 +85,9 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
 
 /// Guard for the address file that commands on this machine use to find the server. Removes the file on drop.
 #[derive(Default)]
-struct SavedAddress(Mutex<Option<(LocalDir, String)>>);
+struct AddressFileGuard(Mutex<Option<(LocalDir, String)>>);
 
-impl SavedAddress {
+impl AddressFileGuard {
     /// Saves the address. A failure is not fatal; commands then need `--server`.
     fn save(&self, dir: &LocalDir, address: SocketAddr) {
         let url = format!("http://{address}");
@@ -98,7 +98,7 @@ impl SavedAddress {
     }
 }
 
-impl Drop for SavedAddress {
+impl Drop for AddressFileGuard {
     fn drop(&mut self) {
         if let Some((dir, url)) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
             // A stale file is harmless: commands skip an address where nothing answers.
@@ -116,7 +116,7 @@ fn map_roles_error(error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Handles reloads until shutdown is requested, and returns the signal's name. Shutdown is honoured even during a slow
-/// reload. A reload requested during another runs after it.
+/// reload. A reload that is requested while another is in progress runs afterwards.
 async fn run_until_shutdown(context: &CommandContext, app: &RunningApp, signals: &mut Signals) -> &'static str {
     let mut request = signals.next().await;
     loop {

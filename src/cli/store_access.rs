@@ -14,8 +14,8 @@ pub enum StoreAccess {
 }
 
 impl StoreAccess {
-    /// Uses the API if a server was named. Otherwise opens the local store, falling back to the API if a running server
-    /// holds it exclusively. `operation` describes the operation in error messages, such as "keys must be managed".
+    /// Uses the API if the user specified a server. Otherwise opens the local store, falling back to the API if a
+    /// running server has locked it. `operation` is a phrase for error messages, such as "keys must be managed".
     ///
     /// # Errors
     /// There is no store, or there is no API key for the server that holds it.

@@ -40,7 +40,7 @@ impl TableArgs {
         // Commas separate the mappings, so remove them from column names. This is safe because column names are matched
         // without punctuation.
         let mappings: Vec<String> = self.map.iter().map(|mapping| remove_commas_from_mapping(mapping)).collect();
-        let values = [
+        let flag_values = [
             ("map", (!mappings.is_empty()).then(|| mappings.join(","))),
             ("encoding", self.encoding.clone()),
             ("sheet", self.sheet.clone()),
@@ -48,7 +48,7 @@ impl TableArgs {
             ("decimal", self.decimal.clone()),
             ("date_order", self.date_order.clone()),
         ];
-        values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+        flag_values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
     /// # Errors

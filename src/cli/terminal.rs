@@ -94,19 +94,19 @@ pub fn format_table(style: &OutputStyle, headers: &[&str], rows: &[Vec<String>])
     layout_table(style, headers, rows, |cell, max_width, _| truncate(cell, max_width))
 }
 
-/// Like [`format_table`], but wraps the last column onto further lines. Use it for sentences that give instructions.
+/// Like [`format_table`], but wraps the last column onto further lines. Use it for text that must not be cut off.
 #[must_use]
 pub fn format_wrapping_table(style: &OutputStyle, headers: &[&str], rows: &[Vec<String>]) -> String {
     layout_table(style, headers, rows, wrap_text)
 }
 
-/// Lays out a table. `format_last` receives each cell of the last column, the available width (if limited) and the
+/// Lays out a table. `format_last_cell` receives each cell of the last column, the available width (if limited) and the
 /// column's offset.
 fn layout_table(
     style: &OutputStyle,
     headers: &[&str],
     rows: &[Vec<String>],
-    format_last: impl Fn(&str, Option<usize>, usize) -> String,
+    format_last_cell: impl Fn(&str, Option<usize>, usize) -> String,
 ) -> String {
     let last_index = headers.len() - 1;
     let headers: Vec<String> = headers.iter().map(|name| style.paint(Colour::Faint, name)).collect();
@@ -128,7 +128,11 @@ fn layout_table(
         text.push_str(&restore_colours(&line, row.iter().take(last_index)));
         if let Some(cell) = row.get(last_index) {
             let offset = line.width();
-            text.push_str(&format_last(cell, style.width.map(|width| width.saturating_sub(offset).max(16)), offset));
+            text.push_str(&format_last_cell(
+                cell,
+                style.width.map(|width| width.saturating_sub(offset).max(16)),
+                offset,
+            ));
         }
         text.truncate(text.trim_end().len());
         text.push('\n');

@@ -62,8 +62,9 @@ fn import_key(json_path: &Path) -> anyhow::Result<GeneratedKey> {
     let text = file::read(json_path, file::MAX_SMALL_FILE_BYTES)
         .map_err(|error| usage_error(format!("cannot be read: {error}")))?;
     // Errors never quote the file, because it holds a secret.
-    let format_message = "must contain {\"publicKey\": \"…\", \"privateKey\": \"…\"}";
-    let key_pair: NpmKeyPair = serde_json::from_str(&text).map_err(|_| usage_error(format_message.to_owned()))?;
+    let invalid_format_message = "must contain {\"publicKey\": \"…\", \"privateKey\": \"…\"}";
+    let key_pair: NpmKeyPair =
+        serde_json::from_str(&text).map_err(|_| usage_error(invalid_format_message.to_owned()))?;
     let invalid_key_message =
         "does not contain a valid P-256 key pair: expected matching keys of 32 and 65 bytes in base64url";
     Ok(vapid::import(&key_pair.private_key, &key_pair.public_key)

@@ -22,6 +22,7 @@ pub struct NotificationView {
     pub recipient: Option<String>,
     /// The caller's own identifier for the notification.
     pub reference: Option<String>,
+    /// Number of duplicate requests that were detected.
     #[serde(default)]
     pub repeats: u32,
     #[serde(default)]
@@ -67,7 +68,7 @@ pub struct DeviceView {
     environment: Option<String>,
 }
 
-/// One page of a list.
+/// One page of a list of notifications.
 #[derive(Debug, Deserialize)]
 pub struct Page {
     #[serde(rename = "data")]
@@ -91,6 +92,7 @@ impl Page {
 pub struct DeliveryView {
     pub id: String,
     pub channel: String,
+    /// Which of the notification's addresses this delivery is for; starts with `cc` or `bcc` for an email copy.
     #[serde(default)]
     pub slot: String,
     /// Masked by the server.
@@ -115,6 +117,7 @@ pub struct DeliveryView {
     pub ended_at: Option<jiff::Timestamp>,
     #[serde(default)]
     pub timeline: Vec<TimelineEntryView>,
+    /// Number of entries omitted from `timeline`.
     pub timeline_left_out: Option<u32>,
 }
 

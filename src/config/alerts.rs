@@ -54,7 +54,7 @@ pub struct AlertTarget {
 }
 
 impl Config {
-    /// Returns each invalid `[alerts]` key and what would be valid. Addresses are validated by their providers instead.
+    /// Returns a (key, error message) pair for each invalid `[alerts]` setting. Providers validate the addresses.
     pub(super) fn validate_alerts(&self) -> Vec<(String, String)> {
         let (alerts, mut problems) = (&self.alerts, Vec::new());
         let mut report = |key: &str, message: String| problems.push((format!("alerts.{key}"), message));

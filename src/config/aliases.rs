@@ -107,7 +107,7 @@ pub fn legacy_value(key: &str, value: &str) -> Option<&'static str> {
 #[derive(Default)]
 pub(super) struct AliasResolver {
     /// The name under which each key was first set, and where, by dotted key.
-    first_uses: BTreeMap<String, (String, Origin)>,
+    first_use_by_key: BTreeMap<String, (String, Origin)>,
 }
 
 impl AliasResolver {
@@ -139,7 +139,7 @@ impl AliasResolver {
     /// Records that `origin` sets `key` under `name`. Returns a problem if the key's other name is already in use.
     fn record_use(&mut self, key: &str, name: &str, origin: &Origin) -> Option<ConfigProblem> {
         let (first_name, first_origin) =
-            &*self.first_uses.entry(key.to_owned()).or_insert_with(|| (name.to_owned(), origin.clone()));
+            &*self.first_use_by_key.entry(key.to_owned()).or_insert_with(|| (name.to_owned(), origin.clone()));
         if first_name == name {
             return None;
         }

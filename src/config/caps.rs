@@ -65,7 +65,7 @@ fn classes_using_cap(classes: &BTreeMap<String, ClassConfig>, cap: &str) -> Vec<
 }
 
 /// The caps of each class that has any.
-pub(super) fn by_class(config: &Config) -> BTreeMap<String, Vec<Cap>> {
+pub(super) fn caps_by_class(config: &Config) -> BTreeMap<String, Vec<Cap>> {
     let caps: BTreeMap<&str, Cap> = config
         .caps
         .iter()
@@ -77,8 +77,8 @@ pub(super) fn by_class(config: &Config) -> BTreeMap<String, Vec<Cap>> {
     capped_classes.map(|(name, class)| (name.clone(), resolve_caps(class))).collect()
 }
 
-/// Returns the problems with caps and the classes that reference them, by key. `has_problem` tells whether a key, or
-/// one below it, already has a problem, so that follow-on errors are not reported.
+/// Validates the caps and the classes' references to them, and returns (key, error message) pairs. `has_problem`
+/// returns whether a key or any of its subkeys is already invalid, so that follow-on errors are not reported.
 pub(super) fn validate(config: &Config, has_problem: &dyn Fn(&str) -> bool) -> Vec<(String, String)> {
     let mut all_problems = Vec::new();
     for (name, cap) in &config.caps {
@@ -100,6 +100,7 @@ pub(super) fn validate(config: &Config, has_problem: &dyn Fn(&str) -> bool) -> V
     all_problems
 }
 
+/// Returns (key within the cap's section, error message) pairs. An empty key means the whole section.
 fn validate_cap(name: &str, cap: &CapConfig) -> Vec<(&'static str, String)> {
     let mut problems = Vec::new();
     match (cap.per, cap.digits) {

@@ -25,7 +25,7 @@ pub(super) fn check(
     config.validate_maintenance().into_iter().for_each(|(key, message)| validator.report(&key, message));
     config.history.validate().into_iter().for_each(|(key, message)| validator.report(&key, message));
     validator.check_http(&config.http);
-    validator.check_nonzero_values(config);
+    validator.check_nonzero_and_nonempty_values(config);
     validator.check_log_level(&config.log.level);
     validator.check_redis(&config.store.redis);
     for (kind, channel) in &config.channels {
@@ -123,7 +123,7 @@ impl ConfigValidator<'_> {
         }
     }
 
-    fn check_nonzero_values(&mut self, config: &Config) {
+    fn check_nonzero_and_nonempty_values(&mut self, config: &Config) {
         let engine = &config.engine;
         for (key, duration) in [
             ("http.header_timeout", config.http.header_timeout),
@@ -207,7 +207,7 @@ impl ConfigValidator<'_> {
         let key = format!("channels.{kind}.{key}");
         for name in providers {
             match config.providers.get(name) {
-                Some(provider) if provider.serves(kind) => self.check_senders(config, name, provider),
+                Some(provider) if provider.serves(kind) => self.check_sms_sender_classes(config, name, provider),
                 Some(_) => {
                     let kinds: Vec<String> =
                         config.provider_kinds_for(kind).map(|name| format!("\"{name}\"")).collect();
@@ -230,7 +230,7 @@ impl ConfigValidator<'_> {
     }
 
     /// Rejects SMS senders that are configured for an unknown class, since they would silently never be used.
-    fn check_senders(&mut self, config: &Config, name: &str, provider: &ProviderConfig) {
+    fn check_sms_sender_classes(&mut self, config: &Config, name: &str, provider: &ProviderConfig) {
         let mut classes = provider.settings.sms_scope().into_iter().flat_map(|scope| scope.sender_classes);
         let key = format!("providers.{name}.senders");
         // Report the problem only once, although several routes may list the provider.

@@ -299,7 +299,7 @@ impl ClassConfig {
         }
     }
 
-    /// Validates the quiet hours. Returns each invalid key, relative to the class, with what is expected.
+    /// Validates the quiet hours. Returns (key within the class's section, error message) pairs.
     pub(super) fn validate_quiet_hours(&self) -> Vec<(String, String)> {
         let key = |key: &str| format!("quiet_hours.{key}");
         match self.quiet_hours.as_ref().map(QuietHoursConfig::parse) {

@@ -26,9 +26,10 @@ pub struct EscalationStepConfig {
 impl EscalationConfig {
     /// Builds the escalation for a class with the given `expiry`. The error message says what is expected.
     pub(super) fn parse(&self, expiry: ConfigDuration) -> Result<Escalation, String> {
-        let mut escalation = Escalation { initial_channels: parse_channels(&self.first)?, later_steps: Vec::new() };
+        let mut escalation =
+            Escalation { initial_channels: parse_channel_or_push(&self.first)?, later_steps: Vec::new() };
         for EscalationStepConfig { after, unless, channel } in &self.then {
-            let channels = parse_channels(channel)?;
+            let channels = parse_channel_or_push(channel)?;
             if escalation.channels().any(|earlier_channel| channels.contains(&earlier_channel)) {
                 return Err(format!("lists {channel} twice; each channel can be used only once"));
             }
@@ -53,7 +54,7 @@ impl EscalationConfig {
     }
 }
 
-fn parse_channels(name: &str) -> Result<Vec<ChannelKind>, String> {
+fn parse_channel_or_push(name: &str) -> Result<Vec<ChannelKind>, String> {
     match name.parse() {
         Ok(channel) => Ok(vec![channel]),
         Err(_) if name == "push" => Ok(ChannelKind::PUSH.to_vec()),

@@ -139,18 +139,21 @@ impl Config {
         sinks.map(|(name, sink)| (name.clone(), owner_of(sink))).collect()
     }
 
-    /// Whether the transport, source and sink settings that are read only at startup are unchanged in `next`.
-    pub(super) fn has_same_broker_settings(&self, next: &Self) -> bool {
-        let [old_sources, new_sources] = [self, next].map(|config| {
+    /// Whether the transport, source and sink settings that are read only at startup are unchanged in `new_config`.
+    pub(super) fn has_same_broker_settings(&self, new_config: &Self) -> bool {
+        let [old_sources, new_sources] = [self, new_config].map(|config| {
             config.sources.iter().map(|(name, config)| (name, &config.transport, config.readers, config.subscription()))
         });
         let is_unchanged = |(name, config): (_, &TransportConfig)| {
-            next.transports.get(name).is_some_and(|next| next.url == config.url && next.properties == config.properties)
+            new_config
+                .transports
+                .get(name)
+                .is_some_and(|new| new.url == config.url && new.properties == config.properties)
         };
-        old_sources.eq(new_sources) && self.sinks == next.sinks && self.transports.iter().all(is_unchanged)
+        old_sources.eq(new_sources) && self.sinks == new_config.sinks && self.transports.iter().all(is_unchanged)
     }
 
-    /// Validates transports, sources, sinks and routes. Returns each invalid key with what is expected.
+    /// Validates transports, sources, sinks and routes. Returns (key, error message) pairs.
     pub(super) fn validate_events(&self) -> Vec<(String, String)> {
         let transport_checks = self.transports.iter().filter_map(|(name, config)| {
             config.validate().err().map(|(key, message)| ("transports", name, vec![(false, key, message)]))
@@ -168,6 +171,7 @@ impl Config {
         problems
     }
 
+    /// Checks the keys that sources and sinks share. Also returns the transport's kind, if the transport is valid.
     fn check_source_or_sink(
         &self,
         transport: &str,

@@ -32,7 +32,7 @@ pub struct HistoryConfig {
     pub adopt: Option<String>,
 }
 
-fn expose(secret: Option<&SecretString>) -> Option<&str> {
+fn expose_optional_secret(secret: Option<&SecretString>) -> Option<&str> {
     secret.map(|secret| secret.expose_secret())
 }
 
@@ -40,8 +40,8 @@ impl HistoryConfig {
     /// Returns how to connect, or `None` if history is off.
     #[must_use]
     pub fn postgres_options(&self) -> Option<PostgresOptions> {
-        let mut options = PostgresOptions::new(expose(self.url.as_ref())?);
-        options.password = expose(self.password.as_ref()).map(str::to_owned);
+        let mut options = PostgresOptions::new(expose_optional_secret(self.url.as_ref())?);
+        options.password = expose_optional_secret(self.password.as_ref()).map(str::to_owned);
         options.ca_pem.clone_from(&self.ca);
         options.max_connections = self.max_connections.into();
         Some(options)
@@ -49,25 +49,26 @@ impl HistoryConfig {
 
     /// Whether the URL has a password, before the host or as a parameter.
     pub(super) fn url_has_password(&self) -> bool {
-        let url = expose(self.url.as_ref()).unwrap_or_default();
-        let login = url.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
-        login.is_some_and(|login| login.contains(':')) || url.contains("password=")
+        let url = expose_optional_secret(self.url.as_ref()).unwrap_or_default();
+        let user_info =
+            url.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(user_info, _)| user_info);
+        user_info.is_some_and(|user_info| user_info.contains(':')) || url.contains("password=")
     }
 
     pub(super) fn has_same_settings(&self, other: &Self) -> bool {
         let plain_settings =
             |config: &Self| (config.move_after, config.move_records, config.max_connections, config.abandoned);
-        expose(self.url.as_ref()) == expose(other.url.as_ref())
-            && expose(self.password.as_ref()) == expose(other.password.as_ref())
+        expose_optional_secret(self.url.as_ref()) == expose_optional_secret(other.url.as_ref())
+            && expose_optional_secret(self.password.as_ref()) == expose_optional_secret(other.password.as_ref())
             && self.ca == other.ca
             && self.adopt == other.adopt
             && plain_settings(self) == plain_settings(other)
     }
 
-    /// Returns each invalid key with what is expected.
+    /// Returns a (key, error message) pair for each invalid setting.
     pub(super) fn validate(&self) -> Vec<(String, String)> {
         let has_url = self.url.is_some() || self.url_file.is_some();
-        let is_valid_code = self.adopt.as_ref().is_none_or(|code| code.starts_with(ADOPTION_CODE_PREFIX));
+        let is_valid_adoption_code = self.adopt.as_ref().is_none_or(|code| code.starts_with(ADOPTION_CODE_PREFIX));
         let checks = [
             (self.move_after <= ConfigDuration::from_secs(MAX_MOVE_AFTER_SECS), "move_after", "must be at most 30d"),
             ((2..=256).contains(&self.max_connections), "max_connections", "must be from 2 to 256"),
@@ -75,7 +76,7 @@ impl HistoryConfig {
             (has_url || self.ca_file.is_none(), "ca_file", "requires url"),
             (!has_url || !self.abandoned, "abandoned", "cannot be combined with url"),
             (has_url || self.adopt.is_none(), "adopt", "requires url"),
-            (is_valid_code, "adopt", "must be the code that `belfry doctor` shows for a wrong database"),
+            (is_valid_adoption_code, "adopt", "must be the code that `belfry doctor` shows for a wrong database"),
         ];
         let mut problems: Vec<(&str, &str)> =
             checks.into_iter().filter(|(passed, ..)| !passed).map(|(_, key, message)| (key, message)).collect();

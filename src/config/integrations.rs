@@ -111,6 +111,7 @@ impl TargetConfig {
 }
 
 impl SmtpIntegrationConfig {
+    /// Builds the TLS settings; `None` without a certificate. The error is a (key, error message) pair.
     fn tls_config(&self) -> Result<Option<Arc<ServerConfig>>, (&'static str, &'static str)> {
         let Some((chain, key)) = &self.pem else { return Ok(None) };
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain.expose_secret().as_bytes()).collect();
@@ -161,7 +162,7 @@ impl IntegrationsConfig {
     }
 }
 
-/// Validates `[integrations]` and returns each invalid key with what is expected.
+/// Validates `[integrations]` and returns a (key, error message) pair for each invalid setting.
 pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
     let IntegrationsConfig { smtp, apprise, alerts, targets } = &config.integrations;
     let mut problems: Vec<(String, String)> = Vec::new();

@@ -145,7 +145,7 @@ fn parse_toml(layer: &mut Layer, text: &str, problems: &mut Vec<ConfigProblem>) 
 
 /// Reports and removes names that cannot be part of a dotted key.
 fn remove_invalid_names(layer: &mut Layer, path: &mut Vec<String>, problems: &mut Vec<ConfigProblem>) {
-    let Some(names) = names_at(&layer.tree, path) else { return };
+    let Some(names) = key_names_at_path(&layer.tree, path) else { return };
     for name in names {
         path.push(name.clone());
         if name.is_empty() || name.contains('.') {
@@ -156,7 +156,7 @@ fn remove_invalid_names(layer: &mut Layer, path: &mut Vec<String>, problems: &mu
                 origin: layer.origin.clone(),
                 message,
             });
-            if let Some(parent_table) = dict_at(&mut layer.tree, &path[..path.len() - 1]) {
+            if let Some(parent_table) = table_at_path_mut(&mut layer.tree, &path[..path.len() - 1]) {
                 parent_table.remove(&name);
             }
         } else {
@@ -166,7 +166,7 @@ fn remove_invalid_names(layer: &mut Layer, path: &mut Vec<String>, problems: &mu
     }
 }
 
-fn names_at(tree: &Dict, path: &[String]) -> Option<Vec<String>> {
+fn key_names_at_path(tree: &Dict, path: &[String]) -> Option<Vec<String>> {
     let mut table = tree;
     for name in path {
         table = match table.get(name)? {
@@ -185,6 +185,7 @@ fn parse_env_value(text: &str) -> Value {
     }
 }
 
+/// Merges `source` into `target`: tables recursively, while any other value replaces the existing one.
 fn merge(target: &mut Dict, source: &Dict) {
     for (name, value) in source {
         match (target.get_mut(name), value) {
@@ -196,6 +197,7 @@ fn merge(target: &mut Dict, source: &Dict) {
     }
 }
 
+/// Returns the value at the dotted `key`.
 pub(super) fn find<'a>(tree: &'a Dict, key: &str) -> Option<&'a Value> {
     let (first_part, remaining_key) =
         key.split_once('.').map_or((key, None), |(first_part, remaining_key)| (first_part, Some(remaining_key)));
@@ -207,7 +209,7 @@ pub(super) fn find<'a>(tree: &'a Dict, key: &str) -> Option<&'a Value> {
     }
 }
 
-fn dict_at<'a>(tree: &'a mut Dict, path: &[String]) -> Option<&'a mut Dict> {
+fn table_at_path_mut<'a>(tree: &'a mut Dict, path: &[String]) -> Option<&'a mut Dict> {
     let mut table = tree;
     for name in path {
         table = match table.get_mut(name)? {
@@ -222,12 +224,12 @@ fn dict_at<'a>(tree: &'a mut Dict, path: &[String]) -> Option<&'a mut Dict> {
 pub(super) fn remove(tree: &mut Dict, key: &str) -> bool {
     let parts: Vec<String> = key.split('.').map(str::to_owned).collect();
     let Some((leaf_name, parents)) = parts.split_last() else { return false };
-    dict_at(tree, parents).is_some_and(|parent_table| parent_table.remove(leaf_name).is_some())
+    table_at_path_mut(tree, parents).is_some_and(|parent_table| parent_table.remove(leaf_name).is_some())
 }
 
 /// Sets the dotted `key`. Returns `false` if its parent table does not exist.
 pub(super) fn insert(tree: &mut Dict, key: &str, value: Value) -> bool {
     let parts: Vec<String> = key.split('.').map(str::to_owned).collect();
     let Some((leaf_name, parents)) = parts.split_last() else { return false };
-    dict_at(tree, parents).map(|parent_table| parent_table.insert(leaf_name.clone(), value)).is_some()
+    table_at_path_mut(tree, parents).map(|parent_table| parent_table.insert(leaf_name.clone(), value)).is_some()
 }

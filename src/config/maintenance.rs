@@ -41,7 +41,7 @@ pub struct ReconcileConfig {
 }
 
 impl Config {
-    /// Validates `[archive]` and `[reconcile]`. Returns each invalid key with what is expected.
+    /// Validates `[archive]` and `[reconcile]`. Returns (key, error message) pairs.
     pub(super) fn validate_maintenance(&self) -> Vec<(String, String)> {
         let (archive, reconcile) = (&self.archive, &self.reconcile);
         let is_in_range = |duration: ConfigDuration, min_secs, max_secs| {

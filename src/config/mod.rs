@@ -175,7 +175,7 @@ impl Config {
     /// Reads, merges and validates the whole configuration, including secret files.
     ///
     /// # Errors
-    /// Returns every problem at once, by key, with what a valid value would be.
+    /// Returns all problems at once, each with its key and a description of the valid values.
     pub fn load(sources: &ConfigSources) -> Result<Self, ConfigErrors> {
         Self::load_with_kinds(sources, PROVIDER_KINDS)
     }
@@ -284,7 +284,7 @@ impl Config {
         PolicyParts {
             classes: self.classes.iter().map(|(name, class)| (name.clone(), class.to_class(name))).collect(),
             rules: self.classes.iter().map(|(name, class)| (name.clone(), class.admission_rules())).collect(),
-            caps: caps::by_class(self),
+            caps: caps::caps_by_class(self),
             routes: self
                 .channels
                 .iter()
@@ -419,6 +419,7 @@ fn read_channels(reader: &mut ConfigReader) -> BTreeMap<ChannelKind, ChannelConf
     channels
 }
 
+/// Reads every `[<section>.<name>]` table, by name. Entries for which `read_section` returns `None` are left out.
 fn read_named_sections<T>(
     reader: &mut ConfigReader,
     section: &str,

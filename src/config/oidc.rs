@@ -75,7 +75,7 @@ fn is_valid_issuer(text: &str) -> bool {
 }
 
 impl OidcConfig {
-    /// Returns each invalid key with what is expected.
+    /// Returns a (key, error message) pair for each invalid setting.
     pub(super) fn validate(&self) -> Vec<(String, String)> {
         if !cfg!(feature = "oidc") {
             return vec![("oidc".into(), "requires a Belfry build with `--features oidc`".into())];

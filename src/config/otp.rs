@@ -31,7 +31,7 @@ impl CodesConfig {
         }
     }
 
-    /// Returns each invalid key with what is expected.
+    /// Returns a (key, error message) pair for each invalid setting.
     pub(super) fn validate(&self) -> Vec<(String, String)> {
         let (one_second, max_validity, one_day) =
             (ConfigDuration::from_secs(1), ConfigDuration(MAX_CODE_VALIDITY), ConfigDuration::from_secs(24 * 3_600));

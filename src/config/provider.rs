@@ -37,7 +37,7 @@ impl ProviderConfig {
         self.channel.is_none()
     }
 
-    /// Whether the provider really sends messages on `channel`.
+    /// Whether the provider sends messages on `channel`. Always false for an outbox.
     #[must_use]
     pub fn sends_on(&self, channel: ChannelKind) -> bool {
         self.channel == Some(channel)

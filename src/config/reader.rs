@@ -88,7 +88,7 @@ impl ConfigReader {
 
     /// Reports one error and removes its cause. Returns whether deserialization should be retried.
     fn recover_from_error(&mut self, path: &[String], kind: &Kind) -> bool {
-        let (key, is_whole_value) = key_without_indexes(&self.tree, path);
+        let (key, is_whole_value) = truncate_key_at_list(&self.tree, path);
         match kind {
             // The problem is reported under the list's key, so the message must name the unknown key in the entry.
             Kind::UnknownField(name, known_keys) if !is_whole_value => {
@@ -120,8 +120,8 @@ impl ConfigReader {
             _ => {
                 let message = match custom_error_message(&key) {
                     Some(hint) => hint.to_owned(),
-                    None if is_whole_value => describe_error(&key, kind),
-                    None => format!("in a list entry, {}", describe_error(&key, kind)),
+                    None if is_whole_value => describe_deserialize_error(&key, kind),
+                    None => format!("in a list entry, {}", describe_deserialize_error(&key, kind)),
                 };
                 if self.reinterpret_env_value(&key, &message) {
                     return true;
@@ -160,7 +160,7 @@ impl ConfigReader {
         insert(&mut self.tree, key, value)
     }
 
-    /// Replaces a rejected value with its default, or removes it if there is no default.
+    /// Replaces a rejected value with its default, or removes it if there is none. Returns whether the tree changed.
     pub fn restore_default(&mut self, key: &str) -> bool {
         let default = find(self.layers.defaults(), key).cloned();
         match default {
@@ -175,7 +175,7 @@ impl ConfigReader {
 
 /// Returns `path` as a dotted key that ends at the first list, since lists are replaced as a whole. The flag is false
 /// if `path` pointed inside that list.
-fn key_without_indexes(tree: &Dict, path: &[String]) -> (String, bool) {
+fn truncate_key_at_list(tree: &Dict, path: &[String]) -> (String, bool) {
     for end in 1..=path.len() {
         let key = path[..end].join(".");
         if matches!(find(tree, &key), Some(Value::Array(..))) {
@@ -223,7 +223,7 @@ fn custom_error_message(key: &str) -> Option<&'static str> {
 }
 
 /// Describes what is expected, without revealing the value that was found.
-fn describe_error(key: &str, kind: &Kind) -> String {
+fn describe_deserialize_error(key: &str, kind: &Kind) -> String {
     match kind {
         Kind::Message(message) => message.clone(),
         Kind::InvalidType(found, expected) => {

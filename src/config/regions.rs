@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use belfry_core::policy::regions::Regions;
 use hyper::Uri;
 
-/// Returns each invalid key with what is expected.
+/// Returns a (key, error message) pair for each invalid setting.
 pub(super) fn validate(regions: &Regions) -> Vec<(String, String)> {
     let mut problems: Vec<(String, String)> = Vec::new();
     let mut report = |key: String, message: &str| problems.push((format!("region.{key}"), message.to_owned()));

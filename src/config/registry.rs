@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use super::provider::{ProviderConfig, read_settings};
 use super::reader::ConfigReader;
 
-/// Every kind of provider in this build. Error messages suggest the first kind of a channel.
+/// Every kind of provider in this build. Error messages suggest the first kind listed for a channel.
 pub const PROVIDER_KINDS: &[RegisteredKind] = &[
     RegisteredKind::new::<belfry_email::smtp::config::SmtpConfig>("smtp"),
     RegisteredKind::new::<EmailApiKind<belfry_email::sendgrid::config::SendGridConfig>>("sendgrid"),

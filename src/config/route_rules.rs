@@ -36,7 +36,7 @@ impl Config {
             classes: route.classes.clone().unwrap_or_default(),
             tenants: route.tenants.clone().unwrap_or_default(),
             brands: route.brands.clone().unwrap_or_default(),
-            providers: self.channel_routes(&as_default_route(route, channel)),
+            providers: self.channel_routes(&route_to_channel_config(route, channel)),
         };
         channel.routes.iter().map(to_rule).collect()
     }
@@ -65,14 +65,14 @@ impl Config {
     }
 }
 
-/// Returns the key of a route, relative to its channel.
+/// Returns the configuration path of a route within its channel's section, such as `routes[0]`.
 pub(super) fn route_key(index: usize) -> String {
     format!("routes[{index}]")
 }
 
-/// Converts this route to a channel configuration, so that routes and channels are built and validated by the same
+/// Converts a route to a channel configuration, so that routes and channels are built and validated by the same
 /// code.
-fn as_default_route(route: &RouteConfig, channel: &ChannelConfig) -> ChannelConfig {
+fn route_to_channel_config(route: &RouteConfig, channel: &ChannelConfig) -> ChannelConfig {
     ChannelConfig {
         providers: route.providers.clone(),
         weights: route.weights.clone(),
@@ -81,8 +81,8 @@ fn as_default_route(route: &RouteConfig, channel: &ChannelConfig) -> ChannelConf
     }
 }
 
-/// Validates a channel's routes, but does not check that their providers exist. Returns the invalid keys, relative to
-/// the channel, with what is expected.
+/// Validates a channel's routes, but does not check that their providers exist. Returns (configuration path within
+/// the channel's section, error message) pairs.
 pub(super) fn validate(config: &Config, kind: ChannelKind, channel: &ChannelConfig) -> Vec<(String, String)> {
     if channel.routes.is_empty() {
         return Vec::new();
@@ -108,12 +108,13 @@ pub(super) fn validate(config: &Config, kind: ChannelKind, channel: &ChannelConf
             let message = "is unreachable: earlier routes match all of its messages; move it before them or remove it";
             problems.push((route_key(index), message.into()));
         }
-        let key_problems = selector_problems.into_iter().chain(provider_problem(config, kind, route, channel));
-        problems.extend(key_problems.map(|(key, message)| (format!("{}.{key}", route_key(index)), message)));
+        let field_problems = selector_problems.into_iter().chain(provider_problem(config, kind, route, channel));
+        problems.extend(field_problems.map(|(key, message)| (format!("{}.{key}", route_key(index)), message)));
     }
     problems
 }
 
+/// Validates a route's selectors: the `classes`, `tenants` and `brands` lists that decide which messages it matches.
 fn selector_problems(config: &Config, route: &RouteConfig) -> Vec<(&'static str, String)> {
     let mut problems = Vec::new();
     for (key, names) in [("classes", &route.classes), ("tenants", &route.tenants), ("brands", &route.brands)] {
@@ -143,5 +144,5 @@ fn provider_problem(
     if let Some(name) = route.weights.keys().find(|name| !route.providers.contains(name)) {
         return Some(("weights", format!("lists \"{name}\", which is not one of the route's providers")));
     }
-    routes::validate_channel(config, kind, &as_default_route(route, channel))
+    routes::validate_channel(config, kind, &route_to_channel_config(route, channel))
 }

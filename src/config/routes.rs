@@ -28,7 +28,7 @@ impl Config {
     }
 }
 
-/// Validates a channel's providers. Returns the first invalid key, relative to the channel, with what is expected.
+/// Validates a channel's providers. Returns the first problem as (key within the channel's section, error message).
 pub(super) fn validate_channel(
     config: &Config,
     kind: ChannelKind,
@@ -50,6 +50,7 @@ pub(super) fn validate_channel(
     Some((key, "applies only to email and sms, whose providers can fail over to each other".into()))
 }
 
+/// Returns an error message if the two providers cannot be listed together for the channel `kind`.
 fn find_conflict(config: &Config, kind: ChannelKind, first_route: &Route, second_route: &Route) -> Option<String> {
     let [first_config, second_config] = [first_route, second_route].map(|route| config.providers.get(&route.provider));
     let message = match (first_config, second_config) {
@@ -81,6 +82,7 @@ fn have_different_email_senders(a: &ProviderConfig, b: &ProviderConfig) -> bool 
         && a.settings.default_sender() != b.settings.default_sender()
 }
 
+/// Returns an SMS provider's allowed countries and maximum segments per message; `None` for other providers.
 fn sms_limits(provider: &ProviderConfig) -> Option<(BTreeSet<&String>, u16)> {
     provider.settings.sms_scope().map(|scope| (scope.countries.iter().collect(), scope.max_segments))
 }

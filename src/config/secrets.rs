@@ -28,40 +28,42 @@ pub(super) fn read_bootstrap_key(sources: &ConfigSources, problems: &mut Vec<Con
 /// Loads the files referenced by the `*_file` keys into `config` and returns any problems.
 pub(super) fn load_secrets(config: &mut Config, origin_of: &dyn Fn(&str) -> Origin) -> Vec<ConfigProblem> {
     let mut problems = Vec::new();
-    let mut loader = SectionLoader { section: "store.redis".into(), origin_of, problems: &mut problems };
+    let mut loader = SectionSecretLoader { section: "store.redis".into(), origin_of, problems: &mut problems };
     loader.load_redis(&mut config.store.redis);
-    SectionLoader { section: "history".into(), origin_of, problems: &mut problems }.load_history(&mut config.history);
+    SectionSecretLoader { section: "history".into(), origin_of, problems: &mut problems }
+        .load_history(&mut config.history);
     let (links, encryption) = (&mut config.links, &mut config.encryption);
     for (section, keys, file) in
         [("links", &mut links.keys, &links.keys_file), ("encryption", &mut encryption.keys, &encryption.keys_file)]
     {
-        let mut loader = SectionLoader { section: section.into(), origin_of, problems: &mut problems };
+        let mut loader = SectionSecretLoader { section: section.into(), origin_of, problems: &mut problems };
         loader.load_secret("keys", keys, file.as_deref());
         if let Some(error) = keys.as_ref().and_then(super::sections::validate_keys) {
             loader.report(if file.is_some() { "keys_file" } else { "keys" }, error);
         }
     }
-    SectionLoader { section: "integrations".into(), origin_of, problems: &mut problems }
+    SectionSecretLoader { section: "integrations".into(), origin_of, problems: &mut problems }
         .load_integrations(&mut config.integrations);
     if let Some(oidc) = &mut config.oidc {
-        let mut loader = SectionLoader { section: "oidc".into(), origin_of, problems: &mut problems };
+        let mut loader = SectionSecretLoader { section: "oidc".into(), origin_of, problems: &mut problems };
         loader.load_secret("client_secret", &mut oidc.client_secret, oidc.client_secret_file.as_deref());
         loader.load_text("ca", &mut oidc.ca, oidc.ca_file.as_deref());
     }
     load_monitoring_secrets(config, origin_of, &mut problems);
     for (name, transport) in &mut config.transports {
-        let mut loader = SectionLoader { section: format!("transports.{name}"), origin_of, problems: &mut problems };
+        let mut loader =
+            SectionSecretLoader { section: format!("transports.{name}"), origin_of, problems: &mut problems };
         loader.load_password("password", &mut transport.password, transport.password_file.as_deref());
         loader.load_secret("credentials", &mut transport.credentials, transport.credentials_file.as_deref());
         loader.load_text("ca", &mut transport.ca, transport.ca_file.as_deref());
     }
     for (name, sender) in &mut config.senders {
-        let mut loader = SectionLoader { section: format!("senders.{name}"), origin_of, problems: &mut problems };
+        let mut loader = SectionSecretLoader { section: format!("senders.{name}"), origin_of, problems: &mut problems };
         sender.dkim_key = sender.dkim_key_file.as_ref().and_then(|path| loader.read_file("dkim_key_file", path));
     }
     for (name, provider) in &mut config.providers {
-        let section = SectionLoader { section: format!("providers.{name}"), origin_of, problems: &mut problems };
-        let mut loader = ProviderLoader { section_loader: section, hidden_keys: &mut provider.hidden };
+        let section = SectionSecretLoader { section: format!("providers.{name}"), origin_of, problems: &mut problems };
+        let mut loader = ProviderSecretLoader { section_loader: section, hidden_keys: &mut provider.hidden };
         let settings = Arc::get_mut(&mut provider.settings).expect("the configuration has not been cloned yet");
         settings.load_secrets(&mut loader);
     }
@@ -69,7 +71,8 @@ pub(super) fn load_secrets(config: &mut Config, origin_of: &dyn Fn(&str) -> Orig
 }
 
 fn load_monitoring_secrets(config: &mut Config, origin_of: &dyn Fn(&str) -> Origin, problems: &mut Vec<ConfigProblem>) {
-    let (traces, mut loader) = (&mut config.traces, SectionLoader { section: "traces".into(), origin_of, problems });
+    let (traces, mut loader) =
+        (&mut config.traces, SectionSecretLoader { section: "traces".into(), origin_of, problems });
     loader.load_secret("headers", &mut traces.headers, traces.headers_file.as_deref());
     loader.load_text("ca", &mut traces.ca, traces.ca_file.as_deref());
     for (name, target) in &mut config.alerts.to {
@@ -94,13 +97,13 @@ fn validate_password(text: &SecretString) -> Option<&'static str> {
 }
 
 /// Loads the secrets of one section.
-struct SectionLoader<'a> {
+struct SectionSecretLoader<'a> {
     section: String,
     origin_of: &'a dyn Fn(&str) -> Origin,
     problems: &'a mut Vec<ConfigProblem>,
 }
 
-impl SectionLoader<'_> {
+impl SectionSecretLoader<'_> {
     fn load_integrations(&mut self, integrations: &mut super::IntegrationsConfig) {
         if let (Some(certificate), Some(key)) = (&integrations.smtp.certificate_file, &integrations.smtp.key_file) {
             integrations.smtp.pem =
@@ -135,7 +138,7 @@ impl SectionLoader<'_> {
         // For a dotted key, load it as part of its nested table, so that error messages use the key's short name.
         if let Some((table, key)) = key.rsplit_once('.') {
             let section = format!("{}.{table}", self.section);
-            let mut loader = SectionLoader { section, origin_of: self.origin_of, problems: &mut *self.problems };
+            let mut loader = SectionSecretLoader { section, origin_of: self.origin_of, problems: &mut *self.problems };
             return loader.load_password(key, password, file);
         }
         self.reject_inline_secret(key, password.as_ref());
@@ -209,14 +212,14 @@ impl SectionLoader<'_> {
     }
 }
 
-/// Loads the secrets that a provider lists, and records which keys are displayed as `(set)`.
-struct ProviderLoader<'a> {
-    section_loader: SectionLoader<'a>,
+/// Loads one provider's secrets, and records which keys are displayed as `(set)`.
+struct ProviderSecretLoader<'a> {
+    section_loader: SectionSecretLoader<'a>,
     hidden_keys: &'a mut Vec<(String, Origin)>,
 }
 
-impl ProviderLoader<'_> {
-    fn hide_secret(&mut self, key: &str, secret: Option<&SecretString>, file: Option<&Path>) {
+impl ProviderSecretLoader<'_> {
+    fn mark_hidden_if_set(&mut self, key: &str, secret: Option<&SecretString>, file: Option<&Path>) {
         if secret.is_some() {
             let key = format!("{}.{key}", self.section_loader.section);
             let origin = secret_origin(&key, file);
@@ -225,15 +228,15 @@ impl ProviderLoader<'_> {
     }
 }
 
-impl SecretLoader for ProviderLoader<'_> {
+impl SecretLoader for ProviderSecretLoader<'_> {
     fn load_secret(&mut self, key: &str, secret: &mut Option<SecretString>, file: Option<&Path>) {
         self.section_loader.load_secret(key, secret, file);
-        self.hide_secret(key, secret.as_ref(), file);
+        self.mark_hidden_if_set(key, secret.as_ref(), file);
     }
 
     fn load_password(&mut self, key: &str, password: &mut Option<SecretString>, file: Option<&Path>) {
         self.section_loader.load_password(key, password, file);
-        self.hide_secret(key, password.as_ref(), file);
+        self.mark_hidden_if_set(key, password.as_ref(), file);
     }
 
     fn load_text(&mut self, key: &str, text: &mut Option<String>, file: Option<&Path>) {

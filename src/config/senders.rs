@@ -40,8 +40,8 @@ impl SenderConfig {
         })
     }
 
-    /// Returns each invalid key with what is expected.
-    fn problems(&self) -> Vec<(&'static str, String)> {
+    /// Returns (key within the sender's section, error message) pairs.
+    fn validate(&self) -> Vec<(&'static str, String)> {
         let is_tenant = |name: &String| name == ALL_TENANTS || is_valid_name(name);
         let is_selector =
             |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b));
@@ -94,10 +94,10 @@ impl Config {
         }
     }
 
-    /// Returns each invalid key with what is expected.
+    /// Returns a (key, error message) pair for each invalid `[senders]` setting.
     pub(super) fn validate_senders(&self) -> Vec<(String, String)> {
         let problems = self.senders.iter().flat_map(|(name, sender)| {
-            sender.problems().into_iter().map(move |(key, message)| (format!("senders.{name}.{key}"), message))
+            sender.validate().into_iter().map(move |(key, message)| (format!("senders.{name}.{key}"), message))
         });
         problems.collect()
     }

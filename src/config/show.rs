@@ -52,6 +52,7 @@ impl fmt::Display for SettingValue {
     }
 }
 
+/// Returns the origin of each setting that can be displayed, by dotted key.
 pub(super) fn collect_origins(config: &Config, origin_of: &dyn Fn(&str) -> Origin) -> BTreeMap<String, Origin> {
     let hidden_keys = config.providers.values().flat_map(|provider| &provider.hidden).map(|(key, _)| key.clone());
     let keys = leaf_values(config).into_iter().map(|(key, _)| key).chain(hidden_keys).chain(["history.url".into()]);

@@ -9,7 +9,7 @@ use belfry_providers::apns::config::{ApnsConfig, ApnsTimeouts};
 use belfry_providers::fcm::config::{FcmConfig, FcmTimeouts};
 use belfry_providers::web_push::config::WebPushConfig;
 use figment::error::Kind;
-use figment::value::{Dict, Value as Figment};
+use figment::value::{Dict, Value as FigmentValue};
 use secrecy::ExposeSecret;
 use serde::de::DeserializeOwned;
 
@@ -76,7 +76,7 @@ fn defaults_alone_are_valid() {
 
 /// Returns the field names that serde accepts for `T`.
 fn serde_keys<T: DeserializeOwned>() -> BTreeSet<String> {
-    let unknown_field = Figment::from(Dict::from([("\u{1}".to_owned(), Figment::from(0))]));
+    let unknown_field = FigmentValue::from(Dict::from([("\u{1}".to_owned(), FigmentValue::from(0))]));
     match unknown_field.deserialize::<T>().map(|_| ()).unwrap_err().kind {
         Kind::UnknownField(_, field_names) => field_names.iter().map(|name| (*name).to_owned()).collect(),
         kind => panic!("{kind:?}"),

@@ -45,7 +45,7 @@ impl Config {
     fn unused_provider_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
         let is_referenced = |name: &String| {
             self.sends_alerts(name)
-                || self.channels.values().any(|channel| channel.all_providers().any(|listed| listed == name))
+                || self.channels.values().any(|channel| channel.all_providers().any(|listed_name| listed_name == name))
         };
         let unused_providers =
             self.providers.iter().filter(move |(name, provider)| !is_referenced(name) && !provider.is_outbox());

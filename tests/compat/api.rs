@@ -50,13 +50,13 @@ impl Api {
         self.headers.iter().fold(request, |request, (name, value)| request.header(*name, value))
     }
 
-    /// Returns `{status, replayed, body}`, whatever the status. If `body` is null, the request has no body.
+    /// Sends a request and returns `{status, replayed, body}`, whatever the status. A null `body` sends no body.
     pub fn exchange(&self, route: &str, body: &Value) -> Value {
         let request = self.request(route);
         response_to_json(if body.is_null() { request } else { request.json(body) }.send().unwrap())
     }
 
-    /// Returns the body of a successful response.
+    /// Sends a request, asserts that it succeeded, and returns the response body.
     #[track_caller]
     pub fn call(&self, route: &str, body: Value) -> Value {
         let mut response = self.exchange(route, &body);
@@ -80,7 +80,7 @@ impl Api {
         response.headers()["set-cookie"].to_str().unwrap().split(';').next().unwrap().to_owned()
     }
 
-    /// The outbox messages to `address`, once there are at least `count`.
+    /// Waits until the outbox has at least `count` messages to `address`, and returns them.
     pub fn wait_for_messages(&self, address: &str, count: usize) -> Vec<Value> {
         wait_for(&format!("{count} messages to {address}"), || {
             let messages = self.get(&format!("/v1/outbox?to={address}"))["messages"].as_array().unwrap().clone();
@@ -88,7 +88,7 @@ impl Api {
         })
     }
 
-    /// The resource at `path`, once it has `expected` at the JSON pointer.
+    /// Waits until the resource at `path` has `expected` at the JSON pointer, and returns the resource.
     #[track_caller]
     pub fn wait_for_value(&self, path: &str, pointer: &str, expected: impl Into<Value>) -> Value {
         let expected = expected.into();

@@ -1,4 +1,4 @@
-//! Commands, flags, their values and their environment variables, as `--help` lists them.
+//! Checks that `--help` still lists the commands, flags, flag values and environment variables of earlier releases.
 
 use crate::api::BOOTSTRAP_KEY;
 use crate::fixture::{Names, assert_none_removed};
@@ -31,13 +31,13 @@ fn collect_command_names(command: &str, names: &mut Names) {
         let words = option.split([' ', ',']).filter(|word| !word.is_empty());
         let flags: Vec<&str> = words.take_while(|word| word.starts_with('-')).chain(parse_aliases(&option)).collect();
         names.extend(flags.iter().map(|flag| format!("{command} {flag}")));
-        let annotation = |start: &str, end: char| Some(option.split_once(start)?.1.split_once(end)?.0);
-        let values = annotation("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
+        let extract_between = |start: &str, end: char| Some(option.split_once(start)?.1.split_once(end)?.0);
+        let values = extract_between("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
         let described_values = option.split("Possible values:").skip(1).flat_map(|list| list.split(" - ").skip(1));
         let described_values = described_values.filter_map(|item| item.split([':', ' ']).next());
         let values: Vec<&str> = values.chain(described_values).collect();
         for flag in flags.iter().filter(|flag| flag.starts_with("--")) {
-            names.extend(annotation("[env: ", '=').map(|variable| format!("{command} {flag} ${variable}")));
+            names.extend(extract_between("[env: ", '=').map(|variable| format!("{command} {flag} ${variable}")));
             names.extend(values.iter().map(|value| format!("{command} {flag}={value}")));
         }
     }
@@ -68,7 +68,7 @@ fn commands_and_flags_remain() {
     assert_none_removed(SNAPSHOT, &discover_names());
 }
 
-/// `--help` does not list `BELFRY_API_KEY`.
+/// `BELFRY_API_KEY` needs its own test, because `--help` does not list it.
 #[test]
 fn the_api_key_is_read_from_the_environment() {
     let mut installation = Installation::new(Store::Sqlite, &repository_root().join("tests/compat/inputs"));

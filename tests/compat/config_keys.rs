@@ -1,4 +1,4 @@
-//! Configuration keys, probed through `check-config`.
+//! Checks that the configuration keys of earlier releases still exist, by probing them through `check-config`.
 //!
 //! A probe sets one key to a value of the wrong type. The key exists unless its error message matches that of a
 //! deliberately unknown key. In a path, `example` stands for any name, `[]` marks a list of tables, and a provider is
@@ -16,14 +16,14 @@ const UNKNOWN_KEY: &str = "zzzzzzzzzz";
 struct Prober {
     directory: tempfile::TempDir,
     /// The first words of the message about an unknown key.
-    unknown_prefix: String,
+    unknown_key_message_prefix: String,
 }
 
 impl Prober {
     fn new() -> Self {
-        let mut prober = Self { directory: tempfile::tempdir().unwrap(), unknown_prefix: String::new() };
+        let mut prober = Self { directory: tempfile::tempdir().unwrap(), unknown_key_message_prefix: String::new() };
         let (_, message) = prober.probe_problems(UNKNOWN_KEY).remove(0);
-        prober.unknown_prefix = message.split(' ').take(2).collect::<Vec<_>>().join(" ");
+        prober.unknown_key_message_prefix = message.split(' ').take(2).collect::<Vec<_>>().join(" ");
         prober
     }
 
@@ -51,25 +51,27 @@ impl Prober {
         let kind_key = path.strip_prefix("providers.").and_then(|rest| rest.split_once('.'));
         let kind_key = kind_key.map(|(kind, _)| format!("providers.{kind}.kind"));
         let is_rejection = |(key, message): &(String, String)| {
-            message.contains(&self.unknown_prefix) || Some(key) == kind_key.as_ref()
+            message.contains(&self.unknown_key_message_prefix) || Some(key) == kind_key.as_ref()
         };
         self.probe_problems(path).into_iter().find(is_rejection).map(|(_, message)| message)
     }
 
     /// Adds the keys below `prefix`, parsed from the valid keys that an "unknown key" error lists. Returns whether
     /// there was such an error.
-    fn add_children(&self, prefix: &str, names: &mut Names) -> bool {
+    fn collect_child_keys(&self, prefix: &str, names: &mut Names) -> bool {
         let Some(message) = self.rejection_message(&format!("{prefix}{UNKNOWN_KEY}")) else { return false };
         for child in parse_trailing_list(&message) {
-            self.add_key(&format!("{prefix}{child}"), names);
+            self.collect_key_and_children(&format!("{prefix}{child}"), names);
         }
         true
     }
 
-    fn add_key(&self, path: &str, names: &mut Names) {
+    fn collect_key_and_children(&self, path: &str, names: &mut Names) {
         names.insert(path.to_owned());
         if path != "providers" {
-            [".", ".example.", "[]."].iter().any(|separator| self.add_children(&format!("{path}{separator}"), names));
+            [".", ".example.", "[]."]
+                .iter()
+                .any(|separator| self.collect_child_keys(&format!("{path}{separator}"), names));
         }
     }
 }
@@ -82,11 +84,11 @@ fn parse_trailing_list(message: &str) -> Vec<&str> {
 
 pub fn discover_keys() -> Names {
     let (prober, mut names) = (Prober::new(), Names::new());
-    prober.add_children("", &mut names);
+    prober.collect_child_keys("", &mut names);
     for kind in parse_trailing_list(&prober.rejection_message(&format!("providers.{UNKNOWN_KEY}.url")).unwrap()) {
-        prober.add_children(&format!("providers.{kind}."), &mut names);
+        prober.collect_child_keys(&format!("providers.{kind}."), &mut names);
         // Add `pace` explicitly: every provider kind has it, but the "unknown key" error does not list it.
-        prober.add_key(&format!("providers.{kind}.pace"), &mut names);
+        prober.collect_key_and_children(&format!("providers.{kind}.pace"), &mut names);
     }
     names
 }

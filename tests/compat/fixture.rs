@@ -1,4 +1,4 @@
-//! The files that one release recorded.
+//! Reads and writes a release's fixture: its recorded stores, expected responses and lists of public names.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

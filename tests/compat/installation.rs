@@ -68,8 +68,8 @@ impl Installation {
         let directory = tempfile::tempdir().unwrap();
         copy_directory(inputs, directory.path());
         fs::create_dir(directory.path().join("store")).unwrap();
-        let vapid = belfry_command(directory.path()).args(["vapid", "generate"]).output().unwrap();
-        assert!(vapid.status.success(), "{vapid:?}");
+        let vapid_output = belfry_command(directory.path()).args(["vapid", "generate"]).output().unwrap();
+        assert!(vapid_output.status.success(), "{vapid_output:?}");
         let provider = MockProvider::start();
         fs::write(directory.path().join("mock-ca.pem"), &provider.certificate_pem).unwrap();
         Self { server: None, redis: None, store, directory, provider, allow_loopback_receivers: false }
@@ -158,8 +158,8 @@ impl Drop for Installation {
 }
 
 fn shift_clock(command: &mut Command, offset_seconds: i64) {
-    let architectures = fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path());
-    let library = architectures
+    let library_dirs = fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path());
+    let library = library_dirs
         .chain(["/usr/lib", "/usr/lib64"].map(PathBuf::from))
         .map(|directory| directory.join("faketime/libfaketime.so.1"))
         .find(|library| library.exists())

@@ -49,12 +49,15 @@ fn respond(mut stream: impl Read + Write) -> io::Result<()> {
     let mut reader = BufReader::new(&mut stream);
     let mut request = String::new();
     while reader.read_line(&mut request)? > "\r\n".len() {}
-    let length = request.to_lowercase().lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let content_length =
+        request.to_lowercase().lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     let mut request_body = Vec::new();
-    reader.take(length.unwrap_or(0)).read_to_end(&mut request_body)?;
+    reader.take(content_length.unwrap_or(0)).read_to_end(&mut request_body)?;
     request += &String::from_utf8_lossy(&request_body);
-    let rules = [(REFUSED_NUMBER, 400), (SERVER_ERROR_NUMBER, 500), ("POST /gone", 410), ("POST /failing", 500)];
-    let status = rules.iter().find(|(marker, _)| request.contains(marker)).map_or(200, |(_, status)| *status);
+    let status_by_marker =
+        [(REFUSED_NUMBER, 400), (SERVER_ERROR_NUMBER, 500), ("POST /gone", 410), ("POST /failing", 500)];
+    let status =
+        status_by_marker.iter().find(|(marker, _)| request.contains(marker)).map_or(200, |(_, status)| *status);
     let body = r#"{"id":"mock-message-1"}"#;
     write!(stream, "HTTP/1.1 {status} Mock\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
 }

@@ -8,7 +8,7 @@ pub fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// A command for the program, which inherits no environment variables.
+/// Builds a command that runs the `belfry` binary in `directory`, without inheriting any environment variables.
 pub fn belfry_command(directory: &Path) -> Command {
     let program = env_var("BELFRY_TEST_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_belfry").to_owned());
     let mut command = Command::new(std::path::absolute(program).unwrap());

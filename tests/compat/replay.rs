@@ -9,11 +9,13 @@ use crate::json::differences;
 use crate::scenario::{email_request, notification_path, requests};
 use crate::wait::wait_for;
 
-/// One way to use a recorded store.
+/// A sequence of API calls against a recorded store, whose results are compared with the recorded results.
 pub struct Replay {
     pub name: &'static str,
-    /// Start times. Tests use the first; the recorder uses both, and drops what depends on the clock.
+    /// Fake clock times at which the server starts. Tests use the first; the recorder runs at both, and drops the
+    /// results that differ.
     pub start_times: [&'static str; 2],
+    /// Makes the calls, given the fixture's manifest, and returns their results.
     run: fn(&Api, &Value) -> Value,
 }
 
@@ -42,19 +44,21 @@ impl Replay {
 }
 
 /// Keys of notifications that workers re-examine while they wait, so their records change. [`SEND`] covers them.
-const VOLATILE_KEYS: [&str; 4] = ["escalating", "paused", "delayed", "cap-deferred"];
+const VOLATILE_NOTIFICATION_KEYS: [&str; 4] = ["escalating", "paused", "delayed", "cap-deferred"];
 
-const RESOURCES: &str = "recipients/ann recipients/cy devices/dead preferences/ann suppressions pauses schedules \
+const RESOURCE_PATHS: &str = "recipients/ann recipients/cy devices/dead preferences/ann suppressions pauses schedules \
     schedules/daily schedules/refused broadcasts endpoints endpoints/failing endpoints/gone endpoints/working/secret \
     endpoints/gone/secret inbox/ann inbox/ann?state=archived keys dead-letters redrives \
     outbox?to=full@example.com outbox?to=folded@example.com";
 
 fn read_everything(api: &Api, manifest: &Value) -> Value {
     let mut results = json!({});
-    for (key, _) in requests(manifest).filter(|(key, _)| !VOLATILE_KEYS.contains(key) && *key != "tombstone") {
+    for (key, _) in
+        requests(manifest).filter(|(key, _)| !VOLATILE_NOTIFICATION_KEYS.contains(key) && *key != "tombstone")
+    {
         results[format!("notification {key}")] = api.get(&notification_path(manifest, key));
     }
-    for resource in RESOURCES.split(' ') {
+    for resource in RESOURCE_PATHS.split(' ') {
         results[resource] = api.get(&format!("/v1/{resource}"));
     }
     for (name, path) in manifest["broadcasts"].as_object().unwrap() {

@@ -155,7 +155,7 @@ fn print_result(
         }
         print(&format!("Check the credentials:\n\n  belfry doctor {config_flag}\n\n"))?;
     }
-    let (message, send_flags) = match section.map_or(ChannelKind::Email, |section| section.channel) {
+    let (message_kind, send_flags) = match section.map_or(ChannelKind::Email, |section| section.channel) {
         ChannelKind::Email => {
             ("an email", format!("--to ada@example.com --template {STARTER_TEMPLATE} --data '{{\"name\":\"Ada\"}}'"))
         }
@@ -163,7 +163,7 @@ fn print_result(
     };
     print(&format!(
         "Start the server:\n\n  belfry serve {config_flag}\n\n\
-         Then send {message} from a second terminal in this folder:\n\n  \
+         Then send {message_kind} from a second terminal in this folder:\n\n  \
          belfry send --class transactional {send_flags} --wait\n"
     ))
 }

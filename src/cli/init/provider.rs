@@ -102,7 +102,7 @@ impl ProviderSection {
         text
     }
 
-    /// Returns the full keys that hold example values.
+    /// Returns the configuration keys, including [`KEY_PREFIX`], that still have example values.
     pub fn example_keys(&self) -> Vec<String> {
         let examples = self.settings.iter().filter(|setting| setting.flag.is_none());
         examples.map(|setting| format!("{KEY_PREFIX}{}", setting.key)).collect()

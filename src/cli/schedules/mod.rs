@@ -220,7 +220,7 @@ impl SetArgs {
             |reason: String| CommandError::new(Exit::Usage, format!("--{body_field} {}: {reason}", path.display()));
         let text = file::read(path, file::MAX_SMALL_FILE_BYTES).map_err(|error| file_error(error.to_string()))?;
         // Keep the JSON exactly as written: a webhook payload is sent byte for byte.
-        let notification: Box<serde_json::value::RawValue> =
+        let file_json: Box<serde_json::value::RawValue> =
             serde_json::from_str(&text).map_err(|error| file_error(format!("is not valid JSON: {error}")))?;
         let mut other_fields = json!({ "cron": self.cron, "time_zone": self.time_zone });
         for (field, value) in [("until", &self.until), ("topic", &self.topic), ("workflow", &self.workflow)] {
@@ -243,7 +243,7 @@ impl SetArgs {
             }
         }
         let other_fields = other_fields.to_string();
-        Ok(format!("{{\"{body_field}\":{notification},{}", &other_fields[1..]))
+        Ok(format!("{{\"{body_field}\":{file_json},{}", &other_fields[1..]))
     }
 }
 

@@ -11,7 +11,7 @@ const MAX_WIDTH: usize = 72;
 const NOW_LABEL: &str = "now ";
 
 /// Draws a line from now to the last of `runs` (which must not be empty) with a mark for each run, then lists each
-/// run's local time and how far away it is.
+/// run's local time and the time until it is due. Each run is a (due time, local time as text) pair.
 pub(super) fn format_timeline(output: &OutputStyle, runs: &[(Timestamp, String)], now: Timestamp) -> String {
     let line_width = output.width.unwrap_or(MAX_WIDTH).clamp(MIN_WIDTH, MAX_WIDTH) - NOW_LABEL.len();
     let mut axis: Vec<char> = vec!['─'; line_width];

@@ -175,10 +175,10 @@ pub async fn run(context: &CommandContext, args: &SendArgs) -> anyhow::Result<Ex
 /// How long a call may take before the idempotency key is printed early.
 const SLOW_CALL_THRESHOLD: Duration = Duration::from_secs(1);
 
-/// Polls for the outcome for up to `seconds`. Returns the latest record and the exit code.
-async fn wait_for_outcome(client: &Client, id: &str, seconds: u32) -> Result<(ApiResponse, Exit), CommandError> {
+/// Polls for the outcome for up to `timeout_secs`. Returns the latest record and the exit code.
+async fn wait_for_outcome(client: &Client, id: &str, timeout_secs: u32) -> Result<(ApiResponse, Exit), CommandError> {
     let mut poll_interval = Duration::from_millis(20);
-    let mut remaining = Duration::from_secs(seconds.into());
+    let mut time_left = Duration::from_secs(timeout_secs.into());
     loop {
         let response = super::status::fetch_notification(client, id).await?;
         let mut deliveries = response.body["deliveries"].as_array().into_iter().flatten();
@@ -190,12 +190,12 @@ async fn wait_for_outcome(client: &Client, id: &str, seconds: u32) -> Result<(Ap
         };
         match exit {
             Some(exit) => return Ok((response, exit)),
-            None if remaining.is_zero() => return Ok((response, Exit::RetryLater)),
+            None if time_left.is_zero() => return Ok((response, Exit::RetryLater)),
             None => {}
         }
-        let sleep_time = poll_interval.min(remaining);
+        let sleep_time = poll_interval.min(time_left);
         tokio::time::sleep(sleep_time).await;
-        remaining -= sleep_time;
+        time_left -= sleep_time;
         poll_interval = (poll_interval * 2).min(Duration::from_millis(500));
     }
 }

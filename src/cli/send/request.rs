@@ -49,9 +49,9 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
         ("/send_at", "--send-at", args.send_at.is_some()),
         ("/send_at/local", "--send-at", args.send_at.is_some()),
     ];
-    let is_from_flag = |is_given: bool| is_given || args.json.is_none();
+    let should_name_flag = |is_given: bool| is_given || args.json.is_none();
     if let Some((_, flag, _)) =
-        exact_mappings.iter().find(|(field, _, is_given)| *field == pointer && is_from_flag(*is_given))
+        exact_mappings.iter().find(|(field, _, is_given)| *field == pointer && should_name_flag(*is_given))
     {
         return Some((*flag).to_owned());
     }
@@ -64,7 +64,7 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
         ("/content/push", "--push", args.push.is_some()),
     ];
     prefix_mappings.iter().find_map(|(field, flag, is_given)| {
-        let subpath = pointer.strip_prefix(field).filter(|_| is_from_flag(*is_given))?;
+        let subpath = pointer.strip_prefix(field).filter(|_| should_name_flag(*is_given))?;
         Some(if subpath.is_empty() { (*flag).to_owned() } else { format!("{flag} {subpath}") })
     })
 }
@@ -100,6 +100,7 @@ fn merge_fields(mut base: RawFields, overrides: RawFields) -> Result<RawFields, 
     Ok(base)
 }
 
+/// Converts (field name, flag value) pairs to JSON fields, omitting the flags that were not given.
 fn present_fields(pairs: &[(&str, &Option<String>)]) -> RawFields {
     pairs.iter().filter_map(|(name, value)| Some(((*name).to_owned(), to_raw_json(value.as_ref()?)))).collect()
 }

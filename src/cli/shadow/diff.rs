@@ -94,7 +94,7 @@ pub fn compare_row(
         .filter(|(_, delivery)| !was_sent(delivery))
         .min_by_key(|(_, delivery)| !is_waiting(delivery));
     let count_summary = format!("Old system: {}. Belfry: {belfry_count}.", sent_message.count);
-    let (kind, example, reason) = match (matching_deliveries.first(), unsent_delivery) {
+    let (kind, example_match, reason) = match (matching_deliveries.first(), unsent_delivery) {
         _ if belfry_count == sent_message.count => return None,
         (None, _) => (
             DifferenceKind::NotAsked,
@@ -112,7 +112,7 @@ pub fn compare_row(
         (first_match, None) => (DifferenceKind::OldSentMore, first_match, count_summary),
     };
     let (MessageLookup::Key(name) | MessageLookup::Reference(name)) = &sent_message.message.lookup;
-    let notification = example.map(|(notification, _)| notification.id.clone());
+    let notification = example_match.map(|(notification, _)| notification.id.clone());
     Some(Difference { kind, line: Some(sent_message.line), name: Some(name.clone()), notification, why: reason })
 }
 
@@ -125,12 +125,12 @@ pub fn find_unlisted_deliveries(
     let unmatched = notification.deliveries.iter().filter(|delivery| {
         was_sent(delivery) && !matched_delivery_ids.contains(&delivery.id) && notification.gathered.is_empty()
     });
-    let unmatched: Vec<_> = unmatched.map(|delivery| format!("{} {}", delivery.channel, delivery.address)).collect();
-    (!unmatched.is_empty()).then(|| Difference {
+    let destinations: Vec<_> = unmatched.map(|delivery| format!("{} {}", delivery.channel, delivery.address)).collect();
+    (!destinations.is_empty()).then(|| Difference {
         kind: DifferenceKind::OnlyBelfry,
         line: None,
         name: notification.reference.clone(),
         notification: Some(notification.id.clone()),
-        why: format!("Class {}, to {}.", notification.class, unmatched.join(", ")),
+        why: format!("Class {}, to {}.", notification.class, destinations.join(", ")),
     })
 }

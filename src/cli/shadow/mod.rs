@@ -62,9 +62,9 @@ struct ShadowReport {
 }
 
 pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &ShadowCommand) -> anyhow::Result<Exit> {
-    let sent_messages = rows::read_sent_list(&args.file)?;
+    let sent_messages = rows::read_sent_messages(&args.file)?;
     let client = Client::discover(&args.server, &context.load_config()?)?;
-    let (mut report, mut matched_ids) = (ShadowReport::default(), HashSet::new());
+    let (mut report, mut matched_delivery_ids) = (ShadowReport::default(), HashSet::new());
     let mut progress = Progress::new("messages", Some(sent_messages.len()));
     let mut results = stream::iter(&sent_messages)
         .map(|sent_message| find_notifications_for_row(&client, sent_message))
@@ -72,7 +72,7 @@ pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &Shadow
         .enumerate();
     while let Some((row_index, result)) = results.next().await {
         let (sent_message, notifications) = result?;
-        let difference = diff::compare_row(sent_message, &notifications, &mut matched_ids);
+        let difference = diff::compare_row(sent_message, &notifications, &mut matched_delivery_ids);
         report.rows += sent_message.count;
         report.agreeing += if difference.is_none() { sent_message.count } else { 0 };
         report.differences.extend(difference);
@@ -87,7 +87,7 @@ pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &Shadow
     let filter =
         optional_filters.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.into()))).collect();
     for_each_matching_notification(&client, filter, |notification| {
-        report.differences.extend(diff::find_unlisted_deliveries(&notification, &matched_ids))
+        report.differences.extend(diff::find_unlisted_deliveries(&notification, &matched_delivery_ids))
     })
     .await?;
     report.differences.iter().for_each(|difference| *report.counts.entry(difference.kind.name()).or_default() += 1);

@@ -24,6 +24,7 @@ static SCHEMA: Schema = Schema {
     max_row_bytes: 4 * 1024 * 1024,
 };
 
+/// How to find a row's notifications in Belfry: by idempotency key or by reference.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum MessageLookup {
     Key(String),
@@ -38,7 +39,7 @@ pub struct LoggedMessage {
     pub to: Option<String>,
 }
 
-/// A group of identical rows.
+/// A message that the old system sent `count` times, merged from that many identical rows.
 pub struct SentMessage {
     pub message: LoggedMessage,
     /// Line number of the first row.
@@ -48,7 +49,7 @@ pub struct SentMessage {
 
 /// # Errors
 /// The first invalid row, with its line number.
-pub fn read_sent_list(path: &Path) -> Result<Vec<SentMessage>, CommandError> {
+pub fn read_sent_messages(path: &Path) -> Result<Vec<SentMessage>, CommandError> {
     let line_error = |line: u64, reason: &str| file_error(path, format!("line {line} {reason}"));
     let (mut messages, mut index_by_message, mut header) = (Vec::new(), HashMap::new(), None);
     for item in read_table(path, &SCHEMA, &Options::default())? {

@@ -100,7 +100,7 @@ mod tests {
         assert_eq!(chosen_lines(&[(mia, Manual, None), (mia_uppercase, Manual, Some(9))]), [1]);
         assert_eq!(chosen_lines(&[(mia, Manual, Some(9)), (mia_uppercase, Manual, None), (mia, Manual, None)]), [2]);
         assert_eq!(chosen_lines(&[(mia, Manual, Some(5)), (mia, Manual, Some(9)), (mia, Manual, Some(7))]), [2]);
-        // Different kinds are different suppressions, and the server applies the stronger.
+        // Different kinds are different suppressions, so both are kept; the server applies the stricter one.
         assert_eq!(chosen_lines(&[(mia, Manual, Some(5)), (mia, Complaint, None)]), [1, 2]);
     }
 

@@ -20,7 +20,7 @@ use super::kinds;
 use super::report::ImportReport;
 use super::rows::{RowParser, SCHEMA};
 use super::screening::Verdict;
-use super::survey::Survey;
+use super::survey::FileSummary;
 
 /// Maximum number of requests in flight.
 const MAX_CONCURRENT_REQUESTS: usize = 16;
@@ -51,13 +51,13 @@ fn parse_kind(text: &str) -> Result<SuppressionKind, &'static str> {
 
 pub async fn run(context: &CommandContext, args: &ImportArgs, client: &Client) -> anyhow::Result<Exit> {
     let mut options = args.table.to_options()?;
-    let survey = Survey::of(read_table(&args.file, &SCHEMA, &options)?)?;
-    options.date_order = options.date_order.or(survey.date_order);
+    let file_summary = FileSummary::from_items(read_table(&args.file, &SCHEMA, &options)?)?;
+    options.date_order = options.date_order.or(file_summary.date_order);
     let mut import = Import {
         parser: None,
         batch: Batch::default(),
         report: ImportReport::new(context.output.format),
-        progress: Progress::new("rows", Some(survey.rows)),
+        progress: Progress::new("rows", Some(file_summary.rows)),
     };
     let result = import.send_file(args, &options, client).await;
     import.progress.finish();

@@ -34,7 +34,7 @@ const KIND_BY_WHOLE_WORD: &[(&str, SuppressionKind)] = &[
     ("cleaned", SuppressionKind::HardBounce),
 ];
 /// Words that indicate a temporary failure.
-const TEMPORARY_WORDS: &[&str] = &["soft", "transient", "temporary", "deferred", "mailboxfull"];
+const TEMPORARY_FAILURE_WORDS: &[&str] = &["soft", "transient", "temporary", "deferred", "mailboxfull"];
 /// A reason with more words than this is a sentence, in which "spam" or "invalid" may mean anything.
 const MAX_REASON_WORDS: usize = 3;
 
@@ -63,8 +63,8 @@ pub fn is_temporary(text: &str) -> bool {
         | [b'4', b'2'..=b'7', b'0'..=b'9', b' ' | b'-' | b':', ..]
         | [b'4', b'.', b'0'..=b'9', b'.', b'0'..=b'9', ..] => true,
         _ => {
-            let key = column_name::comparison_key(text);
-            let mut suffixes = TEMPORARY_WORDS.iter().filter_map(|word| key.strip_prefix(*word));
+            let normalized_text = column_name::comparison_key(text);
+            let mut suffixes = TEMPORARY_FAILURE_WORDS.iter().filter_map(|word| normalized_text.strip_prefix(*word));
             suffixes.any(|suffix| matches!(suffix, "" | "bounce" | "bounced" | "fail" | "failure" | "error"))
         }
     }
@@ -74,8 +74,8 @@ pub fn is_temporary(text: &str) -> bool {
 pub fn infer_from_header(header: &Header) -> Option<SuppressionKind> {
     header.columns.iter().find_map(|column| {
         let normalized_name = column_name::comparison_key(&column.name);
-        let event = ["time", "date", "at"].iter().find_map(|suffix| normalized_name.strip_suffix(suffix))?;
-        parse(event).filter(|kind| *kind != SuppressionKind::Manual)
+        let event_name = ["time", "date", "at"].iter().find_map(|suffix| normalized_name.strip_suffix(suffix))?;
+        parse(event_name).filter(|kind| *kind != SuppressionKind::Manual)
     })
 }
 

@@ -187,7 +187,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
 
 async fn fetch_page(client: &Client, limit: usize, cursor: Option<&str>) -> Result<ApiResponse, CommandError> {
     let is_valid_cursor = |cursor: &&str| cursor.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    let cursor = match cursor {
+    let cursor_param = match cursor {
         Some(cursor) if !is_valid_cursor(&cursor) => {
             return Err(CommandError::new(
                 Exit::Usage,
@@ -197,7 +197,7 @@ async fn fetch_page(client: &Client, limit: usize, cursor: Option<&str>) -> Resu
         Some(cursor) => format!("&cursor={cursor}"),
         None => String::new(),
     };
-    let path = format!("{SUPPRESSIONS_PATH}?limit={limit}{cursor}");
+    let path = format!("{SUPPRESSIONS_PATH}?limit={limit}{cursor_param}");
     client.with_retries(|| client.get(&path)).await?.error_for_status_with_flags(&flag_for_pointer)
 }
 

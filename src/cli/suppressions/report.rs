@@ -12,9 +12,9 @@ use super::super::exit::{CommandError, Exit};
 use super::super::terminal::{Format, print, print_json};
 
 /// Maximum number of entries in each of the report's lists: invalid rows, columns and warnings.
-const MAX_REPORTED: usize = 100;
+const MAX_REPORTED_ENTRIES: usize = 100;
 
-/// A warning with its first line and the number of rows that it applies to.
+/// A warning, with the line on which it first occurred and the number of rows that it applies to.
 struct Warning {
     first_line: u64,
     row_count: u64,
@@ -28,14 +28,14 @@ pub struct ImportReport {
     existing_count: usize,
     /// Number of rows skipped because another row in the same batch sets the same suppression.
     pub duplicate_count: usize,
-    /// Number of valid rows skipped because they do not call for a suppression.
+    /// Number of valid rows skipped because the contact has not opted out or the failure was temporary.
     pub skipped_count: usize,
     invalid_count: usize,
     /// Line number and error message of the invalid rows that will be printed. A heap, because requests complete out of
     /// order and the lowest line numbers are the ones to keep.
     errors: BinaryHeap<(u64, String)>,
     warnings: Vec<Warning>,
-    /// Each named column with the field that it was read as.
+    /// The name of each column, with the field that it maps to, or `None` if it is ignored.
     columns: Vec<(String, Option<&'static str>)>,
     /// Whether the file's encoding or quoting is damaged, so that addresses may have been missed.
     pub is_damaged: bool,
@@ -64,7 +64,7 @@ impl ImportReport {
     pub fn add_error(&mut self, line: u64, detail: String) {
         self.invalid_count += 1;
         self.errors.push((line, detail));
-        if self.format == Format::Table && self.errors.len() > MAX_REPORTED {
+        if self.format == Format::Table && self.errors.len() > MAX_REPORTED_ENTRIES {
             self.errors.pop();
         }
     }
@@ -74,7 +74,7 @@ impl ImportReport {
             if self.columns.iter().any(|(name, _)| *name == column.name) {
                 continue;
             }
-            if self.columns.len() < MAX_REPORTED || column.field.is_some() {
+            if self.columns.len() < MAX_REPORTED_ENTRIES || column.field.is_some() {
                 self.columns.push((column.name.clone(), column.field));
             } else {
                 self.warn(header.line, "has further ignored columns, too many to list");
@@ -87,9 +87,9 @@ impl ImportReport {
             self.warnings.iter_mut().find(|existing_warning| existing_warning.detail == detail)
         {
             existing_warning.row_count += 1;
-        } else if self.warnings.len() < MAX_REPORTED {
+        } else if self.warnings.len() < MAX_REPORTED_ENTRIES {
             self.warnings.push(Warning { first_line: line, row_count: 1, detail: detail.to_owned() });
-        } else if let Some(overflow_warning) = self.warnings.get_mut(MAX_REPORTED) {
+        } else if let Some(overflow_warning) = self.warnings.get_mut(MAX_REPORTED_ENTRIES) {
             overflow_warning.row_count += 1;
         } else {
             self.warnings.push(Warning {
@@ -172,12 +172,12 @@ impl ImportReport {
         let mut lines: Vec<String> =
             column_lists.map(|(label, names)| format!("{label}: {}", names.join(", "))).collect();
         lines.extend(self.warnings.iter().map(|Warning { first_line: line, row_count: rows, detail }| {
-            let more = if *rows > 1 { format!(" and {} more", rows - 1) } else { String::new() };
-            format!("warning: line {line}{more}: {detail}")
+            let more_rows_text = if *rows > 1 { format!(" and {} more", rows - 1) } else { String::new() };
+            format!("warning: line {line}{more_rows_text}: {detail}")
         }));
         lines.extend(errors.iter().map(|(line, detail)| format!("line {line}: {detail}")));
-        if let Some(more @ 1..) = self.invalid_count.checked_sub(errors.len()) {
-            lines.push(format!("and {more} more; use --output json to see all"));
+        if let Some(omitted_count @ 1..) = self.invalid_count.checked_sub(errors.len()) {
+            lines.push(format!("and {omitted_count} more; use --output json to see all"));
         }
         lines.into_iter().map(|line| line + "\n").collect()
     }
@@ -188,10 +188,10 @@ fn format_field_errors(problem: &Value) -> String {
     let errors = problem["errors"].as_array().into_iter().flatten();
     let string_field =
         |error: &Value, name: &str| error[name].as_str().unwrap_or_default().trim_start_matches('/').to_owned();
-    let fields: Vec<_> = errors
+    let messages: Vec<_> = errors
         .map(|field_error| format!("{} {}", string_field(field_error, "pointer"), string_field(field_error, "detail")))
         .collect();
-    fields.join("; ")
+    messages.join("; ")
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use jiff::tz::Offset;
 use serde_json::{Value, json};
 
 use super::kinds;
-use super::screening::{RowScreen, Verdict};
+use super::screening::{RowScreener, Verdict};
 
 pub static SCHEMA: Schema = Schema {
     fields: &[
@@ -50,7 +50,7 @@ const INVALID_UNTIL_WARNING: &str = "is not a date, so the address is suppressed
 const AMBIGUOUS_UNTIL_WARNING: &str =
     "has a day and month that could be swapped, so the address is suppressed without an end; use --date-order";
 
-/// The suppression that one row asks for.
+/// The suppression to create for one row.
 #[derive(Debug, PartialEq, Eq)]
 pub struct SuppressionRequest {
     pub channel: ChannelKind,
@@ -85,7 +85,7 @@ pub struct RowParser<'o> {
     header: Header,
     options: &'o Options,
     default_kind: SuppressionKind,
-    screen: RowScreen,
+    screen: RowScreener,
 }
 
 impl<'o> RowParser<'o> {
@@ -98,7 +98,7 @@ impl<'o> RowParser<'o> {
         }
         let default_kind =
             default_kind.or_else(|| kinds::infer_from_header(&header)).unwrap_or(SuppressionKind::Manual);
-        let screen = RowScreen::new(&mut header, options);
+        let screen = RowScreener::new(&mut header, options);
         Self { header, options, default_kind, screen }
     }
 
@@ -124,11 +124,11 @@ impl<'o> RowParser<'o> {
         let (channel, address) = self.parse_address(row)?;
         let mut warnings = Vec::new();
         let [kind, reason, category, note] = ["kind", "reason", "category", "note"].map(|field| self.cell(row, field));
-        let named_kind = kind.and_then(|(_, text)| kinds::parse(text));
-        if let (Some((column, _)), None) = (kind, named_kind) {
+        let explicit_kind = kind.and_then(|(_, text)| kinds::parse(text));
+        if let (Some((column, _)), None) = (kind, explicit_kind) {
             warnings.push(format!("{column} {UNKNOWN_KIND_WARNING}"));
         }
-        let kind = named_kind.or_else(|| kinds::parse(reason?.1)).unwrap_or(self.default_kind);
+        let kind = explicit_kind.or_else(|| kinds::parse(reason?.1)).unwrap_or(self.default_kind);
         let until = self.cell(row, "until").and_then(|(column, text)| {
             self.parse_until(text).map_err(|detail| warnings.push(format!("{column} {detail}"))).ok()
         });
@@ -137,6 +137,7 @@ impl<'o> RowParser<'o> {
         Ok(SuppressionRequest { channel, address, kind, category, until, note, warnings })
     }
 
+    /// Returns the row's channel and address. Without a channel cell, the channel is inferred from the address.
     fn parse_address(&self, row: &Row) -> Result<(ChannelKind, String), String> {
         let [channel, generic_address, email, phone] = ["channel", "address", "email", "phone"]
             .map(|field| self.cell(row, field).map(|(_, address_text)| address_text));
@@ -170,11 +171,11 @@ impl<'o> RowParser<'o> {
 
     /// Parses the expiry time. A date without a time means the end of that day, and a time without a zone is in UTC.
     fn parse_until(&self, text: &str) -> Result<Timestamp, &'static str> {
-        let moment = time::read(text)
+        let cell_time = time::read(text)
             .ok_or(INVALID_UNTIL_WARNING)?
             .resolve(self.options.date_order)
             .ok_or(AMBIGUOUS_UNTIL_WARNING)?;
-        let local_time = match moment {
+        let local_time = match cell_time {
             CellTime::Instant(at) => return Ok(at),
             CellTime::Local(at) => at,
             CellTime::Day(day) => day.at(23, 59, 59, 0),

@@ -14,12 +14,12 @@ use super::rows::SuppressionRequest;
 const STATUS_LABEL: &str = "status";
 /// Names of the columns, other than `kind` and `reason`, in which providers classify a failure.
 const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "bouncetype", "severity"];
-/// Kinds that clearly mean a permanent suppression, unlike `bounce` or `blocked`.
-const PERMANENT_KINDS: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
+/// Values of the `kind` column that clearly mean a permanent suppression, unlike `bounce` or `blocked`.
+const PERMANENT_KIND_NAMES: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
 
 const NOT_OPTED_OUT_WARNING: &str = "says that the contact has not opted out, so the row was skipped";
 const TEMPORARY_SKIPPED_WARNING: &str = "reports a temporary failure and the row has no end, so it was skipped";
-const TEMPORARY_KEPT_WARNING: &str = "reports a temporary failure, but the row's kind suppresses it without an end";
+const TEMPORARY_IMPORTED_WARNING: &str = "reports a temporary failure, but the row's kind suppresses it without an end";
 const IGNORED_EXPIRY_WARNING: &str =
     "looks like an expiry date but is ignored, so the address is suppressed without an end; use --map COLUMN=until";
 
@@ -31,19 +31,19 @@ pub enum Verdict {
 }
 
 /// Decides which rows under one header are skipped or get a warning.
-pub struct RowScreen {
-    opt_outs: Vec<OptOutColumn>,
+pub struct RowScreener {
+    opt_out_columns: Vec<OptOutColumn>,
     /// The indexes of the columns that may report a temporary failure.
     failure_columns: Vec<usize>,
     /// The indexes of the ignored columns whose name suggests an expiry date.
     ignored_expiry_columns: Vec<usize>,
 }
 
-impl RowScreen {
+impl RowScreener {
     /// Finds the opt-out, failure and expiry columns. Labels the opt-out and failure columns in `header`, so that they
     /// are not reported as ignored.
     pub fn new(header: &mut Header, options: &Options) -> Self {
-        let opt_outs = OptOutColumn::find_all(header, options);
+        let opt_out_columns = OptOutColumn::find_all(header, options);
         let (mut failure_columns, mut ignored_expiry_columns) = (Vec::new(), Vec::new());
         for (index, column) in header.columns.iter_mut().enumerate() {
             match column.field {
@@ -54,25 +54,28 @@ impl RowScreen {
                     failure_columns.push(index);
                     column.field = Some(STATUS_LABEL);
                 }
-                None if opt_outs.iter().any(|opt_out| opt_out.index == index) => column.field = Some(STATUS_LABEL),
+                None if opt_out_columns.iter().any(|opt_out| opt_out.index == index) => {
+                    column.field = Some(STATUS_LABEL)
+                }
                 None if suggests_expiry(&column.name) => ignored_expiry_columns.push(index),
                 None => {}
             }
         }
-        Self { opt_outs, failure_columns, ignored_expiry_columns }
+        Self { opt_out_columns, failure_columns, ignored_expiry_columns }
     }
 
+    /// Decides whether to import or skip a row, and with which warnings.
     pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
         let format_warning = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
         let cell = |field: &str| header.column_index(field).map_or("", |index| row.cell(index));
         let opt_out_values = || {
-            let columns = self.opt_outs.iter();
+            let columns = self.opt_out_columns.iter();
             columns
-                .filter(move |column| applies_to(&header.columns[column.index].name, request.channel))
+                .filter(move |column| opt_out_applies_to_channel(&header.columns[column.index].name, request.channel))
                 .filter_map(move |column| Some((column.index, column.has_opted_out(row)?)))
         };
         let has_opted_out = opt_out_values().any(|(_, has_opted_out)| has_opted_out);
-        // An address that bounced or complained is suppressed although its owner never opted out.
+        // An address that bounced or complained is suppressed even if its owner never opted out.
         let has_other_cause = matches!(request.kind, SuppressionKind::HardBounce | SuppressionKind::Complaint)
             || kinds::parse(cell("kind")).or_else(|| kinds::parse(cell("reason"))).is_some();
         if let Some((index, _)) = opt_out_values().next().filter(|_| !has_opted_out && !has_other_cause) {
@@ -85,11 +88,11 @@ impl RowScreen {
         if let Some(index) = self.failure_columns.iter().copied().find(|index| kinds::is_temporary(row.cell(*index))) {
             let is_permanent = has_opted_out
                 || matches!(request.kind, SuppressionKind::Unsubscribe | SuppressionKind::Complaint)
-                || PERMANENT_KINDS.contains(&column_name::comparison_key(cell("kind")).as_str());
+                || PERMANENT_KIND_NAMES.contains(&column_name::comparison_key(cell("kind")).as_str());
             if !is_permanent {
                 return Verdict::Skip { warning: format_warning(index, TEMPORARY_SKIPPED_WARNING) };
             }
-            warnings.push(format_warning(index, TEMPORARY_KEPT_WARNING));
+            warnings.push(format_warning(index, TEMPORARY_IMPORTED_WARNING));
         }
         let expiries =
             self.ignored_expiry_columns.iter().copied().filter(|index| time::read(row.cell(*index)).is_some());
@@ -99,7 +102,7 @@ impl RowScreen {
 }
 
 /// Whether an opt-out column is about this channel: `SMS Opt Out` says nothing about email.
-fn applies_to(name: &str, channel: ChannelKind) -> bool {
+fn opt_out_applies_to_channel(name: &str, channel: ChannelKind) -> bool {
     let key = column_name::comparison_key(name);
     match (key.contains("mail"), key.contains("sms")) {
         (true, false) => channel == ChannelKind::Email,
@@ -175,7 +178,7 @@ mod tests {
         }
         assert_eq!(
             screen("kind,reason", "manual,452 full"),
-            import_verdict(&[format!("reason {TEMPORARY_KEPT_WARNING}")])
+            import_verdict(&[format!("reason {TEMPORARY_IMPORTED_WARNING}")])
         );
         assert_eq!(screen("reason,until", "452 full,2098-01-01"), import_verdict(&[]));
         for reason in ["550 no such user", "Microsoft complaint", "temporary opt-out", "40300"] {

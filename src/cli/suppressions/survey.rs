@@ -6,17 +6,17 @@ use belfry_tables::values::ConventionEvidence;
 use belfry_tables::values::time::{self, DateOrder};
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Survey {
+pub struct FileSummary {
     pub rows: usize,
     /// The order of day and month in the `until` column, if at least one date is unambiguous and no date contradicts
     /// it.
     pub date_order: Option<DateOrder>,
 }
 
-impl Survey {
+impl FileSummary {
     /// # Errors
     /// The file is unreadable.
-    pub fn of<E>(items: impl Iterator<Item = Result<Item, E>>) -> Result<Self, E> {
+    pub fn from_items<E>(items: impl Iterator<Item = Result<Item, E>>) -> Result<Self, E> {
         let (mut rows, mut until_column, mut date_order) = (0, None, ConventionEvidence::default());
         for item in items {
             match item? {
@@ -51,8 +51,8 @@ mod tests {
             ("25/04/2098,\numa@example.org,04/25/2098,", None),
         ] {
             let file = format!("email,expires,created\nmia@example.org,03/04/2098,\nole@example.org,{second_row}\n");
-            let survey = Survey::of(Items::new(file.as_bytes(), &SCHEMA, &Options::default())).unwrap();
-            assert_eq!(survey, Survey { rows: file.lines().count() - 1, date_order }, "{second_row}");
+            let summary = FileSummary::from_items(Items::new(file.as_bytes(), &SCHEMA, &Options::default())).unwrap();
+            assert_eq!(summary, FileSummary { rows: file.lines().count() - 1, date_order }, "{second_row}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `templates list`.
+//! The `templates list` command: lists the templates in the templates folder and the built-in ones.
 
 use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
@@ -35,9 +35,9 @@ impl<'a> TemplateSummary<'a> {
     }
 
     fn to_row(&self) -> Vec<String> {
-        let has_all_push = ChannelKind::PUSH.iter().all(|channel| self.channels.contains(channel));
+        let has_all_push_channels = ChannelKind::PUSH.iter().all(|channel| self.channels.contains(channel));
         let channel_label = |channel: &ChannelKind| {
-            if has_all_push && ChannelKind::PUSH.contains(channel) { "push" } else { channel.name() }
+            if has_all_push_channels && ChannelKind::PUSH.contains(channel) { "push" } else { channel.name() }
         };
         let mut channels: Vec<&str> = self.channels.iter().map(channel_label).collect();
         channels.dedup();

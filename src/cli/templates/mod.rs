@@ -86,7 +86,7 @@ pub struct PreviewInputArgs {
 }
 
 impl PreviewInputArgs {
-    fn to_preview_input(&self, locale: Option<&String>) -> anyhow::Result<PreviewOptions> {
+    fn to_preview_options(&self, locale: Option<&String>) -> anyhow::Result<PreviewOptions> {
         let data = self.fields.as_deref().map(|data| read_json_arg("--data", data)).transpose()?;
         Ok(PreviewOptions { locale: locale.cloned(), time_zone: self.time_zone.clone(), data })
     }
@@ -186,7 +186,7 @@ fn print_diff(
     {
         return Err(unknown_template_error(&format!("template `{name}` does not exist in either folder"), new_catalog));
     }
-    let input = args.input.to_preview_input(args.locale.as_ref())?;
+    let input = args.input.to_preview_options(args.locale.as_ref())?;
     let changes =
         diff(old_catalog, new_catalog, args.name.as_deref(), &input).map_err(|problem| usage_error(&problem))?;
     match context.output.format {
@@ -258,7 +258,7 @@ fn finding_to_json(finding: &LintFinding) -> serde_json::Value {
 }
 
 fn print_preview(context: &CommandContext, catalog: &TemplateCatalog, args: &PreviewArgs) -> anyhow::Result<Exit> {
-    let input = args.input.to_preview_input(args.locale.as_ref())?;
+    let input = args.input.to_preview_options(args.locale.as_ref())?;
     let rendered = preview(catalog, &args.name, &input, args.out.as_deref());
     let rendered = rendered.map_err(|problem| match problem {
         PreviewError::UnknownTemplate(_) => unknown_template_error(&problem.to_string(), catalog),

@@ -1,4 +1,4 @@
-//! `templates new`.
+//! The `templates new` command: creates a template in the templates folder.
 
 use std::path::Path;
 

@@ -10,9 +10,10 @@ use base64::engine::general_purpose::STANDARD;
 use belfry_templates::files::{SHARED, is_attachment};
 use belfry_templates::{FilesByPath, check_submitted_files, read_folder_files};
 
+/// The files of the templates fetched from a server, collected before any is written to disk.
 #[derive(Default)]
 pub struct PulledFolder {
-    names: Vec<String>,
+    template_names: Vec<String>,
     /// The template name and content of each file, by its path in the templates folder.
     files: BTreeMap<String, (String, String)>,
 }
@@ -29,7 +30,7 @@ impl PulledFolder {
             }
             self.files.insert(path, (name.to_owned(), content));
         }
-        self.names.push(name.to_owned());
+        self.template_names.push(name.to_owned());
         Ok(())
     }
 
@@ -37,10 +38,11 @@ impl PulledFolder {
     /// only in its encoding or line endings is left alone.
     pub fn write(&self, folder: &Path, force: bool) -> anyhow::Result<()> {
         let local_files = read_folder_files(folder);
-        let is_pulled =
-            |path: &str| path.split_once('/').is_some_and(|(name, _)| self.names.iter().any(|pulled| pulled == name));
+        let is_in_pulled_template = |path: &str| {
+            path.split_once('/').is_some_and(|(name, _)| self.template_names.iter().any(|pulled| pulled == name))
+        };
         let stale_paths: Vec<&String> =
-            local_files.keys().filter(|path| is_pulled(path) && !self.files.contains_key(*path)).collect();
+            local_files.keys().filter(|path| is_in_pulled_template(path) && !self.files.contains_key(*path)).collect();
         let changed_files: Vec<_> =
             self.files.iter().filter(|(path, (_, content))| local_files.get(*path) != Some(content)).collect();
         let replaced_paths = changed_files.iter().map(|(path, _)| *path).filter(|path| folder.join(path).exists());

@@ -68,14 +68,14 @@ fn check_name(name: &str) -> Result<(), CommandError> {
     }
 }
 
-fn read_local(folder: &Path) -> anyhow::Result<BTreeMap<String, FilesByPath>> {
+fn read_local_templates(folder: &Path) -> anyhow::Result<BTreeMap<String, FilesByPath>> {
     read_folder(folder).map_err(|problems| {
         let lines: Vec<String> = problems.iter().map(ToString::to_string).collect();
         anyhow!("the templates cannot be read:\n  {}", lines.join("\n  "))
     })
 }
 
-async fn fetch(client: &Client, name: &str, version: &str) -> Result<Option<RemoteTemplate>, CommandError> {
+async fn fetch_template(client: &Client, name: &str, version: &str) -> Result<Option<RemoteTemplate>, CommandError> {
     check_name(name)?;
     let path = format!("/v1/templates/{name}?version={version}");
     let response = client.with_retries(|| client.get(&path)).await?;
@@ -86,12 +86,13 @@ async fn fetch(client: &Client, name: &str, version: &str) -> Result<Option<Remo
 }
 
 /// Returns the names of the stored templates that have the given `version`, which is `live` or `latest`.
-async fn stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>, CommandError> {
+async fn fetch_stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>, CommandError> {
     let (mut names, mut path) = (BTreeSet::new(), "/v1/templates?limit=200".to_owned());
     loop {
         let page = client.with_retries(|| client.get(&path)).await?.error_for_status()?.body;
-        let stored = page["data"].as_array().into_iter().flatten().filter(|template| template[version].is_string());
-        names.extend(stored.filter_map(|template| template["name"].as_str()).map(str::to_owned));
+        let stored_templates =
+            page["data"].as_array().into_iter().flatten().filter(|template| template[version].is_string());
+        names.extend(stored_templates.filter_map(|template| template["name"].as_str()).map(str::to_owned));
         let Some(cursor) = page["next_cursor"].as_str() else { return Ok(names) };
         path = format!("/v1/templates?limit=200&cursor={cursor}");
     }
@@ -114,7 +115,7 @@ fn body_or_template_errors(name: &str, response: ApiResponse) -> Result<Value, C
 }
 
 pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> anyhow::Result<Exit> {
-    let mut templates = read_local(folder)?;
+    let mut templates = read_local_templates(folder)?;
     if let Some(name) = args.names.iter().find(|name| !templates.contains_key(*name)) {
         return Err(CommandError::new(Exit::Usage, format!("{} has no template `{name}`", folder.display())).into());
     }
@@ -140,7 +141,7 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
         });
         result["warnings"] = publication["warnings"].clone();
         if context.output.format == Format::Table {
-            print(&format_pushed(name, result))?;
+            print(&format_push_result(name, result))?;
         }
     }
     match context.output.format {
@@ -151,17 +152,17 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     Ok(Exit::Ok)
 }
 
-fn format_pushed(name: &str, result: &Value) -> String {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut output = format!("{name}  {}  {}\n", text(&result["version"]), text(&result["state"]));
+fn format_push_result(name: &str, result: &Value) -> String {
+    let as_text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let mut output = format!("{name}  {}  {}\n", as_text(&result["version"]), as_text(&result["state"]));
     for finding in result["lint"].as_array().into_iter().flatten().filter(|finding| finding["level"] != "info") {
-        let [level, file, message] = ["level", "file", "message"].map(|field| text(&finding[field]));
+        let [level, file, message] = ["level", "file", "message"].map(|field| as_text(&finding[field]));
         let line = if finding["line"] == 0 { String::new() } else { format!(":{}", finding["line"]) };
         output += &format!("  {level}: {file}{line}: {message}\n");
     }
     // Skip `sample_fails` warnings: the lint findings already report them.
     for warning in result["warnings"].as_array().into_iter().flatten().filter(|item| item["rule"] != "sample_fails") {
-        output += &format!("  warning: {}\n", text(&warning["message"]));
+        output += &format!("  warning: {}\n", as_text(&warning["message"]));
     }
     output
 }
@@ -170,12 +171,12 @@ pub async fn pull(context: &CommandContext, folder: &Path, args: &PullArgs) -> a
     let client = connect(context, &args.server)?;
     let version = if args.latest { "latest" } else { "live" };
     let names = match args.names.is_empty() {
-        true => stored_names(&client, version).await?,
+        true => fetch_stored_names(&client, version).await?,
         false => args.names.iter().cloned().collect(),
     };
     let (mut pulled, mut versions) = (PulledFolder::default(), BTreeMap::new());
     for name in names {
-        let template = fetch(&client, &name, version).await?;
+        let template = fetch_template(&client, &name, version).await?;
         let template =
             template.ok_or_else(|| CommandError::new(Exit::Usage, format!("the server has no template `{name}`")))?;
         pulled.add(&name, template.files)?;
@@ -200,9 +201,9 @@ pub async fn diff(
     name: Option<&str>,
     server: &ServerArgs,
 ) -> anyhow::Result<Exit> {
-    let (mut local, client) = (read_local(folder)?, connect(context, server)?);
-    let published_names = stored_names(&client, "live").await?;
-    let mut names: BTreeSet<String> = published_names.iter().chain(local.keys()).cloned().collect();
+    let (mut local_templates, client) = (read_local_templates(folder)?, connect(context, server)?);
+    let published_names = fetch_stored_names(&client, "live").await?;
+    let mut names: BTreeSet<String> = published_names.iter().chain(local_templates.keys()).cloned().collect();
     if let Some(name) = name {
         if !names.contains(name) {
             return Err(
@@ -213,8 +214,9 @@ pub async fn diff(
     }
     let mut changes = Vec::new();
     for name in names {
-        let mut new_files = local.remove(&name).unwrap_or_default();
-        let remote = fetch(&client, &name, if published_names.contains(&name) { "live" } else { "base" }).await?;
+        let mut new_files = local_templates.remove(&name).unwrap_or_default();
+        let remote =
+            fetch_template(&client, &name, if published_names.contains(&name) { "live" } else { "base" }).await?;
         // The server does not return the shared files of its own templates folder, so exclude them from the comparison.
         if remote.as_ref().is_some_and(|remote| remote.source != "stored") {
             new_files.retain(|path, _| !path.starts_with(SHARED));
@@ -227,8 +229,9 @@ pub async fn diff(
     }
     match context.output.format {
         Format::Json => {
-            let list = changes.iter().map(|(name, file, diff)| json!({"template": name, "file": file, "diff": diff}));
-            print_json(&json!({ "changes": Value::from_iter(list) }))?;
+            let change_objects =
+                changes.iter().map(|(name, file, diff)| json!({"template": name, "file": file, "diff": diff}));
+            print_json(&json!({ "changes": Value::from_iter(change_objects) }))?;
         }
         Format::Table if changes.is_empty() => print("no differences\n")?,
         Format::Table => changes.iter().try_for_each(|(_, _, diff)| print(diff))?,

@@ -105,14 +105,14 @@ pub async fn run(context: &CommandContext, client: &Client, args: &ImportArgs) -
 
 impl Import<'_> {
     async fn send_file(&mut self, args: &ImportArgs, options: &Options) -> Result<(), CommandError> {
-        let mut column = None;
+        let mut recipient_column = None;
         for item in read_table(&args.file, &SCHEMA, options)? {
             match item? {
-                Item::Header(header) => column = header.column_index(RECIPIENT_FIELD),
-                Item::Row(row) => self.add_row(&row, column),
+                Item::Header(header) => recipient_column = header.column_index(RECIPIENT_FIELD),
+                Item::Row(row) => self.add_row(&row, recipient_column),
                 Item::BadRow(problem) => {
                     self.report.rows += 1;
-                    self.report.reject(problem.line, problem.message);
+                    self.report.add_invalid_row(problem.line, problem.message);
                 }
                 Item::Note(note) => self.report.warn(note.line, note.message, note.is_corruption),
                 Item::Json { .. } => {}
@@ -124,15 +124,15 @@ impl Import<'_> {
         self.send_chunk().await
     }
 
-    fn add_row(&mut self, row: &Row, column: Option<usize>) {
+    fn add_row(&mut self, row: &Row, recipient_column: Option<usize>) {
         self.report.rows += 1;
         if row.has_joined_rows {
             self.report.warn(row.line, JOINED_ROWS_MESSAGE.into(), true);
         }
-        match column.map_or("", |index| row.cell(index)) {
-            "" => self.report.reject(row.line, "has no recipient".into()),
+        match recipient_column.map_or("", |index| row.cell(index)) {
+            "" => self.report.add_invalid_row(row.line, "has no recipient".into()),
             id if is_valid_id(id) => self.chunk.push((row.line, id.to_owned())),
-            _ => self.report.reject(row.line, format!("recipient {INVALID_ID_MESSAGE}")),
+            _ => self.report.add_invalid_row(row.line, format!("recipient {INVALID_ID_MESSAGE}")),
         }
     }
 
@@ -166,8 +166,10 @@ impl Import<'_> {
             if let Some(index) = index.filter(|index: &usize| *index < rows.len())
                 && rejected_indexes.insert(index)
             {
-                self.report
-                    .reject(rows[index].0, format!("recipient {}", error["detail"].as_str().unwrap_or_default()));
+                self.report.add_invalid_row(
+                    rows[index].0,
+                    format!("recipient {}", error["detail"].as_str().unwrap_or_default()),
+                );
             }
         }
         for index in rejected_indexes.iter().rev() {
@@ -178,15 +180,15 @@ impl Import<'_> {
 }
 
 impl Report {
-    fn reject(&mut self, line: u64, detail: String) {
+    fn add_invalid_row(&mut self, line: u64, detail: String) {
         self.invalid += 1;
         if self.errors.len() < MAX_LISTED_PROBLEMS {
             self.errors.push(LineMessage { line, detail });
         }
     }
 
-    fn warn(&mut self, line: u64, detail: String, is_damage: bool) {
-        self.damaged |= is_damage;
+    fn warn(&mut self, line: u64, detail: String, is_file_damaged: bool) {
+        self.damaged |= is_file_damaged;
         if self.warnings.len() < MAX_LISTED_PROBLEMS {
             self.warnings.push(LineMessage { line, detail });
         }

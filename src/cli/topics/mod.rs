@@ -161,6 +161,7 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
     Listing::fetch(client, &path, args.limit).await?.print(context, "topics", headers, |item| json_cells(item, fields))
 }
 
+/// Adds or removes subscribers. `request_field` lists them in the request; `response_field` counts the changes.
 async fn change_subscribers(
     context: &CommandContext,
     client: &Client,

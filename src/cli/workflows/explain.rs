@@ -43,12 +43,12 @@ pub async fn explain_trigger(
         return Ok(Exit::Ok);
     }
     let mut runs = Listing::fetch(client, &format!("/v1/triggers/{id}/runs"), MAX_EXPLAINED_RUNS).await?;
-    runs.items.sort_by_cached_key(|run| (field(run, "recipient"), field(run, "started_at")));
+    runs.items.sort_by_cached_key(|run| (field_text(run, "recipient"), field_text(run, "started_at")));
     let mut text = format_trigger(&context.output, &response.body);
     let mut explainer = Explainer::new(&context.output, client, time_zone);
     for listed_run in &runs.items {
         // The list does not include the latest state of a run's notifications, so fetch each run separately.
-        if let Some(run) = explainer.fetch_unexplained_run(&field(listed_run, "id")).await? {
+        if let Some(run) = explainer.fetch_unexplained_run(&field_text(listed_run, "id")).await? {
             text.push_str(&format!("\n{}", explainer.explain_with_batch(&run).await?));
         }
     }
@@ -64,16 +64,16 @@ struct Explainer<'a> {
     output: &'a OutputStyle,
     client: &'a Client,
     time_zone: Option<&'a str>,
-    fetched_runs: BTreeSet<String>,
+    fetched_run_ids: BTreeSet<String>,
 }
 
 impl<'a> Explainer<'a> {
     fn new(output: &'a OutputStyle, client: &'a Client, time_zone: Option<&'a str>) -> Self {
-        Self { output, client, time_zone, fetched_runs: BTreeSet::new() }
+        Self { output, client, time_zone, fetched_run_ids: BTreeSet::new() }
     }
 
-    /// Explains a run and, if a batch step merged it into another run, that run too, which may belong to another
-    /// trigger.
+    /// Explains a run. If a batch step merged it into a batch run, also explains the batch run, which may belong to
+    /// another trigger.
     async fn explain_with_batch(&mut self, run: &Value) -> anyhow::Result<String> {
         let mut text = self.explain(run).await?;
         if let Some(id) = run["merged_into"].as_str()
@@ -89,30 +89,35 @@ impl<'a> Explainer<'a> {
         for step in run["steps"].as_array().into_iter().flatten() {
             let notification = step["notification"].as_str();
             let suffix = notification.map(|id| format!("  {}", self.output.paint(Colour::Faint, id)));
-            text.push_str(&format!("  {}{}\n", field(step, "sentence"), suffix.unwrap_or_default()));
+            text.push_str(&format!("  {}{}\n", field_text(step, "sentence"), suffix.unwrap_or_default()));
             // The reason for a wait or a failure is recorded only on the notification.
             if let Some(id) = notification.filter(|_| step["sent_at"].is_null() || !step["failed_at"].is_null()) {
-                let notification = self.fetch(&format!("/v1/notifications/{id}")).await?.unwrap_or_default();
+                let notification = self.fetch_if_exists(&format!("/v1/notifications/{id}")).await?.unwrap_or_default();
                 for delivery in notification["deliveries"].as_array().into_iter().flatten() {
-                    text.push_str(&format!("    {}: {}\n", field(delivery, "channel"), field(delivery, "reason")));
+                    text.push_str(&format!(
+                        "    {}: {}\n",
+                        field_text(delivery, "channel"),
+                        field_text(delivery, "reason")
+                    ));
                 }
             }
         }
         if run["state"] == "failed" {
-            text.push_str(&format!("Fix the cause, then run `belfry workflows redrive {}`.\n", field(run, "id")));
+            text.push_str(&format!("Fix the cause, then run `belfry workflows redrive {}`.\n", field_text(run, "id")));
         }
         Ok(text)
     }
 
+    /// Fetches a run. Returns `None` if it was fetched before or no longer exists.
     async fn fetch_unexplained_run(&mut self, id: &str) -> anyhow::Result<Option<Value>> {
-        if !self.fetched_runs.insert(id.to_owned()) {
+        if !self.fetched_run_ids.insert(id.to_owned()) {
             return Ok(None);
         }
-        self.fetch(&run_path(id, self.time_zone)).await
+        self.fetch_if_exists(&run_path(id, self.time_zone)).await
     }
 
     /// Returns `None` for a record that has expired or was erased.
-    async fn fetch(&self, path: &str) -> anyhow::Result<Option<Value>> {
+    async fn fetch_if_exists(&self, path: &str) -> anyhow::Result<Option<Value>> {
         let response = self.client.with_retries(|| self.client.get(path)).await?;
         if matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE) {
             return Ok(None);
@@ -127,7 +132,7 @@ fn run_path(id: &str, time_zone: Option<&str>) -> String {
 }
 
 /// Returns a field as text without control characters.
-fn field(object: &Value, name: &str) -> String {
+fn field_text(object: &Value, name: &str) -> String {
     json_cells(object, &[name]).concat()
 }
 
@@ -147,20 +152,20 @@ pub(super) fn describe_counts(counts: &Value) -> Option<String> {
 }
 
 fn format_heading(output: &OutputStyle, object: &Value) -> String {
-    let id = output.paint(Colour::Bold, &field(object, "id"));
-    format!("{id}  {}  {}", field(object, "workflow"), output.paint_state(&field(object, "state")))
+    let id = output.paint(Colour::Bold, &field_text(object, "id"));
+    format!("{id}  {}  {}", field_text(object, "workflow"), output.paint_state(&field_text(object, "state")))
 }
 
 pub(super) fn format_trigger(output: &OutputStyle, trigger: &Value) -> String {
     let skipped = &trigger["skipped"];
-    let without_address = trigger["runs_without_address"].as_u64().filter(|count| *count > 0);
+    let no_address_count = trigger["runs_without_address"].as_u64().filter(|count| *count > 0);
     let lines = [
         Some(format_heading(output, trigger)),
-        Some(format!("Accepted {} from {}.", field(trigger, "created_at"), field(trigger, "requested_by"))),
+        Some(format!("Accepted {} from {}.", field_text(trigger, "created_at"), field_text(trigger, "requested_by"))),
         join_items(&trigger["topics"]).map(|topics| format!("Topics: {topics}.")),
         trigger["cancelled_at"].as_str().map(|at| format!("Cancelled {at}.")),
         Some(format!("Runs: {}.", describe_counts(&trigger["runs"]).unwrap_or_else(|| "none".into()))),
-        without_address.map(|count| format!("Runs whose recipient had no address for a step: {count}.")),
+        no_address_count.map(|count| format!("Runs whose recipient had no address for a step: {count}.")),
         describe_counts(skipped).map(|counts| format!("Left out: {counts}.")),
         join_items(&skipped["invalid_recipients"]).map(|indexes| format!("Invalid ids in to.recipients: {indexes}.")),
         join_items(&skipped["empty_topics"]).map(|topics| format!("Empty or unknown topics: {topics}.")),
@@ -171,9 +176,9 @@ pub(super) fn format_trigger(output: &OutputStyle, trigger: &Value) -> String {
 fn format_run_heading(output: &OutputStyle, run: &Value) -> String {
     let origin = match join_items(&run["items"]) {
         Some(items) => format!("as the batch of {items}"),
-        None => format!("by {}", field(run, "trigger")),
+        None => format!("by {}", field_text(run, "trigger")),
     };
-    let (recipient, started_at) = (field(run, "recipient"), field(run, "started_at"));
+    let (recipient, started_at) = (field_text(run, "recipient"), field_text(run, "started_at"));
     format!("{}, for {recipient}\nStarted {started_at} {origin}.\n", format_heading(output, run))
 }
 

@@ -62,10 +62,10 @@ pub async fn run(context: &CommandContext, command: &WorkflowsCommand) -> anyhow
         WorkflowsCommand::Triggers(args) => triggers::list(context, &connect(&args.server)?, args).await,
         WorkflowsCommand::Runs(args) => runs::list(context, &connect(&args.server)?, args).await,
         WorkflowsCommand::Redrive(args) => {
-            runs::apply(context, &connect(&args.server)?, args, FailedRunAction::Redrive).await
+            runs::apply_to_failed_runs(context, &connect(&args.server)?, args, FailedRunAction::Redrive).await
         }
         WorkflowsCommand::Discard(args) => {
-            runs::apply(context, &connect(&args.server)?, args, FailedRunAction::Discard).await
+            runs::apply_to_failed_runs(context, &connect(&args.server)?, args, FailedRunAction::Discard).await
         }
     }
 }

@@ -41,8 +41,8 @@ pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     let path = if is_file { args.workflow.clone() } else { path_in_workflows_folder() };
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
     let workflow = load_file(&path, &classes).map_err(|problems| usage_error(problems.join("\n  ")))?;
-    let default_scenario = || path.with_file_name("scenarios").join(path.file_name().unwrap_or_default());
-    let mut report = simulate_scenario_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario))
+    let default_scenario_path = || path.with_file_name("scenarios").join(path.file_name().unwrap_or_default());
+    let mut report = simulate_scenario_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario_path))
         .map_err(usage_error)?;
     let templates = args.templates.as_ref().unwrap_or(&config.templates.path);
     report.render(&TemplateCatalog::load_with_built_in(templates).map_err(crate::cli::templates::compile_error)?);
@@ -59,7 +59,7 @@ fn simulate_scenario_file(workflow: &Workflow, path: &Path) -> Result<Report, St
 }
 
 /// Formats a time in the recipient's time zone. Seconds are left out if they are zero.
-fn local_time(workflow: &Workflow, time_zone: Option<&str>, at: UnixMs) -> String {
+fn format_local_time(workflow: &Workflow, time_zone: Option<&str>, at: UnixMs) -> String {
     let Some(local) = workflow.zone_for(time_zone).to_local_time(at) else { return rfc3339(at) };
     let text = local.to_string().replace('T', " ");
     text.strip_suffix(":00").unwrap_or(&text).to_owned()
@@ -76,7 +76,7 @@ fn format_report(style: &OutputStyle, workflow: &Workflow, report: &Report, show
     for PlayedRun { id, recipient, time_zone, trigger, state } in &report.runs {
         let origin = trigger.as_ref().map_or_else(|| format!("batch {id}"), |key| format!("trigger {key}"));
         text += &format!("\n{}\n", style.paint(Colour::Bold, &format!("{recipient}, {origin}")));
-        for step in explain_run(workflow, state, &|at| local_time(workflow, time_zone.as_deref(), at)) {
+        for step in explain_run(workflow, state, &|at| format_local_time(workflow, time_zone.as_deref(), at)) {
             text += &format!("  {}\n", step.sentence);
         }
     }
@@ -94,7 +94,7 @@ fn format_report(style: &OutputStyle, workflow: &Workflow, report: &Report, show
 fn message_row(workflow: &Workflow, message: &PlayedMessage) -> Vec<String> {
     let (send, time_zone) = (&message.send, message.time_zone.as_deref());
     vec![
-        local_time(workflow, time_zone, message.at),
+        format_local_time(workflow, time_zone, message.at),
         zone_name(workflow, time_zone).to_owned(),
         message.recipient.clone(),
         message.step.clone(),

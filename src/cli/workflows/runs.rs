@@ -137,7 +137,7 @@ impl FailedRunArgs {
         matches_error_code && run["workflow"].as_str() == self.workflow.as_deref()
     }
 
-    async fn selected_runs(&self, client: &Client) -> Result<Vec<RunId>, CommandError> {
+    async fn resolve_run_ids(&self, client: &Client) -> Result<Vec<RunId>, CommandError> {
         let mut runs = self.runs.clone();
         if self.workflow.is_some() {
             let mut pager = Pager::new(client, FAILED_RUNS_PATH);
@@ -150,13 +150,14 @@ impl FailedRunArgs {
     }
 }
 
-pub async fn apply(
+/// Redrives or discards the selected runs. Those for which the server answers 404 or 409 are reported as skipped.
+pub async fn apply_to_failed_runs(
     context: &CommandContext,
     client: &Client,
     args: &FailedRunArgs,
     action: FailedRunAction,
 ) -> anyhow::Result<Exit> {
-    let (runs, (path_segment, past_tense)) = (args.selected_runs(client).await?, action.path_segment_and_verb());
+    let (runs, (path_segment, past_tense)) = (args.resolve_run_ids(client).await?, action.path_segment_and_verb());
     let (mut progress, mut skipped) = (Progress::new("runs", Some(runs.len())), Vec::new());
     for (index, run) in runs.iter().enumerate() {
         let path = format!("/v1/runs/{run}/{path_segment}");

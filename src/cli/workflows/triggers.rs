@@ -152,8 +152,9 @@ impl SharedTriggerArgs {
         let id = json_cells(&response.body, &["id"]).concat();
         match context.output.format {
             Format::Json => {
-                if let Some(receipt) = response.body.as_object_mut() {
-                    receipt.extend([("key".to_owned(), json!(key)), ("replayed".to_owned(), json!(response.replayed))]);
+                if let Some(response_fields) = response.body.as_object_mut() {
+                    response_fields
+                        .extend([("key".to_owned(), json!(key)), ("replayed".to_owned(), json!(response.replayed))]);
                 }
                 print_json(&response.body)?;
             }

@@ -3,7 +3,7 @@ use secrecy::ExposeSecret as _;
 
 use super::*;
 
-/// Removes the example's settings that need files, which the tests do not have.
+/// Removes the settings that refer to files from the example configuration, since those files do not exist in tests.
 pub fn without_file_settings(mut tree: toml::Table) -> toml::Table {
     let main_provider = tree["providers"]["main"].as_table_mut().unwrap();
     for key in ["rate_limit", "password_file", "ca_file", "oauth2", "dkim", "idempotency", "receipts"] {

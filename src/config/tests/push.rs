@@ -9,7 +9,8 @@ const APNS_WITH_CERTIFICATE: &str = "kind = \"apns\"\ntopic = \"a.b\"\nkey_file 
 const FCM_BASE_CONFIG: &str = "kind = \"fcm\"\n";
 const WEB_PUSH_BASE_CONFIG: &str = "kind = \"web_push\"\nvapid_key_file = {key}\n";
 
-/// A provider's base settings, its additional lines, and the single expected problem.
+/// A provider's base settings, its additional lines, and the single expected problem. `{key}`, `{odd}` and `{binary}`
+/// stand for the paths of a valid private key, a text file that is neither PEM nor JSON, and a binary file.
 const INVALID_PROVIDERS: &[(&str, &str, &str)] = &[
     (
         APNS_BASE_CONFIG,

@@ -1,4 +1,4 @@
-//! Registers an email provider that is not SMTP, and checks that it is treated as email everywhere.
+//! Registers a made-up email provider kind, `pigeon`, and checks that it is treated as email everywhere, like SMTP.
 
 use std::path::PathBuf;
 
@@ -18,7 +18,7 @@ use crate::app::{self, StartOptions};
 
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-struct PigeonConfig {
+struct FakeEmailConfig {
     from: String,
     birds: u16,
     api_key_file: Option<PathBuf>,
@@ -26,7 +26,7 @@ struct PigeonConfig {
     api_key: Option<SecretString>,
 }
 
-impl ProviderKind for PigeonConfig {
+impl ProviderKind for FakeEmailConfig {
     fn channel() -> Option<ChannelKind> {
         Some(ChannelKind::Email)
     }
@@ -44,7 +44,7 @@ impl ProviderKind for PigeonConfig {
     }
 
     fn build(&self, _context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
-        Ok(BuiltProvider::new(PigeonProvider, self.birds))
+        Ok(BuiltProvider::new(FakeEmailProvider, self.birds))
     }
 
     fn default_sender(&self) -> Option<&str> {
@@ -52,10 +52,10 @@ impl ProviderKind for PigeonConfig {
     }
 }
 
-struct PigeonProvider;
+struct FakeEmailProvider;
 
 #[async_trait]
-impl Provider for PigeonProvider {
+impl Provider for FakeEmailProvider {
     fn duplicate_protection(&self) -> DuplicateProtection {
         DuplicateProtection::None
     }
@@ -72,7 +72,7 @@ impl Provider for PigeonProvider {
 const TEST_PROVIDER_KINDS: &[RegisteredKind] = &[
     RegisteredKind::new::<SmtpConfig>("smtp"),
     RegisteredKind::new::<InboxConfig>("inbox"),
-    RegisteredKind::new::<PigeonConfig>("pigeon"),
+    RegisteredKind::new::<FakeEmailConfig>("pigeon"),
 ];
 const PIGEON_CONFIG: &str = "[providers.loft]\nkind = 'pigeon'\nfrom = 'shop@example.com'\nbirds = 1\n";
 const EMAIL_ROUTE: &str = "[channels.email]\nproviders = ['loft']\n";
@@ -92,7 +92,7 @@ fn a_registered_kind_is_read_and_shown_without_its_secret() {
     let dir = ConfigDir::new();
     let key_file = dir.write_file("key", "hunter2\n");
     let config = load(&format!("{PIGEON_CONFIG}api_key_file = {key_file:?}\n")).unwrap();
-    let pigeon: &PigeonConfig = provider_settings(&config, "loft");
+    let pigeon: &FakeEmailConfig = provider_settings(&config, "loft");
     assert_eq!(pigeon.api_key.as_ref().unwrap().expose_secret(), "hunter2");
     let settings = config.effective_settings();
     let find_setting =
