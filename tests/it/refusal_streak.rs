@@ -22,21 +22,21 @@ impl StreakCheck<'_> {
     /// Runs the check. `send_refused(recipient, call_count)` sends a message and makes the mock provider refuse that
     /// many calls. `accept_next_call` makes it accept the next one.
     pub fn run(&self, send_refused: impl Fn(u8, usize) -> String, accept_next_call: impl FnOnce()) {
-        let Self { server, provider, normal_outcome: (state, call_count), expects_alert: alerts } = *self;
-        let has_metric = |name: &str, reason: &str| {
+        let Self { server, provider, normal_outcome: (state, call_count), expects_alert } = *self;
+        let was_counted_once = |name: &str, reason: &str| {
             server.metrics().contains(&format!("belfry_{name}_total{{provider=\"{provider}\",why=\"{reason}\"}} 1"))
         };
         for recipient in 0..9 {
             expect_final_state(server, &send_refused(recipient, call_count), state);
         }
-        assert!(!has_metric("circuits_opened", "refusals"), "{provider}");
+        assert!(!was_counted_once("circuits_opened", "refusals"), "{provider}");
         let held_id = send_refused(9, 1);
         wait_until("the circuit opens", Duration::from_secs(60), || {
-            has_metric("circuits_opened", "refusals").then_some(())
+            was_counted_once("circuits_opened", "refusals").then_some(())
         });
         accept_next_call();
         assert_eq!(expect_final_state(server, &held_id, "accepted")["attempts"], 1, "{provider}");
-        assert_eq!(has_metric("setup_refusals", "account_refused"), alerts, "{provider}");
+        assert_eq!(was_counted_once("setup_refusals", "account_refused"), expects_alert, "{provider}");
         assert!(!server.get("/readyz?verbose").to_string().contains("unrecognised refusal"), "{provider}");
     }
 }

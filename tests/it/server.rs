@@ -28,14 +28,14 @@ impl LiveServer {
     /// Starts with an ephemeral store. `sections` holds the configuration sections under test, in which `{dir}` expands
     /// to the directory that `files` are written to.
     pub fn start(runtime: Runtime, sections: &str, files: &[(&str, &str)]) -> Self {
-        let mut server = Self::prepare(runtime, files);
+        let mut server = Self::new_unstarted(runtime, files);
         server.start_app(sections, true);
         server
     }
 
     /// Starts with a SQLite file that survives a restart.
     pub fn start_persistent(runtime: Runtime, sections: &str, files: &[(&str, &str)]) -> Self {
-        let mut server = Self::prepare(runtime, files);
+        let mut server = Self::new_unstarted(runtime, files);
         server.start_app(sections, false);
         server
     }
@@ -52,7 +52,7 @@ impl LiveServer {
         sections: &str,
         write_files: impl Fn(&TempDir),
     ) -> Self {
-        let mut server = Self::prepare(runtime, &[]);
+        let mut server = Self::new_unstarted(runtime, &[]);
         write_files(&server.dir);
         if let Some(store_config) = store_config {
             store_config.clone_into(&mut server.store_config);
@@ -80,7 +80,7 @@ impl LiveServer {
         }
     }
 
-    fn prepare(runtime: Runtime, files: &[(&str, &str)]) -> Self {
+    fn new_unstarted(runtime: Runtime, files: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             std::fs::write(dir.path().join(name), text).unwrap();
@@ -146,6 +146,7 @@ impl LiveServer {
         self.runtime.block_on(self.app().reload(move || Config::load(&sources))).unwrap();
     }
 
+    /// Sends a request with the operator's key and returns the status and body.
     pub fn call(&self, method: &str, path: &str, idempotency_key: Option<&str>, body: Option<&Value>) -> (u16, Value) {
         self.call_with_api_key(KEY, method, path, (idempotency_key, body))
     }

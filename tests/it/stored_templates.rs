@@ -21,7 +21,7 @@ fn publish(server: &LiveServer, subject: &str) {
 }
 
 /// Returns the messages that the outbox has for a notification's delivery, once there are `count` of them.
-fn wait_for_messages(server: &LiveServer, id: &str, count: usize) -> Vec<Value> {
+fn wait_for_outbox_messages(server: &LiveServer, id: &str, count: usize) -> Vec<Value> {
     let delivery = server.wait_until_terminal(id)["deliveries"][0]["id"].clone();
     wait_until("the outbox has the messages", Duration::from_secs(60), || {
         let outbox = server.get("/v1/outbox?limit=100");
@@ -32,28 +32,31 @@ fn wait_for_messages(server: &LiveServer, id: &str, count: usize) -> Vec<Value> 
 }
 
 #[test]
-fn a_publication_reaches_the_other_node_and_earlier_mail_keeps_its_version() {
+fn a_published_version_reaches_the_other_node_and_earlier_emails_keep_their_version() {
     on_two_nodes("", |editor, sender| {
         let email_request = json!({"class": "transactional", "template": "note", "to": {"email": "ada@example.com"}});
         publish(&editor, "Helo");
         let earlier_id = sender.send("earlier", &email_request);
-        assert_eq!(wait_for_messages(&sender, &earlier_id, 1)[0]["subject"], "Helo");
+        assert_eq!(wait_for_outbox_messages(&sender, &earlier_id, 1)[0]["subject"], "Helo");
 
         publish(&editor, "Hello");
-        assert_eq!(wait_for_messages(&editor, &editor.send("at-once", &email_request), 1)[0]["subject"], "Hello");
+        assert_eq!(
+            wait_for_outbox_messages(&editor, &editor.send("at-once", &email_request), 1)[0]["subject"],
+            "Hello"
+        );
         let mut attempt = 0;
         wait_until("the other node has the fix", Duration::from_secs(60), || {
             attempt += 1;
             let email_request = json!({"class": "transactional", "template": "note",
                 "to": {"email": format!("u{attempt}@example.com")}});
             let id = sender.send(&format!("later-{attempt}"), &email_request);
-            (wait_for_messages(&sender, &id, 1)[0]["subject"] == "Hello").then_some(())
+            (wait_for_outbox_messages(&sender, &id, 1)[0]["subject"] == "Hello").then_some(())
         });
 
         let test_request = json!({"version": save_draft(&editor, "Draft"), "to": "me@example.com"});
         let (status, test_response) = editor.call("POST", "/v1/templates/note/test", Some("test"), Some(&test_request));
         assert_eq!(status, 202, "{test_response}");
-        assert_eq!(wait_for_messages(&editor, test_response["id"].as_str().unwrap(), 1)[0]["subject"], "Draft");
+        assert_eq!(wait_for_outbox_messages(&editor, test_response["id"].as_str().unwrap(), 1)[0]["subject"], "Draft");
 
         assert_eq!(editor.call("DELETE", "/v1/templates/note?purge=true", None, None).0, 204);
         assert_eq!(editor.send("earlier", &email_request), earlier_id, "a repeated request is still a duplicate");
@@ -61,7 +64,7 @@ fn a_publication_reaches_the_other_node_and_earlier_mail_keeps_its_version() {
         let path = format!("/v1/deliveries/{delivery}/send-again");
         let (status, response) = editor.call("POST", &path, Some("again"), Some(&json!({"after_send": 1})));
         assert!(status < 300, "{response}");
-        let copies = wait_for_messages(&sender, &earlier_id, 2);
+        let copies = wait_for_outbox_messages(&sender, &earlier_id, 2);
         assert_eq!(copies[0], copies[1]);
     });
 }
@@ -166,17 +169,20 @@ fn editors_and_keys_may_write_and_every_write_is_audited() {
     }
     assert_eq!(support.call("GET", "/v1/templates/note/versions", None).1["publications"][0]["author"], "editor");
     let key_id = server.get("/v1/templates/note/versions")["data"][0]["author"].clone();
-    let (_, log) = admin.call("GET", "/admin/api/audit", None);
+    let (_, audit_log) = admin.call("GET", "/admin/api/audit", None);
     let is_creation = |entry: &&Value| entry["what"].as_str().unwrap().starts_with("PUT /v1/brands/new");
-    assert_eq!(log["data"].as_array().unwrap().iter().find(is_creation).unwrap()["status"], 201);
+    assert_eq!(audit_log["data"].as_array().unwrap().iter().find(is_creation).unwrap()["status"], 201);
     for (method, path, _) in &writes {
         for author in [&json!("editor"), &key_id] {
-            let is_write = |entry: &Value| {
+            let is_expected_audit_entry = |entry: &Value| {
                 entry["who"] == *author
                     && entry["what"].as_str().unwrap().starts_with(&format!("{method} {path}"))
                     && entry["status"].as_u64().is_some_and(|status| status < 300)
             };
-            assert!(log["data"].as_array().unwrap().iter().any(is_write), "{author} {method} {path}: {log}");
+            assert!(
+                audit_log["data"].as_array().unwrap().iter().any(is_expected_audit_entry),
+                "{author} {method} {path}: {audit_log}"
+            );
         }
     }
 }

@@ -126,7 +126,7 @@ impl Audit<'_> {
         }
     }
 
-    /// Waits until no delivery is pending, including unacknowledged ones, and returns the count. An intent that was
+    /// Waits until no delivery is pending, acknowledged or not, and returns the pending count (0). An intent that was
     /// accepted although its caller got no response may still be in progress.
     fn count_unfinished(&self) -> usize {
         let mut client = self.fleet.client(self.fleet.running_nodes()[0]);

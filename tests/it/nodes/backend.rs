@@ -119,8 +119,8 @@ impl RedisBackend {
 
     pub fn finish_migration(&self, migration: &SlotMigration) {
         let Self::Cluster(cluster) = self else { panic!("not a Cluster deployment") };
-        let SlotMigration { slot, source_server: from, target_server: to } = *migration;
-        while cluster.move_keys(slot, from, to, 100) > 0 {}
-        cluster.finish_migration(slot, from, to);
+        let SlotMigration { slot, source_server, target_server } = *migration;
+        while cluster.move_keys(slot, source_server, target_server, 100) > 0 {}
+        cluster.finish_migration(slot, source_server, target_server);
     }
 }

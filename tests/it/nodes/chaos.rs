@@ -163,12 +163,12 @@ impl ChaosRun {
     /// were acknowledged, or reached the mail server.
     fn run_round(&mut self, plan: &ChaosPlan, round: usize) {
         let first_intent_index = round * plan.intents_per_round;
-        let (accepted_count, received_count) = (self.ledger.accepted_count(), self.sink.total_received());
+        let (accepted_before, received_before) = (self.ledger.accepted_count(), self.sink.total_received());
         let extra_failure = plan.extra_failure.filter(|(index, _)| *index == round).map(|(_, failure)| failure);
-        let mut thresholds: Vec<usize> = (0..plan.failures_per_round + usize::from(extra_failure.is_some()))
+        let mut failure_thresholds: Vec<usize> = (0..plan.failures_per_round + usize::from(extra_failure.is_some()))
             .map(|_| usize::try_from(self.rng.below(plan.intents_per_round as u64)).unwrap())
             .collect();
-        thresholds.sort_unstable();
+        failure_thresholds.sort_unstable();
         let (endpoints, ledger) = (self.fleet.endpoints.clone(), self.ledger.clone());
         let retried_indexes = first_intent_index..first_intent_index + plan.intents_per_round;
         let submit_once_indexes = plan.submit_once_range(round);
@@ -178,11 +178,11 @@ impl ChaosRun {
                 load::send_round_robin(&endpoints, &ledger, retried_indexes);
             });
         });
-        for (index, threshold) in thresholds.into_iter().enumerate() {
+        for (index, threshold) in failure_thresholds.into_iter().enumerate() {
             let trigger_on_received = self.rng.chance(50);
             wait_with_progress("the next failure is due", TIMEOUT, || {
                 let (accepted_count, received_count) =
-                    (self.ledger.accepted_count() - accepted_count, self.sink.total_received() - received_count);
+                    (self.ledger.accepted_count() - accepted_before, self.sink.total_received() - received_before);
                 let threshold_reached =
                     if trigger_on_received { received_count >= threshold } else { accepted_count >= threshold };
                 (threshold_reached || accepted_count >= plan.intents_per_round)
@@ -202,14 +202,14 @@ impl ChaosRun {
         for round in 0..plan.rounds {
             self.run_round(plan, round);
         }
-        let load_time = started_at.elapsed();
+        let load_duration = started_at.elapsed();
         let audit = Audit { fleet: &self.fleet, ledger: &self.ledger, sink: &self.sink };
         let mut tally = audit.reconcile(0..plan.rounds * plan.intents_per_round);
         for round in 0..plan.rounds {
             tally.add(&audit.reconcile_unconfirmed(plan.submit_once_range(round)));
         }
         let row = audit.report(plan.name, &tally);
-        println!("{}: load took {load_time:?}, total {:?}", plan.name, started_at.elapsed());
+        println!("{}: load took {load_duration:?}, total {:?}", plan.name, started_at.elapsed());
         let (intents, submitted_once) =
             (plan.rounds * plan.intents_per_round, plan.rounds * plan.submit_once_per_round);
         (effective_seed(plan.seed) == plan.seed).then_some(ReportRow {
@@ -289,7 +289,7 @@ pub fn random_node_suspensions_cause_no_unexplained_duplicate() -> Option<Report
     plan.run()
 }
 
-/// Everything acknowledged is on the Redis server's disk.
+/// Redis fsyncs before replying, so every acknowledged intent survives a restart of Redis.
 pub fn random_kills_of_nodes_and_of_a_redis_with_fsync_lose_nothing() -> Option<ReportRow> {
     let plan = ChaosPlan {
         name: "fsync",
@@ -305,7 +305,7 @@ pub fn random_kills_of_nodes_and_of_a_redis_with_fsync_lose_nothing() -> Option<
     plan.run()
 }
 
-/// Everything acknowledged is on a replica.
+/// Writes wait for a replica, so every acknowledged intent survives the loss of the primary.
 pub fn node_kills_during_a_sentinel_failover_lose_nothing_when_writes_wait_for_a_replica() -> Option<ReportRow> {
     let plan = ChaosPlan {
         name: "kills and a failover",

@@ -17,7 +17,7 @@ use crate::kill::sink::{Phase, SmtpSink};
 
 const NODE_COUNT: usize = 3;
 const INTENT_COUNT: usize = 600;
-/// Intents accepted afterwards, to show that the nodes have polled again.
+/// Intents accepted after the extra wake-up message, to show that the nodes have polled again.
 const LATER_INTENT_COUNT: usize = 30;
 const FAST_POLL_CONFIG: &str = "[engine]\npoll = \"1ms\"\n";
 const SHARD_COUNT: u16 = 4;

@@ -14,10 +14,12 @@ use crate::kill::server::{Server, ServerDir};
 /// Timeout for any wait in the multi-node tests.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Gives in-flight calls time to finish during a graceful shutdown.
 pub const GRACE_CONFIG: &str = "[engine]\nshutdown_grace = \"25s\"\n";
 
 pub struct Fleet {
     server_dirs: Vec<ServerDir>,
+    /// `None` for a node that is down.
     nodes: Vec<Option<Server>>,
     /// The current address of each node, for the load generator.
     pub endpoints: Vec<NodeEndpoint>,

@@ -23,7 +23,7 @@ use crate::kill::sink::SmtpSink;
 
 /// An even number, so that the first intent of each round has an at-least-once class.
 const INTENTS_PER_ROUND: usize = 60;
-/// Well above the time for which a killed mover's records stay leased.
+/// Well above the time for which records stay leased to a node that was killed while moving them to Postgres.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug)]
@@ -69,19 +69,19 @@ impl Servers {
         }
     }
 
-    fn moved_count(&self) -> usize {
+    fn history_row_count(&self) -> usize {
         self.postgres.sql("SELECT count(*) FROM belfry_records").parse().unwrap()
     }
 }
 
 /// The API behind a load balancer, and the acknowledgements that its callers have received.
-struct Api {
+struct LoadBalancedApi {
     endpoints: Vec<NodeEndpoint>,
     request_count: AtomicUsize,
     ledger: AcceptLedger,
 }
 
-impl Api {
+impl LoadBalancedApi {
     fn submit(&self, intent_indexes: Range<usize>) {
         load::send_round_robin(&self.endpoints, &self.ledger, intent_indexes);
     }
@@ -101,12 +101,12 @@ impl Api {
         response.json()
     }
 
-    fn id_of(&self, intent_index: usize) -> String {
+    fn notification_id(&self, intent_index: usize) -> String {
         self.ledger.notification_ids().remove(&intent_name(intent_index)).expect("acknowledged")
     }
 
     fn wait_for_terminal_delivery(&self, intent_index: usize) -> Value {
-        let path = format!("/v1/notifications/{}", self.id_of(intent_index));
+        let path = format!("/v1/notifications/{}", self.notification_id(intent_index));
         wait_until(&format!("{path} ends"), TIMEOUT, || {
             let delivery = self.expect_success(|client| client.get(&path))["deliveries"][0].take();
             let is_pending = ["queued", "deferred", "sending"].contains(&delivery["state"].as_str().unwrap());
@@ -114,7 +114,7 @@ impl Api {
         })
     }
 
-    /// Pages through all notifications: each that was acknowledged before appears once, unless it has been erased.
+    /// Pages through all notifications, and asserts that each acknowledged one is listed once, unless it was erased.
     fn check_list(&self, erased_ids: &BTreeSet<String>) {
         let acknowledged_ids = self.ledger.notification_ids();
         let (mut listed_ids, mut cursor) = (BTreeSet::new(), String::new());
@@ -136,7 +136,7 @@ impl Api {
         let subject = json!({"addresses": [load::request_body(intent_index)["to"]["email"]]});
         wait_until("the erasure is done", TIMEOUT, || {
             let report = self.expect_success(|client| client.post("/v1/erasures", "erase", &subject));
-            (report["done"] == true).then(|| self.id_of(intent_index))
+            (report["done"] == true).then(|| self.notification_id(intent_index))
         })
     }
 
@@ -157,20 +157,20 @@ impl Api {
 #[derive(Default)]
 struct UserChanges {
     erased_ids: BTreeMap<usize, String>,
-    sent_again: BTreeSet<usize>,
+    resent_indexes: BTreeSet<usize>,
 }
 
 impl UserChanges {
-    /// Changes two notifications of the round that starts at `first_index`, and checks the list.
-    fn apply_to_round(&mut self, api: &Api, first_index: usize) {
-        self.sent_again.extend(api.send_again(first_index).then_some(first_index));
+    /// Resends the intent at `first_index`, erases the recipient of the next one, and checks the notification list.
+    fn apply_to_round(&mut self, api: &LoadBalancedApi, first_index: usize) {
+        self.resent_indexes.extend(api.send_again(first_index).then_some(first_index));
         self.erased_ids.insert(first_index + 1, api.erase(first_index + 1));
         api.check_list(&self.erased_ids.values().cloned().collect());
     }
 }
 
 /// Checks every intent against its record and the emails that arrived.
-fn audit(api: &Api, sink: &SmtpSink, changes: &UserChanges, intent_count: usize) {
+fn audit(api: &LoadBalancedApi, sink: &SmtpSink, changes: &UserChanges, intent_count: usize) {
     let mut tally = Tally::default();
     for index in 0..intent_count {
         if let Some(id) = changes.erased_ids.get(&index) {
@@ -179,7 +179,7 @@ fn audit(api: &Api, sink: &SmtpSink, changes: &UserChanges, intent_count: usize)
             continue;
         }
         let delivery = api.wait_for_terminal_delivery(index);
-        if changes.sent_again.contains(&index) {
+        if changes.resent_indexes.contains(&index) {
             assert_eq!(delivery["send"], 2, "an acknowledged change is lost: {delivery}");
             assert!(sink.received_count(&intent_name(index)) >= 2 || delivery["state"] == "parked", "{delivery}");
         } else {
@@ -195,32 +195,37 @@ fn killing_nodes_redis_and_postgres_loses_no_record_and_brings_back_no_erased_on
     let sink = SmtpSink::start();
     let mut servers = Servers::start(&sink);
     let (endpoints, ledger) = (servers.fleet.endpoints.clone(), AcceptLedger::default());
-    let (api, mut changes) = (Api { endpoints, request_count: AtomicUsize::new(0), ledger }, UserChanges::default());
-    let round = |index: usize| index * INTENTS_PER_ROUND..(index + 1) * INTENTS_PER_ROUND;
-    api.submit(round(0));
+    let (api, mut changes) =
+        (LoadBalancedApi { endpoints, request_count: AtomicUsize::new(0), ledger }, UserChanges::default());
+    let round_intents = |index: usize| index * INTENTS_PER_ROUND..(index + 1) * INTENTS_PER_ROUND;
+    api.submit(round_intents(0));
     for (index, target) in KILL_TARGETS.into_iter().enumerate() {
-        let kill_at = sink.total_received() + INTENTS_PER_ROUND / 6;
+        let kill_at_received_count = sink.total_received() + INTENTS_PER_ROUND / 6;
         thread::scope(|scope| {
-            let load = scope.spawn(|| api.submit(round(index + 1)));
-            scope.spawn(|| changes.apply_to_round(&api, round(index).start));
+            let load_thread = scope.spawn(|| api.submit(round_intents(index + 1)));
+            scope.spawn(|| changes.apply_to_round(&api, round_intents(index).start));
             wait_until("sending is under way", TIMEOUT, || {
-                (sink.total_received() >= kill_at || load.is_finished()).then_some(())
+                (sink.total_received() >= kill_at_received_count || load_thread.is_finished()).then_some(())
             });
             servers.kill_and_restart(target);
         });
     }
 
-    // During an outage, new requests are sent, and duplicates of all earlier ones are recognised.
-    let last_round = round(KILL_TARGETS.len() + 1);
+    // During a Postgres outage, new notifications are sent, and duplicates of all earlier requests are recognised.
+    let last_round = round_intents(KILL_TARGETS.len() + 1);
     servers.postgres.stop();
     api.submit(0..last_round.end);
     last_round.clone().for_each(|index| drop(api.wait_for_terminal_delivery(index)));
     servers.postgres.restart();
 
     let unerased_count = last_round.end - changes.erased_ids.len();
-    wait_for_count("every record is in Postgres", TIMEOUT, unerased_count, || servers.moved_count());
+    wait_for_count("every record is in Postgres", TIMEOUT, unerased_count, || servers.history_row_count());
     audit(&api, &sink, &changes, last_round.end);
-    assert_eq!(servers.moved_count(), unerased_count, "Postgres has a row for an erased record, or two for one record");
+    assert_eq!(
+        servers.history_row_count(),
+        unerased_count,
+        "Postgres has a row for an erased record, or two for one record"
+    );
 
     // These nodes claim a delivery while accepting it whenever they have no backlog.
     let mut next_index = last_round.end;

@@ -23,6 +23,7 @@ const INTENTS_PER_HOUR: usize = 1_024;
 const HOURS_PER_EPOCH: usize = 4;
 const SIMULATED_HOURS: usize = 24;
 
+/// Accepts, claims and settles an hour's intents, advances the clock by an hour, and purges expired data.
 async fn simulate_hour(harness: &Harness, hour: usize) {
     for batch_start in (0..INTENTS_PER_HOUR).step_by(MAX_BATCH_ITEMS) {
         let build_intent = |intent_index: usize| {
@@ -109,19 +110,19 @@ async fn under_steady_load_the_store_size_levels_off() {
     // Skip the first three epochs. The number of tombstone buckets follows the peak number of tombstones awaiting
     // deletion. That peak depends on the phase of the purge cycle, and is reached within three epochs.
     let epochs: Vec<&[StoreSize]> = hourly_sizes.chunks(HOURS_PER_EPOCH).skip(3).collect();
-    let max_of = |epoch: &[StoreSize], metric: fn(&StoreSize) -> usize| epoch.iter().map(metric).max().unwrap();
+    let epoch_max = |epoch: &[StoreSize], metric: fn(&StoreSize) -> usize| epoch.iter().map(metric).max().unwrap();
     let (baseline_key_bytes, baseline_dataset_bytes) =
-        (max_of(epochs[0], |sample| sample.key_bytes), max_of(epochs[0], |sample| sample.dataset_bytes));
+        (epoch_max(epochs[0], |sample| sample.key_bytes), epoch_max(epochs[0], |sample| sample.dataset_bytes));
     for epoch in &epochs {
         for (hour_size, baseline) in epoch.iter().zip(epochs[0]) {
             assert_eq!(hour_size.key_count, baseline.key_count, "{hourly_sizes:?}");
         }
         assert!(
-            max_of(epoch, |sample| sample.key_bytes) <= baseline_key_bytes + baseline_key_bytes / 100,
+            epoch_max(epoch, |sample| sample.key_bytes) <= baseline_key_bytes + baseline_key_bytes / 100,
             "{hourly_sizes:?}"
         );
         assert!(
-            max_of(epoch, |sample| sample.dataset_bytes) <= baseline_dataset_bytes + baseline_dataset_bytes / 10,
+            epoch_max(epoch, |sample| sample.dataset_bytes) <= baseline_dataset_bytes + baseline_dataset_bytes / 10,
             "{hourly_sizes:?}"
         );
     }

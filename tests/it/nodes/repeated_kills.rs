@@ -36,6 +36,7 @@ impl KillScenario {
         load::send_round_robin(&self.fleet.endpoints, &self.ledger, first_index..self.submitted_count);
     }
 
+    /// Returns the first listener, through which the replies and emails of all listeners are accessed.
     fn sink(&self) -> &SmtpSink {
         &self.listeners[0]
     }

@@ -17,6 +17,7 @@ pub struct ReportRow {
     pub intent_count: usize,
     /// Intents that were submitted once, without retries.
     pub submitted_once_count: usize,
+    /// The table cell that says how many acknowledged intents were lost.
     pub lost_summary: String,
     pub at_most_once_duplicate_count: usize,
     pub unexplained_duplicate_count: usize,

@@ -17,8 +17,8 @@ use crate::kill::sink::{Phase, SmtpSink};
 const INTENT_COUNT: usize = 40;
 const THREE_LEASES: Duration = Duration::from_secs(3);
 
-/// Suspends one of two nodes while its calls are at `phase`, and resumes it after the other has taken over. It is then
-/// shut down, so that it cannot send anything after the audit.
+/// Suspends one of two nodes while its calls are at `phase`, and resumes it after the other has taken over. The resumed
+/// node is then shut down, so that it cannot send anything after the audit.
 fn suspend_at(phase: Phase) -> (SmtpSink, Tally, ReportRow) {
     let (server, sink, ledger) = (RedisServer::start_default(), SmtpSink::start(), AcceptLedger::default());
     let mut fleet = Fleet::start(2, &redis_config(&server.url(), "ack"), sink.address);

@@ -62,7 +62,7 @@ fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing
     let mut nodes = server_dirs.each_ref().map(|server_dir| Some(server_dir.start_program(&older_binary, &[])));
     let endpoints =
         nodes.each_ref().map(|node| NodeEndpoint::new(Mutex::new(node.as_ref().map(|server| server.address))));
-    for (step, program) in [&newer_binary, &newer_binary, &older_binary, &older_binary].into_iter().enumerate() {
+    for (step, binary) in [&newer_binary, &newer_binary, &older_binary, &older_binary].into_iter().enumerate() {
         let (node_index, submitted_before) = (step % 2, step * INTENTS_PER_STEP);
         thread::scope(|scope| {
             scope.spawn(|| {
@@ -73,7 +73,7 @@ fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing
             });
             *endpoints[node_index].lock().unwrap() = None;
             stop_gracefully(nodes[node_index].take().unwrap());
-            let node = nodes[node_index].insert(server_dirs[node_index].start_program(program, &[]));
+            let node = nodes[node_index].insert(server_dirs[node_index].start_program(binary, &[]));
             *endpoints[node_index].lock().unwrap() = Some(node.address);
         });
         nodes
@@ -84,9 +84,9 @@ fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing
     assert_all_sent_once(nodes[0].as_ref().unwrap(), &ledger, &sink, 4 * INTENTS_PER_STEP);
 }
 
-/// Runs `program` until it has accepted the next batch of intents. A pause leaves them queued for the next process.
-fn accept_while_paused(server_dir: &ServerDir, program: &Path, ledger: &AcceptLedger) {
-    let (server, submitted_before) = (server_dir.start_program(program, &[]), ledger.accepted_count());
+/// Runs `binary` until it has accepted the next batch of intents. A pause leaves them queued for the next process.
+fn accept_while_paused(server_dir: &ServerDir, binary: &Path, ledger: &AcceptLedger) {
+    let (server, submitted_before) = (server_dir.start_program(binary, &[]), ledger.accepted_count());
     assert_deduplicated(&server, ledger, 0..submitted_before);
     assert!(server.client().post("/v1/pauses", "pause", &json!({"what": "all"})).unwrap().status < 300);
     load::send(
@@ -97,11 +97,11 @@ fn accept_while_paused(server_dir: &ServerDir, program: &Path, ledger: &AcceptLe
     stop_gracefully(server);
 }
 
-fn resume_and_send_queued(server_dir: &ServerDir, program: &Path, ledger: &AcceptLedger, sink: &SmtpSink) {
-    let server = server_dir.start_program(program, &[]);
+fn resume_and_send_queued(server_dir: &ServerDir, binary: &Path, ledger: &AcceptLedger, sink: &SmtpSink) {
+    let server = server_dir.start_program(binary, &[]);
     assert_eq!(sink.total_received(), ledger.accepted_count() - INTENTS_PER_STEP, "the pause is still active");
     assert_deduplicated(&server, ledger, 0..ledger.accepted_count());
-    let mut resume_command = std::process::Command::new(program);
+    let mut resume_command = std::process::Command::new(binary);
     resume_command.args(["pauses", "resume", "all", "--config", "belfry.toml"]).current_dir(server_dir.folder());
     stdout_of(resume_command.env("BELFRY_BOOTSTRAP_KEY", crate::kill::server::KEY));
     assert_all_sent_once(&server, ledger, sink, ledger.accepted_count());

@@ -92,7 +92,8 @@ fn three_nodes_alert_once_when_a_mail_server_fails_and_once_when_it_recovers() {
 fn one_of_three_nodes_alerts_during_a_store_outage_and_again_on_recovery() {
     let (runtime, redis) = (Runtime::new().unwrap(), RedisServer::start_default());
     let stub = HttpStub::start(&runtime);
-    // Nodes are ranked to decide which one alerts. A check that fails before a node is ranked is not an outage.
+    // Nodes are ranked to decide which one alerts. `after = '2s'` keeps a check that fails before a node is ranked from
+    // counting as an outage.
     let nodes = start_nodes::<3>(
         &redis,
         &format!("{}{}", FAST_ALERTS_CONFIG.replace("after = '0s'", "after = '2s'"), webhook_target_config(&stub)),

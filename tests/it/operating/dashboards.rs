@@ -73,7 +73,7 @@ fn sample_events() -> Vec<TelemetryEvent> {
     ];
     events.extend(sample_background_events(key));
     let channel = ChannelKind::Email;
-    events.extend(sample_steps(reason, elapsed).map(|step_event| TelemetryEvent::Transitioned {
+    events.extend(sample_step_events(reason, elapsed).map(|step_event| TelemetryEvent::Transitioned {
         notification,
         delivery,
         class: sample_name(),
@@ -112,7 +112,7 @@ fn sample_background_events(key: Key) -> [TelemetryEvent; 5] {
     ]
 }
 
-fn sample_steps(reason: ReasonCode, elapsed: Duration) -> [StepTelemetry; 7] {
+fn sample_step_events(reason: ReasonCode, elapsed: Duration) -> [StepTelemetry; 7] {
     [
         StepTelemetry::Attempted { outcome: OutcomeKind::Unknown, reason, duration: elapsed },
         StepTelemetry::Resent,
@@ -129,7 +129,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the label names of every exposed metric.
-fn exposed_labels() -> BTreeMap<String, BTreeSet<String>> {
+fn exposed_labels_by_metric() -> BTreeMap<String, BTreeSet<String>> {
     let recorder = Recorder::new(LabelNames::new(["main"], ["main"]), Arc::new(SystemClock));
     sample_events().iter().for_each(|event| recorder.record(event));
     let parse_line = |line: &str| {
@@ -143,9 +143,9 @@ fn exposed_labels() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 /// Returns the metrics and labels that a query or its accompanying text mentions but Belfry does not expose.
-fn unexposed_names(text: &str, exposed: &BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
+fn unexposed_names(text: &str, labels_by_metric: &BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
     let (known_metrics, mut unexposed): (Vec<_>, Vec<_>) =
-        words(text).filter(|word| word.starts_with("belfry_")).partition(|name| exposed.contains_key(*name));
+        words(text).filter(|word| word.starts_with("belfry_")).partition(|name| labels_by_metric.contains_key(*name));
     let text_between = |opener: &'static str, closer: char| {
         text.split(opener).skip(1).filter_map(move |part| part.split(closer).next())
     };
@@ -157,14 +157,14 @@ fn unexposed_names(text: &str, exposed: &BTreeMap<String, BTreeSet<String>>) -> 
     let labels = grouping_labels
         .chain(template_labels)
         .chain(selector_positions.filter_map(|(index, _)| words(&text[..index]).last()));
-    let is_known = |label: &str| known_metrics.iter().any(|name| exposed[*name].contains(label));
+    let is_known = |label: &str| known_metrics.iter().any(|name| labels_by_metric[*name].contains(label));
     unexposed.extend(labels.filter(|label| !["job", "instance", "pod"].contains(label) && !is_known(label)));
     unexposed.into_iter().map(str::to_owned).collect()
 }
 
 #[test]
 fn rules_dashboards_and_their_pages_name_only_metrics_and_labels_that_are_exposed() {
-    let labels_by_metric = exposed_labels();
+    let labels_by_metric = exposed_labels_by_metric();
     let invalid_query = "sum by (kind) (belfry_lane_due{lane=\"a\", provider=~\"b\"} + belfry_lanes) {{tenant}}";
     assert_eq!(unexposed_names(invalid_query, &labels_by_metric), ["belfry_lanes", "kind", "tenant", "lane"]);
 

@@ -41,6 +41,7 @@ impl IncidentFixture {
         UnixMs(self.now_secs * 1_000)
     }
 
+    /// Runs one node's check, which observes incidents of `kinds`, and returns the alerts that the node claims to send.
     fn run_check(&mut self, kinds: &[IncidentKind], observed_for: Duration) -> Vec<AlertNotice> {
         let incidents: Vec<_> =
             kinds.iter().map(|kind| Incident::new(*kind, "main", format!("at {}", self.now_secs))).collect();

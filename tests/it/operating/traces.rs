@@ -69,7 +69,7 @@ fn counter_value(server: &LiveServer, series: &str) -> u64 {
     server.metrics().lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok()).unwrap_or(0)
 }
 
-fn wait_for_exported(server: &LiveServer, min_span_count: u64) {
+fn wait_for_exported_spans(server: &LiveServer, min_span_count: u64) {
     let exported_count = || counter_value(server, "belfry_spans_total{result=\"exported\"}");
     wait_until("spans are exported", Duration::from_secs(60), || (exported_count() >= min_span_count).then_some(()));
 }
@@ -81,6 +81,7 @@ fn find_single_span(spans: &[Value], predicate: impl Fn(&Value) -> bool) -> &Val
     matching_spans[0]
 }
 
+/// Returns the `links` value of a span whose only link is to `span`.
 fn link_to(span: &Value) -> Value {
     json!([[span["trace"], span["span"]]])
 }
@@ -97,7 +98,7 @@ fn a_trace_links_caller_to_receipt_on_either_store_and_has_no_personal_data() {
         let body = email_request("receipt", "private+sim-delivered@example.com");
         let id = send_traced(&server, "private-key", &format!("00-{TRACE_ID}-{CALLER_SPAN_ID}-01"), &body);
         send_traced(&server, "private-key", &format!("00-{}-{CALLER_SPAN_ID}-01", "1".repeat(32)), &body);
-        wait_for_exported(&server, 5);
+        wait_for_exported_spans(&server, 5);
 
         let spans = collector.spans();
         let accept_span = find_single_span(&spans, |candidate| candidate["of"]["belfry.repeat"] == false);
@@ -138,6 +139,7 @@ fn a_trace_links_caller_to_receipt_on_either_store_and_has_no_personal_data() {
     }
 }
 
+/// Returns a server, a stub webhook receiver, and a notification request addressed to that stub.
 fn start_with_webhook(extra_config: &str) -> (LiveServer, HttpStub, Value) {
     let config = format!(
         "{extra_config}[channels.webhook]\nproviders = ['p']\n[providers.p]\nkind = 'webhook'\nallow_http = true\n\
@@ -162,7 +164,7 @@ fn at_sample_rate_zero_only_caller_sampled_requests_are_traced_and_webhooks_get_
         request.respond_with(500, &[], "private words");
         server.wait_until_terminal(&id);
     }
-    wait_for_exported(&server, 3);
+    wait_for_exported_spans(&server, 3);
     let spans = collector.spans();
     let attempt_span = find_single_span(&spans, |span| span["name"] == "attempt p");
     let attempt_traceparent =

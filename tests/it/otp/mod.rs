@@ -18,6 +18,7 @@ fn check_request(code: &str) -> Value {
     json!({"recipient": "ann", "purpose": "login", "code": code})
 }
 
+/// Requests a login code and returns the id of the notification that delivers it.
 fn request_code(server: &LiveServer, key: &str, body: &Value) -> String {
     server.post(CODES_PATH, key, body)["notification"]["id"].as_str().unwrap().to_owned()
 }
@@ -65,7 +66,7 @@ fn every_request_sends_the_same_single_use_code() {
 }
 
 #[test]
-fn the_template_is_told_the_purpose_unless_the_data_has_its_own() {
+fn the_template_receives_the_purpose_unless_the_data_overrides_it() {
     let server = LiveServer::start(Runtime::new().unwrap(), "", &[]);
     for (purpose, data, subject_ending) in [
         ("login", json!({}), "is your sign-in code"),
@@ -89,7 +90,7 @@ fn the_template_is_told_the_purpose_unless_the_data_has_its_own() {
 #[test]
 fn concurrent_checks_on_two_nodes_get_no_extra_tries_or_uses() {
     on_two_nodes("", |node_a, node_b| {
-        let count_with_reason = |code: &str, reason: &str| {
+        let check_concurrently_and_count = |code: &str, reason: &str| {
             std::thread::scope(|scope| {
                 let checks = (0..20).zip([&node_a, &node_b].into_iter().cycle());
                 let handles: Vec<_> = checks
@@ -99,15 +100,18 @@ fn concurrent_checks_on_two_nodes_get_no_extra_tries_or_uses() {
                     .collect();
                 handles
                     .into_iter()
-                    .map(|result| result.join().unwrap())
+                    .map(|handle| handle.join().unwrap())
                     .filter(|result| result["reason"] == reason)
                     .count()
             })
         };
         let body = code_request("ann@example.com");
-        assert_eq!(count_with_reason(&delivered_code(&node_a, &request_code(&node_a, "1", &body)), "ok"), 1);
+        assert_eq!(check_concurrently_and_count(&delivered_code(&node_a, &request_code(&node_a, "1", &body)), "ok"), 1);
         let code = delivered_code(&node_a, &request_code(&node_a, "2", &body));
-        assert_eq!([count_with_reason("1", "wrong"), count_with_reason(&code, "locked")], [4, 20]);
+        assert_eq!(
+            [check_concurrently_and_count("1", "wrong"), check_concurrently_and_count(&code, "locked")],
+            [4, 20]
+        );
         assert_eq!(node_b.call("POST", CODES_PATH, Some("3"), Some(&body)).1["code"], "codes_locked");
         let recipient_and_purpose = json!({"recipient": "ann", "purpose": "login"});
         assert!(node_a.post("/v1/codes/status", "k", &recipient_and_purpose)["locked_until"].is_string());

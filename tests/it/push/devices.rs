@@ -76,8 +76,12 @@ fn a_rotated_token_is_used_before_the_first_call_but_not_after_an_unknown_outcom
     assert_eq!(fixture.apns_request_tokens(), [hex_token(2), hex_token(2)]);
     // The timeline records the one token change, before the attempts that use the new token.
     let timeline = notification["deliveries"][0]["timeline"].as_array().unwrap();
-    let events: Vec<&str> = timeline.iter().map(|entry| entry["what"].as_str().unwrap()).collect();
-    assert_eq!(events, ["received", "readdressed", "attempt", "deferred", "attempt", "ended"], "{notification}");
+    let timeline_kinds: Vec<&str> = timeline.iter().map(|entry| entry["what"].as_str().unwrap()).collect();
+    assert_eq!(
+        timeline_kinds,
+        ["received", "readdressed", "attempt", "deferred", "attempt", "ended"],
+        "{notification}"
+    );
     assert_eq!(notification["deliveries"][0]["device"], json!({"id": "phone", "app": "com.example.shop"}));
     let collapse_ids: Vec<String> =
         fixture.apns.accepted_pushes().iter().map(|request| request.header("apns-collapse-id").to_owned()).collect();

@@ -42,14 +42,15 @@ fn inline_device(token: &str) -> Value {
     json!({"devices": [{"kind": "expo", "token": token}]})
 }
 
-fn ticket(id: &str) -> Value {
+fn ticket_response(id: &str) -> Value {
     json!({"data": [{"status": "ok", "id": id}]})
 }
 
-fn error(code: &str) -> Value {
+fn expo_error(code: &str) -> Value {
     json!({"status": "error", "message": format!("{TOKEN} failed"), "details": {"error": code}})
 }
 
+/// Asserts that the next request polls for the receipt of `ticket_id`, and returns it unanswered.
 fn expect_poll(stub: &HttpStub, ticket_id: &str) -> PendingRequest {
     let request = stub.next_request();
     assert_eq!(request.request_line, "POST /--/api/v2/push/getReceipts");
@@ -63,7 +64,7 @@ fn wait_for_state(server: &LiveServer, id: &str, state: &str) -> Value {
 
 /// Answers a send and then its receipt poll, and returns the request line, main headers and body of each.
 fn record_exchange(stub: &HttpStub) -> Vec<Value> {
-    let responses = [ticket("t1"), json!({"data": {"t1": {"status": "ok"}}})];
+    let responses = [ticket_response("t1"), json!({"data": {"t1": {"status": "ok"}}})];
     let record = |response: Value| {
         let request = stub.next_request();
         let headers = ["authorization", "content-type", "accept"].map(|name| request.headers[name].to_str().unwrap());
@@ -93,11 +94,11 @@ fn the_requests_match_those_of_the_expo_sdk() {
     let message = json!({"to": TOKEN, "title": "已发货 🎉", "body": "Order 42", "badge": 3, "sound": "default",
         "categoryId": "ORDER", "data": {"order": "42", "category": "ORDER", "belfry": metadata},
         "channelId": "orders", "ttl": 60, "priority": "high", "tag": sent_message["tag"].as_str().unwrap()});
-    let mut sdk = node(SDK_SCRIPT);
-    sdk.arg(message.to_string()).env("EXPO_BASE_URL", &stub.url);
-    let sdk = std::thread::spawn(move || stdout_of(&mut sdk));
+    let mut sdk_command = node(SDK_SCRIPT);
+    sdk_command.arg(message.to_string()).env("EXPO_BASE_URL", &stub.url);
+    let sdk_thread = std::thread::spawn(move || stdout_of(&mut sdk_command));
     assert_eq!(record_exchange(&stub), belfry_requests);
-    assert_eq!(sdk.join().unwrap(), "ok");
+    assert_eq!(sdk_thread.join().unwrap(), "ok");
 }
 
 #[test]
@@ -108,9 +109,9 @@ fn a_receipt_is_polled_until_it_is_ready_and_marks_the_token_dead() {
         assert_eq!(server.call("PUT", DEVICE_PATH, None, Some(&json!({"kind": "expo", "token": "abc"}))).0, 422);
         server.put(DEVICE_PATH, &json!({"kind": "expo", "token": TOKEN}));
         let id = server.send("k", &push_request(&json!({"recipient": "ann"})));
-        stub.next_request().respond(200, &ticket("t1"));
+        stub.next_request().respond(200, &ticket_response("t1"));
         expect_poll(&stub, "t1").respond(200, &json!({"data": {}}));
-        expect_poll(&stub, "t1").respond(200, &json!({"data": {"t1": error("DeviceNotRegistered")}}));
+        expect_poll(&stub, "t1").respond(200, &json!({"data": {"t1": expo_error("DeviceNotRegistered")}}));
         assert!(!wait_for_state(server, &id, "bounced").to_string().contains(TOKEN));
         assert_eq!(server.get(DEVICE_PATH)["standing"], "dead");
     });
@@ -122,11 +123,11 @@ fn a_receipt_is_polled_after_a_restart_and_lists_a_token_from_the_request_as_dea
     let [old_stub, new_stub] = [(); 2].map(|()| HttpStub::start(&runtime));
     let mut server = LiveServer::start_persistent(runtime, &config(&old_stub), &[]);
     let id = server.send("k", &push_request(&inline_device(TOKEN)));
-    old_stub.next_request().respond(200, &ticket("t1"));
+    old_stub.next_request().respond(200, &ticket_response("t1"));
     wait_for_state(&server, &id, "accepted");
     // The old stub answers no poll, so only the restarted server can get the receipt.
     server.restart(&config(&new_stub));
-    expect_poll(&new_stub, "t1").respond(200, &json!({"data": {"t1": error("DeviceNotRegistered")}}));
+    expect_poll(&new_stub, "t1").respond(200, &json!({"data": {"t1": expo_error("DeviceNotRegistered")}}));
     wait_for_state(&server, &id, "bounced");
     let expected_hash = token_sha256(ChannelKind::Expo, &Address(TOKEN.to_owned()));
     assert_eq!(server.get("/v1/devices/dead")["data"][0]["token_sha256"], expected_hash);
@@ -142,20 +143,20 @@ fn a_temporary_error_is_resent_and_a_device_that_registered_again_stays_live() {
     let id = server.send("k", &push_request(&json!({"recipient": "ann"})));
     let first_send = stub.next_request();
     let tag = first_send.json()[0]["tag"].take();
-    first_send.respond(200, &ticket("t1"));
-    expect_poll(&stub, "t1").respond(200, &json!({"data": {"t1": error("MessageRateExceeded")}}));
+    first_send.respond(200, &ticket_response("t1"));
+    expect_poll(&stub, "t1").respond(200, &json!({"data": {"t1": expo_error("MessageRateExceeded")}}));
     let resend = stub.next_request();
     assert_eq!(resend.json()[0]["tag"], tag);
-    resend.respond(200, &ticket("t2"));
+    resend.respond(200, &ticket_response("t2"));
     let poll = expect_poll(&stub, "t2");
     server.put(DEVICE_PATH, &device);
-    poll.respond(200, &json!({"data": {"t2": error("DeviceNotRegistered")}}));
+    poll.respond(200, &json!({"data": {"t2": expo_error("DeviceNotRegistered")}}));
     wait_for_state(&server, &id, "bounced");
     assert_eq!(server.get(DEVICE_PATH)["standing"], "live");
 
     // The same error in a ticket applies at once, and a malformed token is never sent.
     let id = server.send("ticket", &push_request(&json!({"recipient": "ann"})));
-    stub.next_request().respond(200, &json!({"data": [error("DeviceNotRegistered")]}));
+    stub.next_request().respond(200, &json!({"data": [expo_error("DeviceNotRegistered")]}));
     expect_final_state(&server, &id, "bounced");
     assert_eq!(server.get(DEVICE_PATH)["standing"], "dead");
     expect_final_state(&server, &server.send("malformed", &push_request(&inline_device("abc"))), "failed");

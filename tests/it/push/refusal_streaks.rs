@@ -23,7 +23,7 @@ fn an_unknown_apns_reason_becomes_an_account_error() {
 
 #[test]
 fn an_unknown_or_unexplained_fcm_error_becomes_an_account_error() {
-    for (status, usual_end) in [("FAILED_PRECONDITION", ("parked", 2)), ("INVALID_ARGUMENT", ("failed", 1))] {
+    for (status, normal_outcome) in [("FAILED_PRECONDITION", ("parked", 2)), ("INVALID_ARGUMENT", ("failed", 1))] {
         let fixture = PushFixture::new();
         let send_refused = |index: u8, refused_call_count: usize| {
             let token = format!("token{index}");
@@ -31,7 +31,7 @@ fn an_unknown_or_unexplained_fcm_error_becomes_an_account_error() {
             fixture.fcm.script_sends(&token, vec![FcmAction::error(400, status, None, Vec::new()); refused_call_count]);
             fixture.push_to(&token, &json!([{"kind": "fcm", "token": token}]))
         };
-        StreakCheck { server: &fixture.server, provider: "android", normal_outcome: usual_end, expects_alert: true }
+        StreakCheck { server: &fixture.server, provider: "android", normal_outcome, expects_alert: true }
             .run(send_refused, || ());
     }
 }

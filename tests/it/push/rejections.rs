@@ -1,5 +1,4 @@
-//! End-to-end tests of provider rejections, both those that Belfry's configuration may have caused and those it has
-//! not.
+//! End-to-end tests of provider rejections, whether or not Belfry's configuration may have caused them.
 
 use std::sync::Arc;
 
@@ -189,7 +188,7 @@ fn malformed_tokens_do_not_open_the_providers_circuit() {
 }
 
 #[test]
-fn a_wrong_key_stops_the_lane_without_losing_messages_and_the_right_one_drains_it() {
+fn a_wrong_key_opens_the_circuit_and_waiting_messages_are_sent_once_the_key_is_fixed() {
     let fixture = PushFixture::new();
     fixture.reload_with_apns_key("wrong.p8");
     let device_tokens: Vec<String> = (1..=6).map(hex_token).collect();
@@ -223,7 +222,7 @@ fn a_wrong_key_stops_the_lane_without_losing_messages_and_the_right_one_drains_i
     accepted_tokens.sort_unstable();
     assert_eq!(accepted_tokens, device_tokens);
     assert_eq!(fixture.apns.provider_token_count(), 1, "all pushes share one provider token");
-    // Reloading an unchanged key keeps its token. APNs would throttle a new one within 20 minutes of the last.
+    // Reloading an unchanged key keeps the provider token. APNs would throttle a second token within 20 minutes.
     fixture.reload_with_apns_key("right.p8");
     let id = fixture.push_to("after-reload", &json!([{"kind": "apns", "token": hex_token(7)}]));
     assert_eq!(delivery_states(&fixture.server.wait_until_terminal(&id)), ["accepted"]);
@@ -261,7 +260,7 @@ fn a_missing_apns_key_in_firebase_does_not_affect_android() {
 }
 
 #[test]
-fn an_unknown_project_stops_the_lane_and_keeps_the_tokens() {
+fn an_unknown_fcm_project_opens_the_circuit_and_leaves_tokens_live() {
     let fixture = PushFixture::new();
     fixture.fcm.register_device("pixel");
     fixture.server.put("/v1/recipients/ann/devices/d", &json!({"kind": "fcm", "token": "pixel"}));

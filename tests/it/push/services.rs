@@ -10,8 +10,8 @@ use crate::server::LiveServer;
 
 struct ServicesFixture {
     server: LiveServer,
-    unresponsive: PushService,
-    healthy: PushService,
+    unresponsive_service: PushService,
+    healthy_service: PushService,
     unknown_services: Vec<PushService>,
     vapid_public_key: String,
 }
@@ -22,12 +22,12 @@ impl ServicesFixture {
     fn new(response_timeout: &str) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let start_service = || runtime.block_on(PushService::start(AlpnProtocol::Http2, now_ms()));
-        let (unresponsive, healthy) = (start_service(), start_service());
+        let (unresponsive_service, healthy_service) = (start_service(), start_service());
         let unknown_services: Vec<PushService> = (0..8).map(|_| start_service()).collect();
         let vapid = belfry_providers::web_push::vapid::generate();
         let pem = secrecy::ExposeSecret::expose_secret(&vapid.pem).to_owned();
         let vapid_public_key = belfry_providers::web_push::vapid::public_key_from_pem(&pem).unwrap();
-        let ca_certificates: String = [&unresponsive, &healthy]
+        let ca_certificates: String = [&unresponsive_service, &healthy_service]
             .into_iter()
             .chain(&unknown_services)
             .map(|service| service.ca_pem.as_str())
@@ -45,8 +45,8 @@ impl ServicesFixture {
         );
         Self {
             server: LiveServer::start(runtime, &sections, &files),
-            unresponsive,
-            healthy,
+            unresponsive_service,
+            healthy_service,
             unknown_services,
             vapid_public_key,
         }
@@ -72,22 +72,22 @@ fn an_unresponsive_service_uses_at_most_its_share_of_the_calls() {
     // The timeout is too long for any call to end during the test.
     let fixture = ServicesFixture::new("10m");
     // Let this service respond once first: services that have never responded share a quarter of the calls.
-    let warm_up_id = fixture.push("proof", &fixture.healthy);
+    let warm_up_id = fixture.push("proof", &fixture.healthy_service);
     assert_eq!(fixture.server.wait_until_terminal(&warm_up_id)["state"], "accepted");
     let stuck_ids: Vec<String> = (0..30)
         .map(|index| {
-            fixture.unresponsive.script_next(WebPushAction::Stall);
-            fixture.push(&format!("silent-{index}"), &fixture.unresponsive)
+            fixture.unresponsive_service.script_next(WebPushAction::Stall);
+            fixture.push(&format!("silent-{index}"), &fixture.unresponsive_service)
         })
         .collect();
     wait_until("the unresponsive service is at its concurrency limit", TIMEOUT, || {
-        (fixture.unresponsive.request_count() == 2).then_some(())
+        (fixture.unresponsive_service.request_count() == 2).then_some(())
     });
     for index in 0..6 {
-        let id = fixture.push(&format!("other-{index}"), &fixture.healthy);
+        let id = fixture.push(&format!("other-{index}"), &fixture.healthy_service);
         assert_eq!(fixture.server.wait_until_terminal(&id)["state"], "accepted");
     }
-    assert_eq!(fixture.unresponsive.request_count(), 2);
+    assert_eq!(fixture.unresponsive_service.request_count(), 2);
     // A waiting delivery holds no claim, and its reason says what it is waiting for.
     let deferred_notification =
         fixture.server.wait_for_deliveries(&stuck_ids[29], "the delivery is deferred", |delivery| {
@@ -104,8 +104,8 @@ fn a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
     // With two calls at a time, the fifth consecutive timeout occurs before any other call is answered.
     let ids: Vec<String> = (0..6)
         .map(|index| {
-            fixture.unresponsive.script_next(WebPushAction::Stall);
-            fixture.push(&format!("silent-{index}"), &fixture.unresponsive)
+            fixture.unresponsive_service.script_next(WebPushAction::Stall);
+            fixture.push(&format!("silent-{index}"), &fixture.unresponsive_service)
         })
         .collect();
     wait_until("its circuit is open", TIMEOUT, || {
@@ -121,7 +121,7 @@ fn a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
     );
     assert!(!open_circuits[0].contains("127.0.0.1"));
     assert!(!fixture.server.metrics().contains("belfry_circuit_open{provider=\"web\"} 1"));
-    let id = fixture.push("other", &fixture.healthy);
+    let id = fixture.push("other", &fixture.healthy_service);
     assert_eq!(fixture.server.wait_until_terminal(&id)["state"], "accepted");
     // The service responds again: everything is sent, and the circuit closes.
     for id in &ids {
@@ -137,7 +137,7 @@ fn a_service_that_never_answers_opens_its_own_circuit_and_no_other() {
 #[test]
 fn unknown_services_that_never_respond_share_a_quarter_of_the_calls() {
     let fixture = ServicesFixture::new("10m");
-    let warm_up_id = fixture.push("proof", &fixture.healthy);
+    let warm_up_id = fixture.push("proof", &fixture.healthy_service);
     assert_eq!(fixture.server.wait_until_terminal(&warm_up_id)["state"], "accepted");
     for (index, service) in fixture.unknown_services.iter().enumerate() {
         service.script_next(WebPushAction::Stall);
@@ -148,7 +148,7 @@ fn unknown_services_that_never_respond_share_a_quarter_of_the_calls() {
         (request_count() == 2).then_some(())
     });
     for index in 0..6 {
-        let id = fixture.push(&format!("other-{index}"), &fixture.healthy);
+        let id = fixture.push(&format!("other-{index}"), &fixture.healthy_service);
         assert_eq!(fixture.server.wait_until_terminal(&id)["state"], "accepted");
     }
     assert_eq!(request_count(), 2);

@@ -13,7 +13,7 @@ use super::{
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 #[test]
-fn a_moved_record_gets_its_receipts_and_the_end_of_its_receipt_window() {
+fn receipts_and_receipt_window_expiry_apply_to_records_moved_to_history() {
     let mut postgres = PostgresServer::start();
     let store_config = format!(
         "store.sqlite.path = '{{dir}}/belfry.db'\nhistory.url = '{}'\nhistory.move_after = '0s'\n",
@@ -43,9 +43,9 @@ fn a_moved_record_gets_its_receipts_and_the_end_of_its_receipt_window() {
     fixture.expect_final_state(&id, "bounced");
     assert_eq!(list_suppressions(&fixture.server), ["a…@example.com hard_bounce"]);
 
-    let short_window =
+    let short_window_config =
         format!("[providers.main.receipts]\n{SIGNED_RECEIPTS_CONFIG}[classes.receipt]\nreceipt_window = '1s'\n");
-    fixture.server.restart(&base_config(&fixture.stub.url(), &short_window));
+    fixture.server.restart(&base_config(&fixture.stub.url(), &short_window_config));
     fixture.submit_until_accepted(&email_request("receipt", "bob@example.com"));
     wait_until("both records have ended and moved", TIMEOUT, || {
         (postgres.sql("SELECT count(*) FROM belfry_records WHERE receipt_due_at IS NULL") == "2").then_some(())

@@ -28,7 +28,7 @@ fn start_server(kind: &str, url: &str, extra_config: &str) -> LiveServer {
     })
 }
 
-fn accepted_by_resend() -> ApiReply {
+fn resend_success_reply() -> ApiReply {
     ApiReply::json(200, &json!({"id": "re-1"}))
 }
 
@@ -43,15 +43,15 @@ fn post_as_resend(server: &LiveServer, receipt: &ReceiptRequest) -> u16 {
 
 #[test]
 fn resend_is_called_again_with_the_same_key_and_its_signed_events_find_the_delivery() {
-    let stub = ApiStub::start([ApiReply::Disconnect, accepted_by_resend()]);
+    let stub = ApiStub::start([ApiReply::Disconnect, resend_success_reply()]);
     let server = start_server("resend", &stub.url, "receipts = { secret_file = '{dir}/secret', wait = '0s' }\n");
     let id = server.send("order-1", &email_request("receipt", "ann@example.com"));
     assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "re-1");
-    let [first, second] = &stub.requests()[..] else { panic!("expected two calls") };
-    assert_eq!(first, second);
-    assert_eq!(first.header("authorization"), Some("Bearer test-key"));
+    let [first_call, second_call] = &stub.requests()[..] else { panic!("expected two calls") };
+    assert_eq!(first_call, second_call);
+    assert_eq!(first_call.header("authorization"), Some("Bearer test-key"));
 
-    let tags = json!({"belfry": first.json()["tags"][0]["value"]});
+    let tags = json!({"belfry": first_call.json()["tags"][0]["value"]});
     let event = |event_type: &str, bounce: Value| {
         let data = json!({"email_id": "re-1", "tags": tags, "bounce": bounce});
         json!({"type": event_type, "data": data})
@@ -77,29 +77,33 @@ fn postmark_is_searched_after_an_unknown_outcome_instead_of_sending_again() {
     let server = start_server("postmark", &postmark.url, "");
     let id = server.send("order-1", &email_request("receipt", "ann@example.com"));
     let call = postmark.next_request();
-    let mark = call.json()["Metadata"]["belfry"].as_str().unwrap().to_owned();
+    let tracking_mark = call.json()["Metadata"]["belfry"].as_str().unwrap().to_owned();
     call.respond(500, &json!({}));
     let search = postmark.next_request();
-    assert_eq!(search.request_line, format!("GET /messages/outbound?count=10&offset=0&metadata_belfry={mark}"));
-    search.respond(200, &json!({"Messages": [{"MessageID": "pm-1", "Metadata": {"belfry": mark}}]}));
+    assert_eq!(
+        search.request_line,
+        format!("GET /messages/outbound?count=10&offset=0&metadata_belfry={tracking_mark}")
+    );
+    search.respond(200, &json!({"Messages": [{"MessageID": "pm-1", "Metadata": {"belfry": tracking_mark}}]}));
     assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "pm-1");
     postmark.assert_no_requests();
 }
 
 #[test]
 fn content_is_refused_at_accept_if_any_provider_on_its_route_cannot_send_it() {
-    let stub = ApiStub::start([accepted_by_resend()]);
+    let stub = ApiStub::start([resend_success_reply()]);
     let route = "[[channels.email.routes]]\nclasses = ['transactional']\nproviders = ['main', 'standby']\n";
     let server = start_server("resend", &stub.url, &(provider_section("standby", "postmark", &stub.url) + route));
-    let with_program = |class| {
+    let request_with_executable = |class| {
         let mut request = email_request(class, "ann@example.com");
         request["content"]["attachments"] =
             json!([{"filename": "setup.exe", "content_type": "application/octet-stream", "base64": "aGVsbG8="}]);
         request
     };
-    let (status, problem) = server.call("POST", "/v1/notifications", Some("a"), Some(&with_program("transactional")));
+    let (status, problem) =
+        server.call("POST", "/v1/notifications", Some("a"), Some(&request_with_executable("transactional")));
     assert_eq!((status, &problem["errors"][0]["pointer"]), (422, &json!("/content")), "{problem}");
     assert!(problem.to_string().contains("provider standby: Postmark cannot send an attachment"), "{problem}");
     assert!(stub.requests().is_empty());
-    expect_final_state(&server, &server.send("b", &with_program("receipt")), "accepted");
+    expect_final_state(&server, &server.send("b", &request_with_executable("receipt")), "accepted");
 }

@@ -58,7 +58,8 @@ fn a_real_bounce_is_read_once_from_a_real_mailbox_that_was_unavailable_at_first(
     server.reload(&imap_receipts_config(&mail_server, "imaps", &imaps_address, &ca_file_setting));
     assert_eq!(wait_for_bounce(&first_id)["reason"], "Bounced: the recipient does not exist at the provider.");
     wait_for_unavailable_gauge(&server, 0);
-    // Test STARTTLS, then plaintext on loopback. Each starts only once the previous reader is known to have stopped.
+    // Test STARTTLS, then plaintext on loopback. Each case first makes the mailbox unavailable, which shows that the
+    // previous mailbox reader has stopped.
     for (name, extra_imap_keys, expected_counts) in
         [("bob", ca_file_setting.as_str(), "3 3"), ("cy", "delete = true", "3 3")]
     {
@@ -76,7 +77,7 @@ fn a_real_bounce_is_read_once_from_a_real_mailbox_that_was_unavailable_at_first(
         ["a…@gone.test hard_bounce", "b…@gone.test hard_bounce", "c…@gone.test hard_bounce"]
     );
     assert_eq!(
-        ["applied", "repeat", "unmarked"].map(|fate| receipt_count(&server, fate)),
+        ["applied", "repeat", "unmarked"].map(|outcome| receipt_count(&server, outcome)),
         [3, 0, 1],
         "{}",
         mail_server.logs()

@@ -48,6 +48,7 @@ struct SignedRequests {
     certificate: Option<String>,
 }
 
+/// Runs `signer.py` to turn each body into a request signed as `provider_kind` would sign it.
 fn sign_requests(provider_kind: &str, secret: &str, bodies: &[Value]) -> SignedRequests {
     let output = stdout_of(python(include_str!("signer.py")).args([provider_kind, secret, &json!(bodies).to_string()]));
     serde_json::from_str(&output).unwrap()
@@ -62,6 +63,7 @@ impl ReceiptRequest {
         Self { headers: headers.map(|(name, value)| (format!("webhook-{name}"), value)).into(), body, read: None }
     }
 
+    /// Builds a signed receipt that reports `event` for `email`.
     fn event(email: &ReceivedEmail, event: &str) -> Self {
         Self::signed(&json!({"mark": mark_header(email), "event": event, "status": "5.1.1", "id": "relay-1"}))
     }
@@ -73,6 +75,7 @@ impl ReceiptRequest {
     }
 }
 
+/// Returns the email's tracking mark, by which a receipt finds its delivery.
 fn mark_header(email: &ReceivedEmail) -> String {
     email.header("X-Belfry-Mark").unwrap()
 }
@@ -158,8 +161,9 @@ fn list_suppressions(server: &LiveServer) -> Vec<String> {
     lines
 }
 
-fn receipt_count(server: &LiveServer, fate: &str) -> u32 {
-    let series = format!("belfry_mail_receipts_total{{provider=\"main\",fate=\"{fate}\"}} ");
+/// Returns the number of receipts that the server has counted with `outcome`, the metric's `fate` label.
+fn receipt_count(server: &LiveServer, outcome: &str) -> u32 {
+    let series = format!("belfry_mail_receipts_total{{provider=\"main\",fate=\"{outcome}\"}} ");
     server.metrics().lines().find_map(|line| line.strip_prefix(&series)?.parse().ok()).unwrap_or(0)
 }
 

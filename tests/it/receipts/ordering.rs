@@ -22,7 +22,7 @@ fn lift_all_suppressions(fixture: &ReceiptFixture) {
 }
 
 #[test]
-fn a_bounce_before_the_smtp_reply_is_held_and_46_copies_of_it_make_one_transition() {
+fn a_bounce_before_the_smtp_reply_is_applied_after_it_and_only_once_despite_duplicates() {
     with_fixture_on_both_stores(|fixture| {
         fixture.stub.set_script(SmtpScript::default().always(SmtpStage::Dot, SmtpAction::ReplyOnRelease));
         let (id, email) = fixture.submit_until_relayed(&email_request("receipt", "bob@example.com"));
@@ -38,7 +38,8 @@ fn a_bounce_before_the_smtp_reply_is_held_and_46_copies_of_it_make_one_transitio
         );
         // Duplicate receipts within one millisecond make identical writes, and the store reports success for each, as
         // it does for a retry after a lost reply. So only the sum of the two counts is predictable.
-        let [applied_count, duplicate_count] = ["applied", "repeat"].map(|fate| receipt_count(&fixture.server, fate));
+        let [applied_count, duplicate_count] =
+            ["applied", "repeat"].map(|outcome| receipt_count(&fixture.server, outcome));
         assert_eq!(applied_count + duplicate_count, 46);
         let suppression = &fixture.server.get("/v1/suppressions")["data"][0];
         assert_eq!(
@@ -54,7 +55,7 @@ fn a_bounce_before_the_smtp_reply_is_held_and_46_copies_of_it_make_one_transitio
             (bounced_delivery, vec![])
         );
         assert_eq!(
-            ["applied", "repeat"].map(|fate| receipt_count(&fixture.server, fate)),
+            ["applied", "repeat"].map(|outcome| receipt_count(&fixture.server, outcome)),
             [applied_count, duplicate_count + 1]
         );
         assert!(fixture.server.metrics().contains(&format!("hop=\"receipt\"}} {}\n", duplicate_count + 1)));

@@ -11,12 +11,12 @@ pub const THREE_RECIPIENTS: &str = include_str!("../fuzz/corpus/returned/three.e
 pub const COMPLAINT: &str = include_str!("../fuzz/corpus/returned/complaint.eml");
 pub const OUT_OF_OFFICE: &str = include_str!("../fuzz/corpus/returned/away.eml");
 
-fn summarise(receipt: &MailReceipt) -> String {
-    let verdict = |verdict: &MailStatus| match verdict {
+fn summarise_statuses(receipt: &MailReceipt) -> String {
+    let describe_status = |status: &MailStatus| match status {
         MailStatus::Bounced(reason) => format!("{} {}", reason.code, reason.detail.as_deref().unwrap_or("-")),
         other => format!("{other:?}"),
     };
-    receipt.statuses.iter().map(|entry| verdict(&entry.status)).collect::<Vec<_>>().join(", ")
+    receipt.statuses.iter().map(|entry| describe_status(&entry.status)).collect::<Vec<_>>().join(", ")
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn only_an_unambiguous_status_code_marks_the_address_invalid() {
             .replace("Status: 5.1.1", &format!("Status: {status}"))
             .replace("550 5.1.1 No such user", diagnostic);
         assert_eq!(
-            summarise(&returned_mail::parse_returned_mail(report.as_bytes())),
+            summarise_statuses(&returned_mail::parse_returned_mail(report.as_bytes())),
             expected,
             "{status} {diagnostic}"
         );
@@ -46,7 +46,7 @@ fn only_an_unambiguous_status_code_marks_the_address_invalid() {
 }
 
 #[test]
-fn a_report_is_parsed_in_any_framing_and_wherever_its_mark_survives() {
+fn a_bounce_report_and_its_tracking_mark_are_parsed_in_every_format_variant() {
     let without_header = |header_prefix: &str| HARD_BOUNCE.replace(&format!("\n{header_prefix}"), "\nX-Other:");
     for report in [
         HARD_BOUNCE.replace('\n', "\r\n"),
@@ -62,19 +62,21 @@ fn a_report_is_parsed_in_any_framing_and_wherever_its_mark_survives() {
         let receipt = returned_mail::parse_returned_mail(report.as_bytes());
         let mark = receipt.mark.map(|mark| mark.to_string());
         assert_eq!(
-            (mark.as_deref(), summarise(&receipt).as_str()),
+            (mark.as_deref(), summarise_statuses(&receipt).as_str()),
             (Some(MARK), "no_such_recipient 5.1.1"),
             "{report:.2000}"
         );
     }
     assert_eq!(
-        summarise(&returned_mail::parse_returned_mail(THREE_RECIPIENTS.as_bytes())),
+        summarise_statuses(&returned_mail::parse_returned_mail(THREE_RECIPIENTS.as_bytes())),
         "Delivered, no_such_recipient 5.1.1, Accepted"
     );
     // A forwarded or quoted report is ignored.
     for wrapper_header in ["Content-Type: message/rfc822", "Content-Type: text/plain"] {
         assert_eq!(
-            summarise(&returned_mail::parse_returned_mail(format!("{wrapper_header}\n\n{HARD_BOUNCE}").as_bytes())),
+            summarise_statuses(&returned_mail::parse_returned_mail(
+                format!("{wrapper_header}\n\n{HARD_BOUNCE}").as_bytes()
+            )),
             ""
         );
     }
@@ -91,7 +93,7 @@ fn deeply_nested_email_does_not_overflow_the_stack() {
 }
 
 #[test]
-fn a_providers_verdict_is_used_unless_the_status_code_contradicts_it() {
+fn a_providers_bounce_type_is_used_unless_the_status_code_contradicts_it() {
     let parse_ses_bounce = |bounce_type, bounce_subtype, recipient: Value| {
         let bounce =
             json!({"bounceType": bounce_type, "bounceSubType": bounce_subtype, "bouncedRecipients": [recipient]});
@@ -126,6 +128,6 @@ fn a_providers_verdict_is_used_unless_the_status_code_contradicts_it() {
     .into_iter()
     .enumerate()
     {
-        assert_eq!(summarise(&receipts[0]), expected, "row {index}");
+        assert_eq!(summarise_statuses(&receipts[0]), expected, "row {index}");
     }
 }

@@ -10,8 +10,8 @@ use super::{
 
 /// The public key that matches the private key in `signer.py`.
 pub(crate) const SENDGRID_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEsbuFLP6nAfxCyqoaW162pRdOlPh8TTsGErRik+tZJfgdM33GbHh0y0YEfSBv0ebNIHWXjgnvF094PqH5i948sA==";
-const USER_UNKNOWN: &str = "550 5.1.1 <bob@example.com>: user unknown";
-const BLOCKED: &str = "554 5.7.1 <cy@example.com>: listed at 10.5.1.1";
+const NO_USER_REPLY: &str = "550 5.1.1 <bob@example.com>: user unknown";
+const BLOCKED_REPLY: &str = "554 5.7.1 <cy@example.com>: listed at 10.5.1.1";
 
 fn anymail_event_types(requests: &[ReceiptRequest]) -> Vec<&str> {
     requests[..4].iter().map(|request| request.read.as_deref().unwrap()).collect()
@@ -35,8 +35,8 @@ fn sendgrid_signs_a_batch_with_ecdsa() {
     );
     let event_fields = [
         json!({"event": "delivered", "response": "250 OK"}),
-        json!({"event": "bounce", "type": "bounce", "status": "5.1.1", "reason": USER_UNKNOWN}),
-        json!({"event": "bounce", "type": "blocked", "reason": BLOCKED}),
+        json!({"event": "bounce", "type": "bounce", "status": "5.1.1", "reason": NO_USER_REPLY}),
+        json!({"event": "bounce", "type": "blocked", "reason": BLOCKED_REPLY}),
         json!({"event": "spamreport"}),
     ];
     let events = emails.build_events(event_fields, |email, event_fields| {
@@ -71,8 +71,8 @@ fn postmark_authenticates_with_any_configured_password() {
     let emails = FourEmails::send_all(&fixture, &json!({"X-PM-Metadata-belfry": "the caller's"}));
     let event_fields = [
         json!({"RecordType": "Delivery", "Recipient": "Ann@Example.com"}),
-        json!({"RecordType": "Bounce", "Type": "HardBounce", "Email": "bob@example.com", "Details": USER_UNKNOWN}),
-        json!({"RecordType": "Bounce", "Type": "Blocked", "Email": "cy@example.com", "Details": BLOCKED}),
+        json!({"RecordType": "Bounce", "Type": "HardBounce", "Email": "bob@example.com", "Details": NO_USER_REPLY}),
+        json!({"RecordType": "Bounce", "Type": "Blocked", "Email": "cy@example.com", "Details": BLOCKED_REPLY}),
         json!({"RecordType": "SpamComplaint", "Type": "SpamComplaint", "Email": "dee@example.com"}),
     ];
     let events = emails.build_events(event_fields, |email, event_fields| {
@@ -102,8 +102,8 @@ fn a_mailgun_signature_is_single_use_and_expires() {
     let failure_event = |reason, message| json!({"event": "failed", "severity": "permanent", "reason": reason, "delivery-status": {"message": message}});
     let event_fields = [
         json!({"event": "delivered", "age": 8 * 3600}),
-        failure_event("bounce", USER_UNKNOWN),
-        failure_event("bounce", BLOCKED),
+        failure_event("bounce", NO_USER_REPLY),
+        failure_event("bounce", BLOCKED_REPLY),
         json!({"event": "complained"}),
     ];
     let mut events = emails.build_events(event_fields, |email, event_fields| {

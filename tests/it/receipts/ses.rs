@@ -35,7 +35,8 @@ fn validate_with_amazon(signed_requests: &SignedRequests) -> Vec<bool> {
     .unwrap()
 }
 
-/// Posts the receipt while serving the expected requests to SNS with the given responses. Returns the status.
+/// Posts the receipt while serving the expected requests to SNS as (request line, status, response body) `exchanges`.
+/// Returns the status of the post.
 fn post_expecting_sns_calls(
     fixture: &ReceiptFixture,
     sns: &HttpStub,
@@ -77,16 +78,17 @@ fn events_must_come_from_the_configured_topic_with_a_certificate_from_its_sns_ho
             json!({"mail": merge_objects(echoed_fields, json!({"messageId": "0102018c-000000"}))}),
         )
     });
-    let hosts = [
+    let untrusted_hosts = [
         "https://sns.eu-west-1.amazonaws.com.evil.example",
         "https://sns.eu-west-1.amazonaws.com@evil.example",
         "http://sns.eu-west-1.amazonaws.com",
         // An S3 bucket name that anyone could own.
         "https://sns.s3-us-west-2.amazonaws.com",
     ];
-    let wrong_hosts =
-        hosts.map(|host| json!({"SigningCertURL": format!("{host}/SimpleNotificationService-0123abcd.pem")}));
-    let untrusted_overrides = wrong_hosts.into_iter().chain([json!({"TopicArn": TOPIC.replace("1234", "6666")})]);
+    let certificate_url_overrides =
+        untrusted_hosts.map(|host| json!({"SigningCertURL": format!("{host}/SimpleNotificationService-0123abcd.pem")}));
+    let untrusted_overrides =
+        certificate_url_overrides.into_iter().chain([json!({"TopicArn": TOPIC.replace("1234", "6666")})]);
     let bounce = json!({"Message": events[1].to_string()});
     events.extend(untrusted_overrides.map(|field_override| merge_objects(bounce.clone(), field_override)));
     let signed_requests = sign_requests("ses", TOPIC, &events);

@@ -34,7 +34,7 @@ fn a_receipt_settles_an_unknown_outcome_and_prevents_the_second_copy() {
 }
 
 #[test]
-fn without_a_provider_id_the_reference_is_the_key_of_the_message_id() {
+fn without_a_provider_id_provider_ref_is_the_local_part_of_the_message_id() {
     let fixture = ReceiptFixture::new(SIGNED_RECEIPTS_CONFIG, SIGNING_KEY);
     fixture.stub.set_script(SmtpScript::default().always(SmtpStage::Dot, SmtpAction::Disconnect));
     let (id, email) = fixture.submit_until_relayed(&email_request("marketing", "ann@example.com"));

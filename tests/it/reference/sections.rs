@@ -18,7 +18,7 @@ pub struct ConfigKey {
     pub description: Vec<String>,
 }
 
-fn parse_header(line: &str) -> Option<&str> {
+fn parse_section_header(line: &str) -> Option<&str> {
     let name = line.strip_prefix('[')?.strip_suffix(']')?.trim_matches(['[', ']']);
     (!name.contains(' ')).then_some(name)
 }
@@ -37,19 +37,19 @@ fn parse_key(line: &str, is_active: bool) -> Option<ConfigKey> {
 
 pub fn parse(text: &str) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
-    let (mut paragraphs, mut lines): (Vec<Vec<String>>, Vec<String>) = (Vec::new(), Vec::new());
+    let (mut pending_paragraphs, mut lines): (Vec<Vec<String>>, Vec<String>) = (Vec::new(), Vec::new());
     // Skip the file's header comment, which ends at the first empty line.
     for raw_line in text.lines().skip_while(|line| !line.is_empty()) {
         let comment_text = raw_line.strip_prefix("# ").or_else(|| raw_line.strip_prefix('#'));
         let line = comment_text.unwrap_or(raw_line);
         if let Some(key) = parse_key(line, comment_text.is_none()) {
             let section = sections.last_mut().expect("every key belongs to a section");
-            section.description.append(&mut paragraphs);
+            section.description.append(&mut pending_paragraphs);
             section.keys.push(ConfigKey { description: std::mem::take(&mut lines), ..key });
-        } else if line.is_empty() || parse_header(line).is_some() {
-            paragraphs.extend(Some(std::mem::take(&mut lines)).filter(|lines| !lines.is_empty()));
-            if let Some(name) = parse_header(line) {
-                let description = std::mem::take(&mut paragraphs);
+        } else if line.is_empty() || parse_section_header(line).is_some() {
+            pending_paragraphs.extend(Some(std::mem::take(&mut lines)).filter(|lines| !lines.is_empty()));
+            if let Some(name) = parse_section_header(line) {
+                let description = std::mem::take(&mut pending_paragraphs);
                 sections.push(Section { name: name.to_owned(), description, keys: Vec::new() });
             }
         } else {
@@ -57,7 +57,7 @@ pub fn parse(text: &str) -> Vec<Section> {
             lines.push(line.strip_prefix("# ").unwrap_or(line).to_owned());
         }
     }
-    paragraphs.extend(Some(lines).filter(|lines| !lines.is_empty()));
-    sections.last_mut().expect("there are sections").description.append(&mut paragraphs);
+    pending_paragraphs.extend(Some(lines).filter(|lines| !lines.is_empty()));
+    sections.last_mut().expect("there are sections").description.append(&mut pending_paragraphs);
     sections
 }

@@ -120,7 +120,7 @@ fn one_api_key_works_in_both_regions_and_following_the_redirect_sends_once() {
 }
 
 #[test]
-fn after_a_move_duplicates_are_still_recognized_and_keys_and_pauses_stay_local() {
+fn after_a_region_change_duplicates_are_still_recognized_and_keys_and_pauses_stay_local() {
     let eu = start_node(&region_config("eu", US_URL, ""));
     let id = eu.send("before", &email_request("ann"));
     for rule in ["default = 'us'", "tenants.default = 'us'"] {
@@ -136,7 +136,7 @@ fn after_a_move_duplicates_are_still_recognized_and_keys_and_pauses_stay_local()
 }
 
 #[test]
-fn after_a_move_a_retried_trigger_is_a_duplicate_and_a_new_one_is_redirected() {
+fn after_a_region_change_a_retried_trigger_is_a_duplicate_and_a_new_one_is_redirected() {
     let eu = start_node(&region_config("eu", US_URL, ""));
     let steps = json!([{"name": "mail", "send": {"template": "welcome"}}]);
     eu.put("/v1/workflows/tour", &json!({"class": "receipt", "steps": steps}));
@@ -144,12 +144,12 @@ fn after_a_move_a_retried_trigger_is_a_duplicate_and_a_new_one_is_redirected() {
         ("/v1/workflows/tour/trigger", json!({"to": {"topics": ["news"]}})),
         ("/v1/topics/news/notifications", json!({"class": "receipt", "content": {"subject": "S", "text": "T"}})),
     ];
-    let receipts = requests.each_ref().map(|(path, body)| eu.post(path, path, body));
+    let first_responses = requests.each_ref().map(|(path, body)| eu.post(path, path, body));
     eu.reload(&region_config("eu", US_URL, "tenants.default = 'us'"));
-    for ((path, body), receipt) in requests.iter().zip(receipts) {
-        assert_eq!(eu.post(path, path, body), receipt);
+    for ((path, body), first_response) in requests.iter().zip(first_responses) {
+        assert_eq!(eu.post(path, path, body), first_response);
         assert_misdirected_to_us(&eu.call("POST", path, Some("after"), Some(body)).1);
-        let trigger_path = format!("/v1/triggers/{}", receipt["id"].as_str().unwrap());
+        let trigger_path = format!("/v1/triggers/{}", first_response["id"].as_str().unwrap());
         assert_misdirected_to_us(&eu.call("GET", &trigger_path, None, None).1);
     }
     assert_misdirected_to_us(&eu.call("POST", "/v1/workflows/tour/cancel", None, Some(&json!({"cancel_key": "c"}))).1);

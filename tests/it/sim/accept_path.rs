@@ -166,7 +166,7 @@ impl AcceptPath {
         let intake = self.intake();
         let arrival = Arrival { key: intent.key.clone(), via: EntryPoint::Http, traceparent: None };
         let parsed_body = json::parse(body.as_bytes()).expect("the simulation writes JSON");
-        let candidate = intake.prepare(
+        let prepared_request = intake.prepare(
             RequestContext {
                 caller: &caller,
                 recipients: &StoredRecipients::default(),
@@ -177,7 +177,7 @@ impl AcceptPath {
             &parsed_body,
             None,
         );
-        match intake.accept(&caller, vec![candidate]).await.ok()?.pop()? {
+        match intake.accept(&caller, vec![prepared_request]).await.ok()?.pop()? {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => {
                 Some(receipt.id.parse().expect("an id"))
             }

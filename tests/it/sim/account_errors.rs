@@ -20,13 +20,13 @@ const RECIPIENT_COUNT: usize = 24;
 fn plan(seed: u64) -> RunPlan {
     let mut base_plan = random_plan(seed, None);
     base_plan.node_count = base_plan.node_count.min(2);
-    let intent = |(user_index, base_intent): (usize, &Intent)| Intent {
+    let build_intent = |(user_index, base_intent): (usize, &Intent)| Intent {
         key: format!("to-user{user_index}"),
         channel: ChannelKind::Email,
         should_cancel: false,
         ..base_intent.clone()
     };
-    let intents = base_plan.intents.iter().cycle().take(RECIPIENT_COUNT).enumerate().map(intent).collect();
+    let intents = base_plan.intents.iter().cycle().take(RECIPIENT_COUNT).enumerate().map(build_intent).collect();
     RunPlan { intents, inject_clock_jumps: false, ..base_plan }
 }
 

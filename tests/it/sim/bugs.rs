@@ -62,6 +62,7 @@ pub enum Bug {
     SendingWaitsForHistory,
 }
 
+/// Bugs that the basic delivery simulation can detect.
 pub const CORE_BUGS: [Bug; 10] = [
     Bug::NoFence,
     Bug::AckBeforeCommit,

@@ -177,16 +177,23 @@ fn injected_cap_bugs_are_found() {
 
 /// Deferred deliveries are sent as soon as the cap has capacity.
 #[test]
-fn a_cap_is_used_to_its_limit() {
+fn a_caps_full_capacity_is_used_in_every_window() {
     for (node_count, class) in [(1, "receipt"), (3, "receipt"), (1, "marketing"), (3, "marketing")] {
         let caps = [cap("three", (3, 10), &[class], &[])];
         let run = SimRun::new(plan(5, node_count, simultaneous_intents(12, class), &caps));
         assert!(run.run_to_completion());
-        let times = counted_message_times(&run, &caps[0], ChannelKind::Email);
-        assert_eq!((times.len(), find_violation(&times, &caps[0])), (12, None), "{node_count} nodes, {class}");
+        let received_times = counted_message_times(&run, &caps[0], ChannelKind::Email);
+        assert_eq!(
+            (received_times.len(), find_violation(&received_times, &caps[0])),
+            (12, None),
+            "{node_count} nodes, {class}"
+        );
         // The twelve messages need four windows. A delivery that is blocked by in-flight calls checks again within one
         // window.
-        assert!(times[11].since(times[0]) < Duration::from_secs(40), "{node_count} nodes, {class}: {times:?}");
+        assert!(
+            received_times[11].since(received_times[0]) < Duration::from_secs(40),
+            "{node_count} nodes, {class}: {received_times:?}"
+        );
     }
 }
 

@@ -72,16 +72,16 @@ fn claiming_at_accept_stops_during_a_backlog_and_resumes_after_it() {
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");
         // At most five claims for the burst, which is the provider's concurrency limit, and one for the last intent.
         assert!((1..=6).contains(&claimed_at_accept_count(&run)), "seed {seed}");
-        let behind_id = stored_delivery(&run, "behind").id;
+        let behind_backlog_id = stored_delivery(&run, "behind").id;
         let observed = run.world.observations();
-        let position = observed.received_messages.iter().position(|message| message.delivery == behind_id);
+        let position = observed.received_messages.iter().position(|message| message.delivery == behind_backlog_id);
         // Calls that are in flight together may arrive in any order.
         assert!(position >= Some(30 - 4), "seed {seed}: overtook the backlog, at {position:?}");
-        let last_accept =
+        let last_accept_index =
             observed.events.iter().rposition(|event| matches!(event, TelemetryEvent::IntentAccepted { .. }));
-        let last_claim =
+        let last_claim_index =
             observed.events.iter().rposition(|event| matches!(event, TelemetryEvent::ClaimedAtAccept { .. }));
-        assert!(last_claim > last_accept, "seed {seed}: the last intent was queued");
+        assert!(last_claim_index > last_accept_index, "seed {seed}: the last intent was queued");
     }
 }
 
@@ -105,7 +105,7 @@ fn nothing_is_claimed_at_accept_until_an_open_circuit_has_fully_closed() {
 }
 
 #[test]
-fn a_drain_waits_for_an_offer_in_flight_and_no_offer_is_made_after_it() {
+fn a_drain_waits_for_an_in_flight_claim_at_accept_and_later_deliveries_are_queued() {
     let run = SimRun::new(plan(0, 1, Vec::new()));
     run.world.observations().next_accept_fault = Some(AcceptFault::ReplyDelayed(Duration::from_millis(200)));
     let (engine, world, accept_path) = (run.start_node(1), run.world.clone(), run.node_accept_path(1));
@@ -169,7 +169,7 @@ fn the_delivery_is_sent_although_its_caller_disconnects() {
 }
 
 #[test]
-fn an_unmarked_at_most_once_delivery_is_sent_after_a_crash() {
+fn an_at_most_once_delivery_not_yet_marked_attempted_is_sent_after_a_crash() {
     let crash_free_run = SimRun::new(single_intent_plan(0, "marketing"));
     assert!(crash_free_run.run_to_completion());
     assert_eq!(claimed_at_accept_count(&crash_free_run), 1);

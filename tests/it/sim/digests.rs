@@ -106,21 +106,19 @@ fn digest_mismatches(run: &SimRun) -> Vec<String> {
         let id = item.notification.id;
         let delivery = &item.deliveries[0];
         match (&delivery.stop_request, delivery.state) {
-            (Some(StopRequest::MergeIntoDigest { digest_id: into }), State::Cancelled) => {
-                match run.read_record(*into) {
-                    Some(digest) if digest.notification.digest_items.contains(&id) => {
-                        let members = digest.notification.digest_items.iter().copied().collect::<BTreeSet<_>>();
-                        if members.len() != digest.notification.digest_items.len() {
-                            mismatches.push(format!("{into} contains an item twice"));
-                        }
-                        members_by_digest.insert(*into, members);
+            (Some(StopRequest::MergeIntoDigest { digest_id }), State::Cancelled) => match run.read_record(*digest_id) {
+                Some(digest) if digest.notification.digest_items.contains(&id) => {
+                    let members = digest.notification.digest_items.iter().copied().collect::<BTreeSet<_>>();
+                    if members.len() != digest.notification.digest_items.len() {
+                        mismatches.push(format!("{digest_id} contains an item twice"));
                     }
-                    Some(_) => {
-                        mismatches.push(format!("{id} is recorded as merged into {into}, which does not contain it"))
-                    }
-                    None => mismatches.push(format!("{id} was merged into {into}, which does not exist")),
+                    members_by_digest.insert(*digest_id, members);
                 }
-            }
+                Some(_) => {
+                    mismatches.push(format!("{id} is recorded as merged into {digest_id}, which does not contain it"))
+                }
+                None => mismatches.push(format!("{id} was merged into {digest_id}, which does not exist")),
+            },
             (Some(StopRequest::Cancel { .. }), State::Cancelled) | (_, State::Expired) => {}
             (_, state) => mismatches.push(format!("{id} is a digest item in the unexpected state {state:?}")),
         }
@@ -244,7 +242,7 @@ fn a_digest_contains_the_data_of_all_its_items_oldest_first() {
 }
 
 #[test]
-fn building_a_digest_from_unmarked_items_is_detected() {
+fn building_a_digest_without_marking_its_items_as_merged_is_detected() {
     let detecting_seed = (0..60).find(|seed| {
         let (_, violations) = run_and_check(chaos_plan(*seed, Some(Bug::UnmarkedItems)));
         violations.iter().any(|violation| violation.contains("recorded digest is None"))

@@ -37,12 +37,14 @@ impl Wake for TaskWaker {
 struct ExecutorState {
     rng: SplitMix64,
     now: MonotonicTime,
-    next_id: u64,
-    /// Tasks spawned since the last poll.
+    next_task_or_timer_id: u64,
+    /// Tasks spawned since the last poll, as (task id, node, future).
     spawned_tasks: Vec<(u64, NodeId, BoxFuture)>,
+    /// Keyed by (due time, timer id).
     timers: BTreeMap<(MonotonicTime, u64), Waker>,
     poll_counts: BTreeMap<NodeId, u64>,
     crash_before_poll: BTreeMap<NodeId, u64>,
+    /// Crashes that `take_crashed` has not returned yet.
     crashed_nodes: Vec<NodeId>,
     down_nodes: BTreeSet<NodeId>,
 }
@@ -59,7 +61,7 @@ impl Sim {
         let state = ExecutorState {
             rng: SplitMix64(seed),
             now: Duration::from_secs(1_000),
-            next_id: 0,
+            next_task_or_timer_id: 0,
             spawned_tasks: Vec::new(),
             timers: BTreeMap::new(),
             poll_counts: BTreeMap::new(),
@@ -96,8 +98,8 @@ impl Sim {
             drop(state);
             return drop(task);
         }
-        let id = state.next_id;
-        state.next_id += 1;
+        let id = state.next_task_or_timer_id;
+        state.next_task_or_timer_id += 1;
         state.spawned_tasks.push((id, node, task));
     }
 
@@ -209,7 +211,7 @@ impl Sim {
 
     /// Advances virtual time to the next timer. Returns false if none is due by `deadline`.
     fn advance_to_next_timer(&self, deadline: MonotonicTime) -> bool {
-        let expired_timers = {
+        let due_wakers = {
             let mut state = self.state.lock().unwrap();
             let Some(((next_due, _), _)) = state.timers.first_key_value() else { return false };
             let next_due = *next_due;
@@ -223,7 +225,7 @@ impl Sim {
             }
             wakers
         };
-        for waker in expired_timers {
+        for waker in due_wakers {
             waker.wake();
         }
         true
@@ -246,8 +248,8 @@ impl Future for Sleep {
             return Poll::Ready(());
         }
         let timer = self.timer.unwrap_or_else(|| {
-            state.next_id += 1;
-            (self.until, state.next_id)
+            state.next_task_or_timer_id += 1;
+            (self.until, state.next_task_or_timer_id)
         });
         state.timers.insert(timer, context.waker().clone());
         self.timer = Some(timer);
@@ -263,6 +265,7 @@ impl Drop for Sleep {
     }
 }
 
+/// A future that yields once. The field is whether it has yielded.
 struct YieldOnce(bool);
 
 impl Future for YieldOnce {

@@ -99,7 +99,7 @@ fn escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
                         .any(|entry| matches!(entry.event, TimelineEvent::Ended { state: StateName::Accepted }));
                     ("failed", if email.class == "code" { !was_accepted } else { !email.may_have_arrived() })
                 }
-                Some(_) => ("late", !was_accepted_first(&run, email)),
+                Some(_) => ("late", !was_accepted_before_escalation(&run, email)),
             };
             assert!(is_valid, "seed {seed}, {case}: {deliveries:#?}");
             cases_seen.insert(case);
@@ -110,7 +110,7 @@ fn escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
 
 /// Whether the email's acceptance was stored before the escalation. Uses event order rather than timestamps, because
 /// the store may have delayed the write.
-fn was_accepted_first(run: &SimRun, email: &Delivery) -> bool {
+fn was_accepted_before_escalation(run: &SimRun, email: &Delivery) -> bool {
     let observed = run.world.observations();
     let step_events = observed.events.iter().filter_map(|event| match event {
         TelemetryEvent::Transitioned { notification, telemetry: step_event, .. }
@@ -126,7 +126,7 @@ fn was_accepted_first(run: &SimRun, email: &Delivery) -> bool {
 }
 
 /// Sends one email every three seconds, with a primary provider that takes two seconds per call. Returns the initial of
-/// the provider that sent each email, and the status changes (`true` means demoted).
+/// the provider that sent each email, and the priority changes (`true` means deprioritized).
 fn run_with_slow_primary(standby_latency: Duration) -> (String, Vec<bool>) {
     let base_plan = RunPlan {
         node_count: 1,
@@ -147,8 +147,8 @@ fn run_with_slow_primary(standby_latency: Duration) -> (String, Vec<bool>) {
     let (run, deliveries_per_intent) = run_and_check(plan, BTreeMap::new(), standby_latency);
     let observed = run.world.observations();
     let priority_changes = observed.events.iter().filter_map(|event| match event {
-        TelemetryEvent::Provider { event: ProviderEvent::Deprioritized { is_deprioritized: lowered }, .. } => {
-            Some(*lowered)
+        TelemetryEvent::Provider { event: ProviderEvent::Deprioritized { is_deprioritized }, .. } => {
+            Some(*is_deprioritized)
         }
         _ => None,
     });

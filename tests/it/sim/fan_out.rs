@@ -31,12 +31,16 @@ const ROWS_PER_CHUNK: u32 = 6;
 
 #[async_trait]
 impl BroadcastStore for FaultyStore {
-    async fn create_broadcast(&self, new: &Broadcast, content: &str) -> Result<CreateBroadcastResult, StoreError> {
-        self.with_faults(self.inner.create_broadcast(new, content)).await
+    async fn create_broadcast(
+        &self,
+        broadcast: &Broadcast,
+        content: &str,
+    ) -> Result<CreateBroadcastResult, StoreError> {
+        self.with_faults(self.inner.create_broadcast(broadcast, content)).await
     }
 
-    async fn write_broadcast(&self, next: &Broadcast) -> Result<bool, StoreError> {
-        self.with_faults(self.inner.write_broadcast(next)).await
+    async fn write_broadcast(&self, updated: &Broadcast) -> Result<bool, StoreError> {
+        self.with_faults(self.inner.write_broadcast(updated)).await
     }
 
     async fn remove_broadcast(&self, broadcast: &Broadcast) -> Result<bool, StoreError> {
@@ -97,6 +101,7 @@ pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &
     drop(FanOutWorker::start(fan_out_deps));
 }
 
+/// Returns the result of a store call that must complete without waiting.
 fn expect_ready<T>(future: impl Future<Output = Result<T, StoreError>>) -> T {
     future.now_or_never().expect("the inline store never waits").unwrap()
 }
@@ -214,13 +219,15 @@ fn run_and_check(plan: RunPlan, class: &'static str, send_plan: BroadcastPlan) -
 /// Returns every error in the broadcast's final state and counters, and any chunks that were not deleted.
 fn broadcast_mismatches(run: &SimRun) -> Vec<String> {
     let broadcast = load_broadcast(run);
-    let BroadcastCounts { processed: walked, accepted, duplicates: repeats, conflicting: differing, refused, .. } =
-        broadcast.counts;
+    let BroadcastCounts { processed, accepted, duplicates, conflicting, refused, .. } = broadcast.counts;
     let mut mismatches = Vec::new();
     if broadcast.state != BroadcastState::Done {
         mismatches.push(format!("the broadcast is {:?}", broadcast.state));
     }
-    if walked != u64::from(CHUNK_COUNT * ROWS_PER_CHUNK) || accepted + repeats != walked || differing + refused > 0 {
+    if processed != u64::from(CHUNK_COUNT * ROWS_PER_CHUNK)
+        || accepted + duplicates != processed
+        || conflicting + refused > 0
+    {
         mismatches.push(format!("{:?}", broadcast.counts));
     }
     let leftover_chunks = (0..CHUNK_COUNT).filter(|chunk| {
@@ -265,9 +272,9 @@ fn a_fan_out_interrupted_at_any_poll_sends_no_duplicates() {
             run_and_check(RunPlan { crash_polls: crashes, ..plan(5, 1) }, "marketing", BroadcastPlan::default());
         assert_eq!(violations, Vec::<String>::new(), "crashed before poll {poll}");
         let received_count = run.world.observations().received_messages.len();
-        let unknown_rows =
+        let distinct_rows =
             row_indexes().filter(|row_index| !row_index.is_multiple_of(ROWS_PER_CHUNK) || *row_index == 0);
-        let unknown_rows = unknown_rows.filter(|row_index| {
+        let unknown_rows = distinct_rows.filter(|row_index| {
             let record = run.read_record(row_notification_id(&run, *row_index)).unwrap();
             record.deliveries.iter().any(|delivery| delivery.state == belfry_domain::State::Unknown)
         });
@@ -356,13 +363,14 @@ fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
     for seed in 0..200 {
         let run = SimRun::with_fan_out(plan(seed, 1));
         // Schedule it for tomorrow, so that no worker can send a row before it is cancelled.
-        let at = belfry_service::request::instant::rfc3339(run.world.now().plus(Duration::from_secs(86_400)))[..19]
+        let tomorrow = belfry_service::request::instant::rfc3339(run.world.now().plus(Duration::from_secs(86_400)))
+            [..19]
             .to_owned();
         start_broadcast(
             &run,
             "marketing",
             BroadcastPlan {
-                local_send_time: Some(LocalSendTime { local_time: at, fallback_zone: "UTC".into() }),
+                local_send_time: Some(LocalSendTime { local_time: tomorrow, fallback_zone: "UTC".into() }),
                 ..BroadcastPlan::default()
             },
         );

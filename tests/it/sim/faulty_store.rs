@@ -42,6 +42,7 @@ pub struct FaultyStore {
 }
 
 impl FaultyStore {
+    /// Runs a store call with network faults, and with a workflow interruption point before and after it.
     pub(super) async fn with_faults<R>(
         &self,
         call: impl Future<Output = Result<R, StoreError>>,
@@ -55,6 +56,7 @@ impl FaultyStore {
         .await
     }
 
+    /// Runs a store call that, while faults are enabled, may stall, fail before it runs or lose its reply.
     pub(super) async fn with_network_faults<R>(
         &self,
         call: impl Future<Output = Result<R, StoreError>>,
@@ -88,11 +90,11 @@ impl FaultyStore {
     }
 
     /// Returns a key that differs from `key` on each call.
-    fn vary_key(&self, key: Key) -> Key {
+    fn randomize_key(&self, key: Key) -> Key {
         derive_key(KeyKind::RunStep, &[key.as_bytes().as_slice(), &self.world.sim.next_random().to_be_bytes()])
     }
 
-    /// Injected bugs: reports claims that the store has not granted, on new deliveries or on duplicates.
+    /// Implements `Bug::ClaimedAndQueued` and `Bug::DuplicateIsClaimed`: reports claims that the store has not granted.
     async fn accept_with_false_claims(
         &self,
         batch: Vec<NewNotification>,
@@ -129,7 +131,7 @@ impl DeliveryStore for FaultyStore {
     async fn accept(&self, mut batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
         if self.bug == Some(Bug::StepIdPerAttempt) {
             for new in &mut batch {
-                let id = NotificationId(self.vary_key(new.notification.id.0));
+                let id = NotificationId(self.randomize_key(new.notification.id.0));
                 new.notification.id = id;
                 for delivery in &mut new.deliveries {
                     (delivery.notification, delivery.id) =
@@ -138,7 +140,7 @@ impl DeliveryStore for FaultyStore {
             }
         }
         if let Some(faults) = &self.workflow_faults {
-            faults.offered_notifications.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
+            faults.submitted_notification_ids.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
         }
         if self.bug == Some(Bug::AckBeforeCommit) {
             let (inner, sim) = (self.inner.clone(), self.world.sim.clone());
@@ -150,7 +152,7 @@ impl DeliveryStore for FaultyStore {
                 }
             };
             // Simulates a write-behind buffer. A `WORLD` task survives node crashes, so the write is dropped at random
-            // to imitate losing it in one.
+            // to imitate losing it in a crash.
             self.world.sim.spawn(WORLD, Box::pin(delayed_write));
             return Ok(results);
         }
@@ -175,7 +177,7 @@ impl DeliveryStore for FaultyStore {
             _ => {}
         }
         if let Some(faults) = &self.workflow_faults {
-            faults.offered_notifications.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
+            faults.submitted_notification_ids.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
         }
         let fault = self.world.observations().next_accept_fault.take();
         if let Some(AcceptFault::AppliedLate(delay)) = fault {
@@ -448,17 +450,17 @@ impl ScheduleStore for FaultyStore {
     }
 
     async fn take_due_schedules(&self, now: UnixMs, retry_at: UnixMs, limit: u16) -> Result<DueSchedules, StoreError> {
-        let batch = self.with_faults(self.inner.take_due_schedules(now, retry_at, limit)).await?;
+        let due_schedules = self.with_faults(self.inner.take_due_schedules(now, retry_at, limit)).await?;
         if self.bug == Some(Bug::ScheduleAdvancedFirst) {
-            for ScheduleRecord { schedule, raw: stored_raw } in &batch.schedules {
-                let next = schedule.recurrence().and_then(|recurrence| recurrence.next_after(now));
-                let advanced_schedule = Schedule { next_slot: next, ..schedule.clone() };
+            for ScheduleRecord { schedule, raw: stored_raw } in &due_schedules.schedules {
+                let next_slot = schedule.recurrence().and_then(|recurrence| recurrence.next_after(now));
+                let advanced_schedule = Schedule { next_slot, ..schedule.clone() };
                 self.inner
                     .write_schedule(&schedule.owner(), &schedule.name, Some(stored_raw), Some(&advanced_schedule))
                     .await?;
             }
         }
-        Ok(batch)
+        Ok(due_schedules)
     }
 }
 
@@ -496,7 +498,7 @@ impl FaultyStore {
 impl CapStore for FaultyStore {
     async fn reserve_caps(&self, mut batch: Vec<ReserveRequest>) -> Result<Vec<ReserveResult>, StoreError> {
         if self.bug == Some(Bug::ReservationPerAttempt) {
-            batch.iter_mut().for_each(|request| request.reservation_key = self.vary_key(request.reservation_key));
+            batch.iter_mut().for_each(|request| request.reservation_key = self.randomize_key(request.reservation_key));
         }
         if self.bug == Some(Bug::CountedAtReservation) {
             batch.iter_mut().for_each(|request| request.max_duration = Duration::ZERO);

@@ -106,7 +106,7 @@ impl FaultyStore {
             let mut results = Vec::new();
             for mut transaction in transactions {
                 if self.bug == Some(Bug::BatchWrittenWithoutVersionCheck) {
-                    self.expect_current_batch(&mut transaction).await;
+                    self.bypass_batch_version_check(&mut transaction).await;
                 }
                 let is_unreachable = self.world.faults_enabled() && sim.chance(3);
                 let is_applied = !is_unreachable || sim.chance(50);
@@ -122,8 +122,8 @@ impl FaultyStore {
     async fn commit_write_by_write(&self, transaction: Transaction) -> Result<CommitResult> {
         let mut counters = transaction.counters;
         for write in transaction.writes {
-            let part = Transaction { writes: vec![write], counters: std::mem::take(&mut counters) };
-            let result = self.commit_with_faults(vec![part]).await?[0];
+            let single_write = Transaction { writes: vec![write], counters: std::mem::take(&mut counters) };
+            let result = self.commit_with_faults(vec![single_write]).await?[0];
             if result != CommitResult::Done {
                 return Ok(result);
             }
@@ -133,7 +133,7 @@ impl FaultyStore {
 
     /// Injected bug: a transaction that adds a run to a batch takes the batch's current version as the expected one,
     /// which defeats the compare-and-swap.
-    async fn expect_current_batch(&self, transaction: &mut Transaction) {
+    async fn bypass_batch_version_check(&self, transaction: &mut Transaction) {
         if let [_, batch] = &mut transaction.writes[..]
             && batch.due.is_some()
         {

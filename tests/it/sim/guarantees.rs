@@ -79,9 +79,10 @@ fn sweep_crash_points(class: &'static str) -> BTreeMap<Phase, CrashOutcomes> {
     outcomes_by_phase
 }
 
+/// Adds the run's message count and final states to the outcomes of the phase in which it crashed.
 fn record_outcome(outcomes_by_phase: &mut BTreeMap<Phase, CrashOutcomes>, run: &SimRun) {
     let observed = run.world.observations();
-    // The run finished before the crash was due.
+    // There is no phase if the run finished before the crash was due.
     let Some(phase) = observed.phase_at_crash else { return };
     let received_count = observed.received_messages.len();
     let id = *observed.acknowledged_ids.values().next().expect("the request was acknowledged");

@@ -24,7 +24,7 @@ pub fn violations(run: &SimRun, intents: &[Intent], finished: bool) -> Vec<Strin
     for message in &received_messages {
         messages_by_send.entry((message.delivery, message.send_number)).or_default().push(message);
     }
-    let mut checked_ids = Vec::new();
+    let mut checked_delivery_ids = Vec::new();
     for intent in intents {
         let Some(id) = acknowledged_ids.get(&intent.key) else { continue };
         let Some(record) = run.read_record(*id) else {
@@ -34,14 +34,14 @@ pub fn violations(run: &SimRun, intents: &[Intent], finished: bool) -> Vec<Strin
         let digests = run.digests_of(*id).into_iter().filter_map(|digest| run.read_record(digest));
         for delivery in digests.chain([record]).flat_map(|record| record.deliveries) {
             let received_copies = messages_by_send.get(&(delivery.id, 1)).map_or(&[][..], Vec::as_slice);
-            if !checked_ids.contains(&delivery.id) {
+            if !checked_delivery_ids.contains(&delivery.id) {
                 check_delivery(&delivery, received_copies, &mut violations);
             }
-            checked_ids.push(delivery.id);
+            checked_delivery_ids.push(delivery.id);
         }
     }
     for message in &received_messages {
-        if !checked_ids.contains(&message.delivery) {
+        if !checked_delivery_ids.contains(&message.delivery) {
             violations.push(format!("P2: a message of {} was received that belongs to no intent", message.delivery));
         }
     }
@@ -72,7 +72,7 @@ fn check_delivery(delivery: &Delivery, received_copies: &[&ReceivedMessage], vio
     }
     let is_recorded_as_never_sent = match delivery.state {
         State::Failed | State::Expired | State::Cancelled | State::Superseded => !delivery.maybe_sent,
-        State::Parked { reason: why } => why == ParkReason::AttemptsExhausted,
+        State::Parked { reason } => reason == ParkReason::AttemptsExhausted,
         _ => false,
     };
     if is_recorded_as_never_sent && !received_copies.is_empty() {

@@ -1,4 +1,4 @@
-//! Pauses while nodes crash. A node never sends what it knows to be paused, exempt classes keep flowing, and everything
+//! Pauses while nodes crash. A node sends nothing that it knows to be paused, exempt classes are sent, and everything
 //! is sent once after the pause is lifted.
 
 use std::collections::BTreeMap;
@@ -173,7 +173,7 @@ fn send_times(run: &SimRun, class: &str) -> Vec<MonotonicTime> {
 /// While a whole provider is paused, only exempt deliveries are claimed, so the others cause no writes. They are all
 /// sent promptly after the pause is lifted.
 #[test]
-fn a_paused_provider_costs_no_claims() {
+fn deliveries_of_a_paused_provider_are_not_claimed() {
     let mut rng = SplitMix64(7);
     let intents: Vec<Intent> = random_intents(&mut rng, 20, 5_000)
         .into_iter()
@@ -193,7 +193,7 @@ fn a_paused_provider_costs_no_claims() {
     let run = SimRun::with_rules(plan(7, 2, intents), rules_exempting_codes());
     schedule_pauses(&run, &periods);
     let (world, store) = (run.world.clone(), run.store.clone());
-    let check_waiting = async move {
+    let check_waiting_deliveries = async move {
         world.sim.sleep(Duration::from_secs(59)).await;
         let (mut page, mut waiting_deliveries) = (store.list_waiting(None, 128, false).await.unwrap(), Vec::new());
         waiting_deliveries.append(&mut page.deliveries);
@@ -206,7 +206,7 @@ fn a_paused_provider_costs_no_claims() {
                 .push(format!("{} are waiting: {waiting_deliveries:?}", waiting_deliveries.len()));
         }
     };
-    run.world.sim.spawn(WORLD, Box::pin(check_waiting));
+    run.world.sim.spawn(WORLD, Box::pin(check_waiting_deliveries));
     assert!(run.run_to_completion());
     assert_eq!(run.world.observations().violations, Vec::<String>::new());
     let resumed_at = started_at + Duration::from_secs(60);

@@ -74,13 +74,13 @@ impl ScriptedProvider {
         let load_result =
             self.store.load(vec![outgoing.delivery]).now_or_never().expect("the inline store never waits");
         let stored_delivery = load_result.unwrap().into_iter().next();
-        let unknowns_recorded =
+        let recorded_unknown_count =
             stored_delivery.map_or(0, |delivery| delivery.timeline.count_unknown_outcomes(outgoing.send));
         let idempotency_key = match self.bug {
             Some(Bug::NewKeyOnRetry) => format!("{}-{}", outgoing.send_key, self.world.observations().call_count),
             _ => outgoing.send_key.to_string(),
         };
-        let hash = belfry_domain::hex(&sha256(serde_json::to_vec(&outgoing.message).unwrap()));
+        let content_hash = belfry_domain::hex(&sha256(serde_json::to_vec(&outgoing.message).unwrap()));
         let received_at = self.world.now();
         let mut observed = self.world.observations();
         observed.received_messages.push(ReceivedMessage {
@@ -88,8 +88,8 @@ impl ScriptedProvider {
             delivery: outgoing.delivery,
             send_number: outgoing.send,
             idempotency_key,
-            content_hash: hash,
-            recorded_unknown_count: unknowns_recorded,
+            content_hash,
+            recorded_unknown_count,
         });
         observed.phase = Some(Phase::ReceivedByProvider);
     }
@@ -142,8 +142,8 @@ impl ScriptedProvider {
             Outcome::Accepted { provider_ref: None, reason: Reason::new(ReasonCode::Ok) }
         };
         match (self.bug, outcome) {
-            (Some(Bug::TimeoutIsNotSent), Outcome::Unknown { reason: why, .. }) => {
-                Outcome::NotAccepted { retry_after: None, reason: why }
+            (Some(Bug::TimeoutIsNotSent), Outcome::Unknown { reason, .. }) => {
+                Outcome::NotAccepted { retry_after: None, reason }
             }
             (_, outcome) => outcome,
         }

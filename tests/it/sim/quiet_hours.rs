@@ -57,20 +57,23 @@ fn messages_wait_during_quiet_hours_and_are_sent_once_afterwards() {
         let finished = run.run_to_completion();
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");
         let observed = run.world.observations();
-        let (mut early_code_count, mut deferred_count) = (0, 0);
+        let (mut codes_sent_in_quiet_hours, mut deferred_count) = (0, 0);
         for (key, id) in &observed.acknowledged_ids {
             let record = run.read_record(*id).unwrap();
             let mut received_messages =
                 observed.received_messages.iter().filter(|message| message.delivery == record.deliveries[0].id);
             if key.starts_with("code") {
-                early_code_count += usize::from(received_messages.any(|message| message.at < QUIET_HOURS_END));
+                codes_sent_in_quiet_hours += usize::from(received_messages.any(|message| message.at < QUIET_HOURS_END));
             } else {
                 assert!(received_messages.all(|message| message.at >= QUIET_HOURS_END), "seed {seed}: {key}");
                 deferred_count += 1;
             }
         }
         // Codes ignore quiet hours; only injected faults delay them.
-        assert!(early_code_count > 0 && deferred_count == 16, "seed {seed}: {early_code_count} {deferred_count}");
+        assert!(
+            codes_sent_in_quiet_hours > 0 && deferred_count == 16,
+            "seed {seed}: {codes_sent_in_quiet_hours} {deferred_count}"
+        );
     }
 }
 
@@ -104,9 +107,9 @@ fn run_with_slow_provider(rules: BTreeMap<String, AdmissionRules>) -> SimRun {
     let observed = run.world.observations();
     let state_of = |id| run.read_record(id).unwrap().deliveries[0].state;
     let states: Vec<_> = observed.acknowledged_ids.values().map(|id| state_of(*id)).collect();
-    let count_of = |expected| states.iter().filter(|state_of| **state_of == expected).count();
-    assert!(count_of(State::Accepted) > 0 && count_of(State::Expired) > 0, "{states:?}");
-    assert_eq!(count_of(State::Accepted) + count_of(State::Expired), 12, "{states:?}");
+    let count_in_state = |expected| states.iter().filter(|state| **state == expected).count();
+    assert!(count_in_state(State::Accepted) > 0 && count_in_state(State::Expired) > 0, "{states:?}");
+    assert_eq!(count_in_state(State::Accepted) + count_in_state(State::Expired), 12, "{states:?}");
     drop(observed);
     run
 }

@@ -51,8 +51,8 @@ fn pace(rate: u32, burst: u32) -> Pace {
     Pace::new(rate, Duration::from_secs(1), Some(burst)).unwrap()
 }
 
-/// Returns the first interval with too many calls. Any interval of length `t` may contain at most `rate * t / per +
-/// burst`.
+/// Returns the first interval with too many calls. Any interval of length `t` may contain at most
+/// `rate * t / per + burst` calls.
 fn find_rate_violation(called_at: &[MonotonicTime], pace: Pace) -> Option<(MonotonicTime, MonotonicTime)> {
     for (first_index, from) in called_at.iter().enumerate() {
         for (last_index, until) in called_at.iter().enumerate().skip(first_index) {
@@ -170,7 +170,7 @@ fn a_warm_up_slows_all_nodes_until_its_last_day_is_over() {
         let (warm_up_rate, full_rate) = (pace(10, 6), pace(40, 6));
         let warm_up_remaining = Duration::from_secs(8);
         let all_intents = build_intents(300, "receipt");
-        // Use the same seed, so that this run starts at the same time as the real one.
+        // Use the same seed, so that this throwaway run starts at the same time as the run under test.
         let warm_up_start = SimRun::new(plan(11, nodes, Vec::new(), full_rate)).world.started_at;
         let warm_up_start = warm_up_start.plus(warm_up_remaining).minus(Duration::from_secs(24 * 3600));
         let warm_up = WarmUp::new(warm_up_start, vec![864_000]).unwrap();
@@ -196,17 +196,17 @@ fn a_warm_up_slows_all_nodes_until_its_last_day_is_over() {
             TelemetryEvent::RateLimitSet { pace, warm_up_day, .. } => Some((pace.rate(), *warm_up_day)),
             _ => None,
         });
-        let expected_rates = [(864_000, Some(WarmUpDay { day: 1, total_days: 1 })), (40, None)];
-        let rate_steps: Vec<_> = rate_changes.collect();
-        assert_eq!(rate_steps.iter().filter(|step| **step == expected_rates[0]).count(), nodes);
-        assert_eq!(rate_steps.iter().filter(|step| **step == expected_rates[1]).count(), nodes);
-        assert_eq!(rate_steps.len(), 2 * nodes);
+        let expected_rate_changes = [(864_000, Some(WarmUpDay { day: 1, total_days: 1 })), (40, None)];
+        let actual_rate_changes: Vec<_> = rate_changes.collect();
+        assert_eq!(actual_rate_changes.iter().filter(|step| **step == expected_rate_changes[0]).count(), nodes);
+        assert_eq!(actual_rate_changes.iter().filter(|step| **step == expected_rate_changes[1]).count(), nodes);
+        assert_eq!(actual_rate_changes.len(), 2 * nodes);
     }
 }
 
 /// Tenants are served round-robin, so a low-volume tenant does not wait for another tenant's whole backlog.
 #[test]
-fn tenants_take_turns_within_a_rate_limit() {
+fn tenants_share_a_rate_limit_round_robin() {
     for nodes in [1, 3] {
         let mut all_intents: Vec<Intent> =
             build_intents(200, "receipt").into_iter().map(|intent| Intent { tenant: "loud", ..intent }).collect();

@@ -111,7 +111,7 @@ impl SimRun {
         for intent in self.plan.intents.clone() {
             self.world.sim.spawn(WORLD, Box::pin(run_caller(self.caller_context(), intent)));
         }
-        self.world.sim.spawn(WORLD, Box::pin(restart_crashed_nodes(self.clone_for_restarts())));
+        self.world.sim.spawn(WORLD, Box::pin(restart_crashed_nodes(self.clone_handle())));
         if let Some(history) = &self.history {
             history.start(self);
         }
@@ -177,10 +177,10 @@ impl SimRun {
         deliveries.iter().filter_map(|delivery| delivery.merged_into()).collect()
     }
 
-    /// Returns all records, wherever they are stored, without faults or delays.
-    fn records(&self) -> Arc<dyn DeliveryStore> {
+    /// Returns a store that reads both live and moved records, without faults or delays.
+    fn record_reader(&self) -> Arc<dyn DeliveryStore> {
         match &self.history {
-            Some(history) => history.observer.clone(),
+            Some(history) => history.fault_free_store.clone(),
             None => self.store.clone(),
         }
     }
@@ -190,14 +190,15 @@ impl SimRun {
     }
 
     pub fn read_record_for_owner(&self, owner: &Owner, id: NotificationId) -> Option<NotificationRecord> {
-        self.records().read(owner, id).now_or_never().expect("the inline store never waits").unwrap()
+        self.record_reader().read(owner, id).now_or_never().expect("the inline store never waits").unwrap()
     }
 
     pub fn read_inputs(&self, id: NotificationId) -> Option<String> {
         self.store.get_inputs(id).now_or_never().expect("the inline store never waits").unwrap()
     }
 
-    pub fn clone_for_restarts(&self) -> Self {
+    /// Returns a copy that shares this run's world and stores, for use in a spawned task.
+    pub fn clone_handle(&self) -> Self {
         Self {
             world: self.world.clone(),
             store: self.store.clone(),

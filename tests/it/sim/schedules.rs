@@ -18,8 +18,8 @@ use super::scenario::{RunPlan, SimRun, owner};
 
 const MINUTE_MS: i64 = 60_000;
 
-/// Returns every occurrence of the schedule, from its initial `next` to its last.
-fn slots(schedule: &Schedule) -> Vec<UnixMs> {
+/// Returns every occurrence of the schedule, from its `next_slot` to its last.
+fn occurrence_times(schedule: &Schedule) -> Vec<UnixMs> {
     let recurrence = schedule.recurrence().unwrap();
     std::iter::successors(schedule.next_slot, |slot| recurrence.next_after(*slot)).collect()
 }
@@ -57,7 +57,7 @@ impl SimRun {
         for (schedule, slot) in self
             .initial_schedules
             .iter()
-            .flat_map(|schedule| slots(schedule).into_iter().map(move |slot| (schedule, slot)))
+            .flat_map(|schedule| occurrence_times(schedule).into_iter().map(move |slot| (schedule, slot)))
         {
             let id = schedule.notification_id(slot);
             if self.read_record(id).is_some() {
@@ -123,7 +123,7 @@ fn chaos_plan(seed: u64, bug: Option<Bug>) -> RunPlan {
 
 /// Returns a description of every violated guarantee.
 fn schedule_violations(run: &SimRun, schedules: &[Schedule], finished: bool) -> Vec<String> {
-    let intent = |key: String| Intent {
+    let build_intent = |key: String| Intent {
         tenant: "acme",
         key,
         class: "",
@@ -136,7 +136,7 @@ fn schedule_violations(run: &SimRun, schedules: &[Schedule], finished: bool) -> 
     let intents: Vec<Intent> = schedules
         .iter()
         .flat_map(|initial_schedule| {
-            slots(initial_schedule).into_iter().map(|slot| intent(slot_key(initial_schedule, slot)))
+            occurrence_times(initial_schedule).into_iter().map(|slot| build_intent(slot_key(initial_schedule, slot)))
         })
         .collect();
     let mut violations = invariants::violations(run, &intents, finished);
@@ -146,7 +146,7 @@ fn schedule_violations(run: &SimRun, schedules: &[Schedule], finished: bool) -> 
         if initial_schedule.name != stored_schedule.name {
             continue;
         }
-        let all_slots = slots(initial_schedule);
+        let all_slots = occurrence_times(initial_schedule);
         let sent_slots: Vec<_> = all_slots
             .iter()
             .filter_map(|slot| Some((slot, run.read_record(initial_schedule.notification_id(*slot))?)))

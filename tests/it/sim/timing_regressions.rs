@@ -84,11 +84,11 @@ fn simultaneously_due_deliveries_survive_worker_crashes() {
         assert_eq!(invariants::violations(&run, &intents, finished), Vec::<String>::new(), "seed {seed}");
         assert!(run.world.observations().crash_count > 0, "seed {seed}: no node crashed");
         let is_early = |at: UnixMs, due: UnixMs| at < due;
-        let due_at = |run: &SimRun| {
+        let read_due_time = |run: &SimRun| {
             let id = run.world.observations().acknowledged_ids["item-0"];
             run.read_record(id).unwrap().notification.send_at.unwrap()
         };
-        let due_time = due_at(&run);
+        let due_time = read_due_time(&run);
         assert!(
             run.world.observations().received_messages.iter().all(|message| !is_early(message.at, due_time)),
             "seed {seed}: early"
@@ -117,7 +117,7 @@ fn a_slow_call_keeps_its_lease() {
 /// A message that crashes every worker that sends it is retried in isolation and then parked. Other messages are
 /// unaffected.
 #[test]
-fn a_message_that_kills_its_worker_is_parked_alone() {
+fn only_the_message_that_crashes_its_worker_is_parked() {
     for seed in 0..6 {
         let mut intents: Vec<Intent> = (0..12).map(|index| intent(format!("good-{index}"), "receipt")).collect();
         intents.push(intent(POISON_MARKER.into(), "receipt"));
@@ -139,7 +139,7 @@ fn a_message_that_kills_its_worker_is_parked_alone() {
 /// After a panic outside the provider call, the claim is not renewed forever: its lease expires, and the delivery is
 /// retried and finally parked. Nothing is sent for it, and the worker continues with other deliveries.
 #[test]
-fn a_panic_before_the_call_does_not_keep_its_claim() {
+fn the_lease_expires_after_a_panic_before_the_provider_call() {
     for seed in 0..6 {
         let intents = vec![intent(RENDER_PANIC_MARKER.into(), "receipt"), intent("good".into(), "receipt")];
         let run = SimRun::new(plan(seed, 1, intents));

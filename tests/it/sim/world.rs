@@ -73,6 +73,7 @@ pub struct Observations {
     pub received_messages: Vec<ReceivedMessage>,
     /// Notification ids of acknowledged intents, by intent key.
     pub acknowledged_ids: BTreeMap<String, NotificationId>,
+    /// The current phase of the delivery. Meaningful only in a run with a single delivery.
     pub phase: Option<Phase>,
     /// The phase when the first node crashed.
     pub phase_at_crash: Option<Phase>,

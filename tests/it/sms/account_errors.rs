@@ -32,7 +32,7 @@ fn a_wrong_sender_or_a_trial_account_keeps_the_message_waiting_and_a_landline_fa
 }
 
 #[test]
-fn an_unregistered_sender_in_a_callback_causes_no_second_sms_and_holds_only_that_sender() {
+fn an_unregistered_sender_callback_causes_no_resend_and_defers_only_that_senders_messages() {
     let app = TwilioApp::start(None);
     let (id, request_form) = app.send_and_accept("SM1", "receipt");
     app.report_status(&request_form, "SM1", "undelivered", "30034");
@@ -63,7 +63,7 @@ fn an_unknown_error_code_for_many_numbers_becomes_an_account_error() {
 }
 
 #[test]
-fn a_refused_brand_sender_holds_only_that_sender() {
+fn a_refused_brand_sender_defers_only_its_own_messages() {
     let app = TwilioApp::start(None);
     app.server.put("/v1/brands/acme", &json!({"name": "Acme", "sms_from": BRAND_SENDER}));
     let mut request = sms_request("receipt", ANN_PHONE, "Hello");

@@ -80,7 +80,7 @@ fn new_messages_are_shared_by_weight_and_a_standby_gets_none() {
 }
 
 #[test]
-fn a_failing_provider_opens_its_circuit_and_retry_after_outlasts_a_failover() {
+fn a_failing_provider_opens_its_circuit_and_its_retry_after_still_applies_after_a_failover() {
     let runtime = Runtime::new().unwrap();
     let (provider_a, provider_b) = (HttpStub::start(&runtime), HttpStub::start(&runtime));
     on_both_stores(&two_provider_config(&provider_a.url, &provider_b.url), |server| {

@@ -41,7 +41,7 @@ fn suppress_unnormalised_number(server: &LiveServer, phone_number: &str) {
 }
 
 #[test]
-fn a_waiting_sms_is_stopped_by_a_suppression_under_another_spelling() {
+fn a_waiting_sms_is_suppressed_by_an_entry_for_its_unnormalised_number() {
     let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), "", &[]);
     let pause = server.post("/v1/pauses", "pause", &json!({"what": "class", "name": "receipt"}));
     let [ann_id, bob_id] = [ANN_PHONE, "+46701234568"].map(|to| server.send(to, &sms_request("receipt", to, "Hello")));

@@ -60,14 +60,14 @@ fn vonage_receipts_are_authenticated_by_the_reference() {
     request.respond(200, &json!({"message-count": "1", "messages": [{"status": "0", "message-id": "0A01"}]}));
     assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "0A01");
 
-    let post = |reference: &str, status: &str| {
+    let post_status = |reference: &str, status: &str| {
         let body = format!("messageId=0A01&status={status}&err-code=0&client-ref={reference}");
         post_receipt(&server, &form["callback"], &[], body)
     };
-    assert_eq!(post(&form["client-ref"].replacen("-1-", "-2-", 1), "failed"), 403);
-    assert_eq!(post("", "failed"), 403);
+    assert_eq!(post_status(&form["client-ref"].replacen("-1-", "-2-", 1), "failed"), 403);
+    assert_eq!(post_status("", "failed"), 403);
     for status in ["delivered", "delivered", "buffered", "unknown"] {
-        assert_eq!(post(&form["client-ref"], status), 204);
+        assert_eq!(post_status(&form["client-ref"], status), 204);
         expect_final_state(&server, &id, "delivered");
     }
 }
@@ -99,7 +99,7 @@ fn vonage_errors_in_a_200_and_in_a_receipt_are_classified() {
 fn telnyx_receipts_need_the_signature_and_the_reference() {
     let key = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
     let (server, stub) = start_with_recipe("telnyx", Some(key.public_key().as_ref()));
-    let post = |url: &str, key: &Ed25519KeyPair, age_secs: i64, (id, status): (&str, &str)| {
+    let post_signed_receipt = |url: &str, key: &Ed25519KeyPair, age_secs: i64, (id, status): (&str, &str)| {
         let payload = json!({"id": id, "to": [{"status": status}], "errors": [{"code": "40008"}]});
         let body = json!({"data": {"event_type": "message.finalized", "payload": payload}}).to_string();
         let timestamp = (SystemClock.now().0 / 1000 - age_secs).to_string();
@@ -116,15 +116,15 @@ fn telnyx_receipts_need_the_signature_and_the_reference() {
     expect_final_state(&server, &id, "accepted");
 
     let other_key = Ed25519KeyPair::from_seed_unchecked(&[8; 32]).unwrap();
-    assert_eq!(post(&url, &other_key, 0, ("m1", "delivered")), 403);
-    assert_eq!(post(&url, &key, 3600, ("m1", "delivered")), 403);
-    assert_eq!(post(url.split('?').next().unwrap(), &key, 0, ("m1", "delivered")), 204);
+    assert_eq!(post_signed_receipt(&url, &other_key, 0, ("m1", "delivered")), 403);
+    assert_eq!(post_signed_receipt(&url, &key, 3600, ("m1", "delivered")), 403);
+    assert_eq!(post_signed_receipt(url.split('?').next().unwrap(), &key, 0, ("m1", "delivered")), 204);
     expect_final_state(&server, &id, "accepted");
 
     // A temporary failure causes a second message, whose receipt arrives before the response.
-    assert_eq!(post(&url, &key, 0, ("m1", "delivery_failed")), 204);
+    assert_eq!(post_signed_receipt(&url, &key, 0, ("m1", "delivery_failed")), 204);
     let resend = stub.next_request();
-    assert_eq!(post(&url, &key, 0, ("m2", "delivered")), 204);
+    assert_eq!(post_signed_receipt(&url, &key, 0, ("m2", "delivered")), 204);
     resend.respond(200, &json!({"data": {"id": "m2"}}));
     assert_eq!(wait_for_state(&server, &id, "delivered")["provider_ref"], "m2");
 }

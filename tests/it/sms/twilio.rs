@@ -114,7 +114,7 @@ fn an_opt_out_in_a_callback_or_rejection_suppresses_later_messages() {
             );
         }
         app.twilio.assert_no_requests();
-        // Replaying the callback does not undo her later START.
+        // Replaying the callback does not undo Ann's later START.
         app.reply_from_ann(MAIN_SENDER, "START");
         app.report_status(&request_form, "SM1", "failed", "21610");
         app.send_and_accept("SM2", "receipt");
@@ -205,7 +205,7 @@ fn an_unanswered_call_is_looked_up_and_not_confused_with_another_message() {
 }
 
 #[test]
-fn a_lookup_does_not_take_the_message_of_a_notification_behind_a_hundred_newer_ones() {
+fn a_lookup_ignores_another_notifications_message_despite_hundreds_of_newer_notifications() {
     let app = TwilioApp::start(None);
     app.send_and_accept("SM1", "receipt");
     let send_at = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(1)).to_string();

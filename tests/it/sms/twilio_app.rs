@@ -76,6 +76,7 @@ impl TwilioApp {
         self.server.post_callback(url.strip_prefix(PUBLIC_URL).unwrap(), ("x-twilio-signature", signature), body)
     }
 
+    /// Posts a signed status callback for the call whose form was `request_form`.
     pub fn report_status(&self, request_form: &Form, sid: &str, status: &str, error_code: &str) {
         let form = [
             ("MessageStatus", status),
@@ -94,6 +95,7 @@ impl TwilioApp {
         );
     }
 
+    /// Posts the signed callback for an inbound SMS from Ann to the sender number `to`.
     pub fn reply_from_ann(&self, to: &str, text: &str) {
         let (url, form) =
             (format!("{PUBLIC_URL}/v1/receipts/texts"), [("To", to), ("From", ANN_PHONE), ("Body", text)]);

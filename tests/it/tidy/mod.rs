@@ -61,7 +61,7 @@ fn crates_have_only_allowed_dependencies() {
 }
 
 #[test]
-fn every_file_is_part_of_the_tree() {
+fn every_rust_file_is_reachable_from_a_crate_root() {
     assert_no_findings(&unused_files::find_orphan_files(&source::files(".rs")));
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::source::{SourceFile, Token};
 use super::{Finding, Rule};
 
-/// Returns the name of the schema that the `ToSchema` at `index` derives or implements, if it does.
+/// Returns the name of the schema that the `ToSchema` at `index` derives or implements, or `None` for an import.
 fn schema_name(file: &SourceFile, index: usize) -> Option<&Token> {
     let tokens = &file.tokens;
     if file.matches_at(index + 1, &["for"]) {
@@ -28,9 +28,9 @@ fn closed_set_name(file: &SourceFile, index: usize) -> Option<&Token> {
 pub(super) fn find_duplicate_names(files: &[SourceFile]) -> Vec<Finding> {
     let (mut paths_by_name, mut findings) = (BTreeMap::new(), Vec::new());
     for file in files {
-        let mentions = (0..file.tokens.len()).filter(|index| file.matches_at(*index, &["ToSchema"]));
+        let to_schema_indexes = (0..file.tokens.len()).filter(|index| file.matches_at(*index, &["ToSchema"]));
         let closed_sets = (0..file.tokens.len()).filter_map(|index| closed_set_name(file, index));
-        for name in mentions.filter_map(|index| schema_name(file, index)).chain(closed_sets) {
+        for name in to_schema_indexes.filter_map(|index| schema_name(file, index)).chain(closed_sets) {
             if let Some(other_path) = paths_by_name.insert(&name.text, &file.path) {
                 let detail = format!("{other_path} also has a schema named {}", name.text);
                 findings.push(Finding::new(Rule::DuplicateSchemaName, file, name.line, detail));

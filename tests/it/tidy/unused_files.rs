@@ -35,8 +35,8 @@ fn is_crate_root(path: &str) -> bool {
 /// Returns both possible paths of each module that the file declares with `mod name;`.
 fn module_paths(file: &SourceFile) -> Vec<PathBuf> {
     let path = Path::new(&file.path);
-    let owns_folder = path.ends_with("mod.rs") || is_crate_root(&file.path);
-    let folder = if owns_folder { path.parent().unwrap().to_owned() } else { path.with_extension("") };
+    let has_sibling_modules = path.ends_with("mod.rs") || is_crate_root(&file.path);
+    let folder = if has_sibling_modules { path.parent().unwrap().to_owned() } else { path.with_extension("") };
     file.tokens
         .windows(3)
         .filter(|tokens| tokens[0].text == "mod" && tokens[2].text == ";")

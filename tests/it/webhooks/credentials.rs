@@ -81,7 +81,7 @@ fn credentials_are_never_shown_or_stored_in_clear() {
 }
 
 #[test]
-fn credentials_do_not_follow_a_changed_url() {
+fn changing_the_url_requires_replacing_the_credentials() {
     let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     let (old_stub, new_stub) = (HttpStub::start(&server.runtime), HttpStub::start(&server.runtime));
     let auth = json!({"kind": "bearer", "token": "hush"});

@@ -32,6 +32,7 @@ impl Resolver for RebindingResolver {
     }
 }
 
+/// Returns a non-blocking loopback listener that stands for an internal service, and its port.
 fn internal_listener() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -88,7 +89,7 @@ fn every_spelling_of_a_loopback_address_is_blocked_without_retry() {
 }
 
 #[test]
-fn an_endpoint_that_would_never_be_called_is_not_registered() {
+fn registering_an_endpoint_with_a_disallowed_url_is_rejected() {
     let config = CONFIG.replace("allow_http = true", "hosts = ['*.example.com']");
     let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
     let register_url = |url| server.call("PUT", "/v1/endpoints/e", None, Some(&json!({"url": url}))).0;

@@ -12,7 +12,7 @@ use super::{CONFIG, fast_retry_config, register_endpoint, respond_next, webhook_
 use crate::server::{LiveServer, on_both_stores, on_two_nodes};
 use crate::sms::expect_final_state;
 
-fn send_many(server: &LiveServer, endpoint_name: &str, count: usize) -> Vec<String> {
+fn send_webhooks(server: &LiveServer, endpoint_name: &str, count: usize) -> Vec<String> {
     (0..count)
         .map(|index| {
             server.send(&format!("{endpoint_name}{index}"), &webhook_request(&format!("endpoint:{endpoint_name}")))
@@ -27,7 +27,7 @@ fn a_410_disables_the_endpoint_notifies_the_owner_and_parks_until_a_replay() {
         let first_id = server.send("first", &webhook_request("endpoint:e"));
         let webhook_id = respond_next(&stub, 410);
         expect_final_state(server, &first_id, "failed");
-        let parked_ids = send_many(server, "e", 3);
+        let parked_ids = send_webhooks(server, "e", 3);
         parked_ids.iter().for_each(|id| drop(expect_final_state(server, id, "parked")));
         server.post(&format!("/v1/notifications/{}/cancel", parked_ids[0]), "k", &json!({}));
         assert!(server.get("/v1/outbox?to=owner@example.com&wait=30").to_string().contains("endpoint e is disabled"));
@@ -71,7 +71,7 @@ fn waiting_deliveries_are_not_sent_to_a_moved_or_removed_endpoint() {
     on_both_stores(CONFIG, |server| {
         for (name, state) in [("moved", "parked"), ("removed", "suppressed"), ("remade", "suppressed")] {
             let old_stub = register_endpoint(server, name);
-            let ids = send_many(server, name, 100);
+            let ids = send_webhooks(server, name, 100);
             // An endpoint that has never responded gets at most two concurrent calls. The next deliveries are claimed
             // and wait for a concurrency slot.
             let in_flight_requests = [old_stub.next_request(), old_stub.next_request()];
@@ -112,7 +112,7 @@ fn retry_after_applies_on_all_nodes_and_only_to_that_endpoint() {
             stub.next_request().respond_with(status, &[("retry-after", retry_after)], "");
             assert!(deferred_seconds(&id) >= if name == "seconds" { 600 } else { 3_600 }, "{name}");
             if name != "garbage" {
-                assert!(send_many(&node_b, name, 20).iter().all(|id| deferred_seconds(id) > 300), "{name}");
+                assert!(send_webhooks(&node_b, name, 20).iter().all(|id| deferred_seconds(id) > 300), "{name}");
             }
             stub.assert_no_requests();
         }
@@ -124,7 +124,7 @@ fn unresponsive_endpoints_with_a_backlog_do_not_delay_others() {
     on_both_stores(&format!("{CONFIG}timeouts.response = '10m'\n"), |server| {
         let names = (0..30).map(|index| format!("dead-{index}-"));
         let unresponsive_endpoints: Vec<_> =
-            names.map(|name| (register_endpoint(server, &name), send_many(server, &name, 12))).collect();
+            names.map(|name| (register_endpoint(server, &name), send_webhooks(server, &name, 12))).collect();
         let healthy_stub = register_endpoint(server, "well");
         for index in 0..20 {
             let id = server.send(&index.to_string(), &webhook_request("endpoint:well"));

@@ -28,6 +28,7 @@ fn webhook_request(to: &str) -> Value {
     json!({"class": "receipt", "to": {"webhook": to}, "channels": ["webhook"], "content": {"webhook": {"order": 42}}})
 }
 
+/// Starts a stub receiver and registers it as the endpoint `name`.
 fn register_endpoint(server: &LiveServer, name: &str) -> HttpStub {
     let stub = HttpStub::start(&server.runtime);
     let url = format!("{}/s3cret", stub.url);

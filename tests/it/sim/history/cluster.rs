@@ -1,4 +1,4 @@
-//! The history store of a run, its outages, and each node's mover.
+//! The history store of a run, its outages, and each node's mover (which moves finished records to history).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -40,12 +40,12 @@ pub struct HistoryCluster {
     plan: HistoryPlan,
     pub(super) rows: Arc<MemoryHistory>,
     /// Reads both stores without faults or delays.
-    pub observer: Arc<CombinedStore>,
+    pub fault_free_store: Arc<CombinedStore>,
     node_stores: Mutex<BTreeMap<NodeId, Arc<CombinedStore>>>,
     ledger: Arc<Mutex<Ledger>>,
 }
 
-fn combine(
+fn new_combined_store(
     live: Arc<dyn LiveStore>,
     documents: Arc<dyn DocumentStore>,
     history: Arc<dyn HistoryStore>,
@@ -64,8 +64,9 @@ fn combine(
 impl HistoryCluster {
     pub(super) fn new_run(run_plan: RunPlan, plan: HistoryPlan) -> SimRun {
         let (mut run, rows) = (SimRun::new(run_plan), Arc::new(MemoryHistory::default()));
-        let observer = combine(run.store.clone(), run.store.clone(), rows.clone(), run.world.node_runtime(WORLD));
-        let cluster = Self { plan, rows, observer, node_stores: Mutex::default(), ledger: Arc::default() };
+        let fault_free_store =
+            new_combined_store(run.store.clone(), run.store.clone(), rows.clone(), run.world.node_runtime(WORLD));
+        let cluster = Self { plan, rows, fault_free_store, node_stores: Mutex::default(), ledger: Arc::default() };
         run.history = Some(Arc::new(cluster));
         run
     }
@@ -83,12 +84,12 @@ impl HistoryCluster {
         self.node_stores.lock().unwrap()[&node].clone()
     }
 
-    /// Starts a node's monitor and mover, as the server does, and returns its store.
+    /// Starts a node's history store monitor and mover, as the server does, and returns its store.
     pub fn start_node(&self, run: &SimRun, live: Arc<FaultyStore>) -> Arc<CombinedStore> {
         let (node, world) = (live.node, run.world.clone());
         let history =
             FaultyHistory { node, inner: self.rows.clone(), world, bug: live.bug, ledger: self.ledger.clone() };
-        let store = combine(live, run.store.clone(), Arc::new(history), run.world.node_runtime(node));
+        let store = new_combined_store(live, run.store.clone(), Arc::new(history), run.world.node_runtime(node));
         self.node_stores.lock().unwrap().insert(node, store.clone());
         let accept_path = run.node_accept_path(node);
         let record_retention = accept_path.policy.record_retention;
@@ -100,15 +101,15 @@ impl HistoryCluster {
 
     /// Starts the tasks that cause outages and those that simulate users.
     pub fn start(&self, run: &SimRun) {
-        let run = Arc::new(run.clone_for_restarts());
-        spawn_awaited(&run.world, &self.ledger, cause_outages(run.clone()));
+        let run = Arc::new(run.clone_handle());
+        spawn_awaited(&run.world, &self.ledger, inject_outages(run.clone()));
         spawn_awaited(&run.world, &self.ledger, users::browse(run.clone()));
         for intent in &run.plan.intents {
-            spawn_awaited(&run.world, &self.ledger, users::follow_up(run.clone(), intent.clone()));
+            spawn_awaited(&run.world, &self.ledger, users::modify_and_erase(run.clone(), intent.clone()));
         }
     }
 
-    /// Whether nothing more will happen, and every record has moved.
+    /// Whether all outage and user tasks have ended, and every record has moved to the history store.
     pub fn is_finished(&self, run: &SimRun) -> bool {
         let count_records = || run.store.count_records().now_or_never().expect("the inline store never waits").unwrap();
         self.ledger().running_task_count == 0 && count_records() == 0
@@ -130,7 +131,7 @@ pub(super) fn spawn_awaited(
     world.sim.spawn(WORLD, Box::pin(counted_task));
 }
 
-async fn cause_outages(run: Arc<SimRun>) {
+async fn inject_outages(run: Arc<SimRun>) {
     let (world, sim) = (&run.world, &run.world.sim);
     for outage in &HistoryCluster::of(&run).plan.outages {
         sim.sleep(outage.starts_after).await;

@@ -56,14 +56,14 @@ impl FaultyHistory {
 
     /// Adds a random network delay or failure. The delay leaves time for a record to change between two steps of a
     /// move, a restore or an erasure.
-    async fn simulate_network_hop(&self, failure: &str) -> Result<()> {
+    async fn simulate_network_hop(&self, failure_message: &str) -> Result<()> {
         let sim = &self.world.sim;
         if !self.world.faults_enabled() {
             return Ok(());
         }
         let max_delay_ms = if sim.chance(10) { 2_000 } else { 50 };
         sim.sleep(Duration::from_millis(sim.random_below(max_delay_ms))).await;
-        if sim.chance(2) { Err(StoreError::Unavailable(failure.into())) } else { Ok(()) }
+        if sim.chance(2) { Err(StoreError::Unavailable(failure_message.into())) } else { Ok(()) }
     }
 
     /// Stores the entries, applying the injected bug if there is one.

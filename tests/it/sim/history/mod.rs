@@ -110,7 +110,7 @@ fn the_same_seed_reproduces_the_same_run() {
     }
 }
 
-/// `MAX_DELAY` is below the shortest timeout of a call to the history store.
+/// `MAX_DELAY` is below the shortest timeout of a history store call, so a message that waited for one would exceed it.
 #[test]
 fn a_hanging_history_store_delays_no_message() {
     const MAX_DELAY: Duration = Duration::from_millis(200);

@@ -41,7 +41,7 @@ pub struct Expectations {
     erased_ids: BTreeSet<NotificationId>,
 }
 
-fn report(run: &SimRun, violation: String) {
+fn report_violation(run: &SimRun, violation: String) {
     run.world.observations().violations.push(violation);
 }
 
@@ -60,23 +60,23 @@ impl Expectations {
     /// Reports a record that was not found, unless its erasure has begun.
     pub fn report_missing(run: &SimRun, id: NotificationId, symptom: &str) {
         if !HistoryCluster::of(run).ledger().erasures_started.contains_key(&id) {
-            report(run, format!("H1: {id} is lost: {symptom}"));
+            report_violation(run, format!("H1: {id} is lost: {symptom}"));
         }
     }
 
     /// Checks the result of a read or a search that covers `ids`.
-    pub fn check_shown(&self, run: &SimRun, ids: &[NotificationId], records: &[NotificationRecord]) {
+    pub fn check_read_result(&self, run: &SimRun, ids: &[NotificationId], records: &[NotificationRecord]) {
         let mut shown_ids = BTreeSet::new();
         for record in records {
             let (id, revision) = (record.notification.id, record.deliveries[0].rev);
             if !shown_ids.insert(id) {
-                report(run, format!("H1: {id} is shown twice"));
+                report_violation(run, format!("H1: {id} is shown twice"));
             }
             if self.erased_ids.contains(&id) {
-                report(run, format!("H3: {id} is shown after its erasure"));
+                report_violation(run, format!("H3: {id} is shown after its erasure"));
             }
             if self.revisions.get(&id).is_some_and(|known_revision| revision < *known_revision) {
-                report(run, format!("H1: {id} has gone back to revision {revision}"));
+                report_violation(run, format!("H1: {id} has gone back to revision {revision}"));
             }
             HistoryCluster::of(run).ledger().raise_revision(id, revision);
         }
@@ -91,11 +91,11 @@ impl Expectations {
         let rows = HistoryCluster::of(run).rows.entries();
         for id in &self.erased_ids {
             if rows.iter().any(|entry| entry.row.record.notification.id == *id) {
-                report(run, format!("H3: {id} is in the history store after its erasure"));
+                report_violation(run, format!("H3: {id} is in the history store after its erasure"));
             }
             let states = run.store.look_up(vec![*id]).now_or_never().expect("the inline store never waits").unwrap();
             if matches!(states[0], LiveState::Record(_)) {
-                report(run, format!("H3: {id} is in the live store after its erasure"));
+                report_violation(run, format!("H3: {id} is in the live store after its erasure"));
             }
         }
     }
@@ -106,10 +106,10 @@ pub fn violations(run: &SimRun, finished: bool) -> Vec<String> {
     let (cluster, expectations) = (HistoryCluster::of(run), Expectations::now(run));
     // Check erasures before searching, because a search deletes any rows of erased records that it finds.
     expectations.check_erased(run);
-    let search = cluster.observer.search(SearchQuery::for_owner(owner()));
+    let search = cluster.fault_free_store.search(SearchQuery::for_owner(owner()));
     let page = search.now_or_never().expect("the observer never waits").unwrap();
-    expectations.check_shown(run, &expectations.ids(), &page.records);
-    // The usual checks need a record, so the messages of erased records are checked here and then removed.
+    expectations.check_read_result(run, &expectations.ids(), &page.records);
+    // `invariants` needs a record for each message, so the messages of erased records are checked and removed here.
     let erased_deliveries: Vec<Delivery> = cluster.ledger().erasures_started.values().cloned().collect();
     for delivery in erased_deliveries {
         let mut observed = run.world.observations();

@@ -46,14 +46,14 @@ async fn sleep_randomly(run: &SimRun, max_ms: u64) {
 }
 
 /// Sends a request to random nodes until one completes it.
-async fn request<T, F>(run: &SimRun, handle: impl Fn(Intake, Arc<CombinedStore>) -> F) -> T
+async fn request_until_success<T, F>(run: &SimRun, handler: impl Fn(Intake, Arc<CombinedStore>) -> F) -> T
 where
     T: Send + 'static,
     F: Future<Output = Result<T, StoreError>> + Send + 'static,
 {
     loop {
         let node = 1 + usize::try_from(run.world.sim.random_below(run.plan.node_count as u64)).unwrap();
-        let response = handle(run.node_accept_path(node).intake(), HistoryCluster::of(run).node_store(node));
+        let response = handler(run.node_accept_path(node).intake(), HistoryCluster::of(run).node_store(node));
         let (reply_tx, reply_rx) = oneshot::channel();
         run.world.sim.spawn(node, Box::pin(async move { drop(reply_tx.send(response.await)) }));
         match reply_rx.await {
@@ -77,27 +77,28 @@ pub async fn browse(run: Arc<SimRun>) {
         let (mut records, mut after) = (Vec::new(), None);
         loop {
             let query = move || SearchQuery { after, limit: PAGE_SIZE, ..SearchQuery::for_owner(owner()) };
-            let page = request(&run, move |_, store| async move { store.search(query()).await }).await;
+            let page = request_until_success(&run, move |_, store| async move { store.search(query()).await }).await;
             records.extend(page.records);
             after = page.next_cursor;
             if after.is_none() {
                 break;
             }
         }
-        expectations.check_shown(&run, &expectations.ids(), &records);
+        expectations.check_read_result(&run, &expectations.ids(), &records);
         if HistoryCluster::of(&run).rows.entries().len() > moved_count_before {
             HistoryCluster::of(&run).ledger().reached_cases.insert("search during a move");
         }
         let ids = expectations.ids();
         if let Some(&id) = ids.get(usize::try_from(run.world.sim.random_below(ids.len().max(1) as u64)).unwrap()) {
-            let record = request(&run, move |_, store| async move { store.read(&owner(), id).await }).await;
-            expectations.check_shown(&run, &[id], record.as_slice());
+            let record =
+                request_until_success(&run, move |_, store| async move { store.read(&owner(), id).await }).await;
+            expectations.check_read_result(&run, &[id], record.as_slice());
         }
     }
 }
 
 /// Waits until the intent is acknowledged, then changes its notification and, if planned, erases it concurrently.
-pub async fn follow_up(run: Arc<SimRun>, intent: Intent) {
+pub async fn modify_and_erase(run: Arc<SimRun>, intent: Intent) {
     run.world.sim.sleep(intent.request_at).await;
     let id = loop {
         let acknowledged_id = run.world.observations().acknowledged_ids.get(&intent.key).copied();
@@ -112,7 +113,7 @@ pub async fn follow_up(run: Arc<SimRun>, intent: Intent) {
             erase(&run, id, &intent).await;
         }
     };
-    futures::join!(change_delivery(&run, id), erase_if_planned);
+    futures::join!(redrive_and_report_seen(&run, id), erase_if_planned);
 }
 
 /// Waits until the delivery has no more calls to make. Returns `None` if its record is gone.
@@ -127,7 +128,7 @@ async fn wait_until_no_calls_remain(run: &SimRun, id: NotificationId) -> Option<
 }
 
 /// Redrives the delivery if it has failed, and reports it seen if it has arrived.
-async fn change_delivery(run: &SimRun, id: NotificationId) {
+async fn redrive_and_report_seen(run: &SimRun, id: NotificationId) {
     let Some(delivery) = wait_until_no_calls_remain(run, id).await else { return };
     if delivery.state == State::Failed && !delivery.maybe_sent {
         sleep_randomly(run, 6_000).await;
@@ -139,6 +140,7 @@ async fn change_delivery(run: &SimRun, id: NotificationId) {
     }
 }
 
+/// Records that the run has covered the test case `case`, if the record has moved to the history store.
 async fn record_case_if_moved(run: &SimRun, id: NotificationId, case: &'static str) {
     if matches!(run.store.look_up(vec![id]).await.unwrap()[0], LiveState::Moved(_)) {
         HistoryCluster::of(run).ledger().reached_cases.insert(case);
@@ -147,7 +149,7 @@ async fn record_case_if_moved(run: &SimRun, id: NotificationId, case: &'static s
 
 async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
     record_case_if_moved(run, id, "redrive of a moved record").await;
-    let outcome = request(run, move |intake, _| async move {
+    let outcome = request_until_success(run, move |intake, _| async move {
         let action = ActionRequest::Redrive { after_send: 1 };
         DeliveryService::new(&intake).perform_action(&operator(), delivery, "redrive", action).await
     });
@@ -162,7 +164,7 @@ async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
 async fn report_seen(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
     record_case_if_moved(run, id, "late receipt for a moved record").await;
     let Some(revision_before) = run.read_record(id).map(|record| record.deliveries[0].rev) else { return };
-    let result = request(run, move |intake, _| async move {
+    let result = request_until_success(run, move |intake, _| async move {
         let service = DeliveryService::new(&intake);
         service.record_seen(delivery, &service.seen_token(delivery)).await
     });
@@ -185,7 +187,7 @@ async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
         async move { service.erase(&operator(), &subject, &[]).await }
     };
     loop {
-        let report = request(run, &erase_step).await;
+        let report = request_until_success(run, &erase_step).await;
         if report.is_done {
             break;
         }

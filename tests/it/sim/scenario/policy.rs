@@ -19,7 +19,7 @@ impl SimRun {
             adapter: Arc::new(ScriptedProvider {
                 world: self.world.clone(),
                 node,
-                store: self.records(),
+                store: self.record_reader(),
                 duplicate_protection,
                 receipts,
                 bug: self.plan.bug,

@@ -52,8 +52,8 @@ pub fn expect_ready<T>(future: impl Future<Output = Result<T, StoreError>>) -> T
 /// When a request was first sent and first acknowledged, as sequence numbers shared by all requests.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestTiming {
-    pub sent_position: u64,
-    pub acknowledged_position: u64,
+    pub sent_sequence: u64,
+    pub acknowledged_sequence: u64,
     pub acknowledged_at: UnixMs,
 }
 
@@ -62,7 +62,7 @@ pub struct RequestTiming {
 pub struct CallerLog {
     event_count: u64,
     active_caller_count: usize,
-    first_request_positions: BTreeMap<String, u64>,
+    first_request_sequences: BTreeMap<String, u64>,
     /// By idempotency key: every acknowledgement, the earliest first.
     pub triggers: BTreeMap<String, Vec<(TriggerReceipt, RequestTiming)>>,
     /// The acknowledged cancellations, by index in the plan.
@@ -70,7 +70,7 @@ pub struct CallerLog {
 }
 
 impl CallerLog {
-    fn next_position(&mut self) -> u64 {
+    fn next_sequence(&mut self) -> u64 {
         self.event_count += 1;
         self.event_count
     }
@@ -138,7 +138,7 @@ impl WorkflowCluster {
             plan,
         });
         cluster.save_definitions(1);
-        cluster.store_people();
+        cluster.store_recipients_and_topics();
         cluster.start_callers();
         run.workflows = Some(cluster.clone());
         (run, cluster)
@@ -154,7 +154,7 @@ impl WorkflowCluster {
         }
     }
 
-    fn store_people(&self) {
+    fn store_recipients_and_topics(&self) {
         let people: BTreeSet<String> = self.plan.triggers.iter().flat_map(PlannedTrigger::audience).collect();
         for person in people.iter().filter(|person| *person != RECIPIENT_WITHOUT_ADDRESS) {
             expect_ready(self.store.put_profile(&owner(), person, &profile(person)));
@@ -169,14 +169,15 @@ impl WorkflowCluster {
 
     /// Starts a node's service and worker, as the server does.
     pub fn start_node(&self, node: NodeId, run: &SimRun) {
-        let service_with = |bug| {
+        let service_with_bug = |bug| {
             let (inner, world, workflow_faults) = (self.store.clone(), self.world.clone(), Some(self.faults.clone()));
             let store = Arc::new(FaultyStore { node, inner, world, bug, workflow_faults });
             new_service(run.node_accept_path(node), store, &self.store)
         };
         let bug = self.plan.run.bug;
-        let main = service_with(bug.filter(|bug| *bug != Bug::CancellationNotStored));
-        let for_cancellations = if bug == Some(Bug::CancellationNotStored) { service_with(bug) } else { main.clone() };
+        let main = service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
+        let for_cancellations =
+            if bug == Some(Bug::CancellationNotStored) { service_with_bug(bug) } else { main.clone() };
         self.world.sim.spawn(node, Box::pin(worker::run(main.clone(), watch::channel(false).1)));
         self.nodes.lock().unwrap().insert(node, NodeServices { main, for_cancellations });
     }
@@ -211,7 +212,7 @@ impl WorkflowCluster {
         let task = async move {
             match delay {
                 Some(delay) => cluster.world.sim.sleep(delay).await,
-                None => cluster.faults.interrupted().await,
+                None => cluster.faults.wait_for_interruption().await,
             }
             caller.await;
             cluster.caller_log().active_caller_count -= 1;
@@ -220,7 +221,7 @@ impl WorkflowCluster {
     }
 
     /// Sends a request to random nodes until one acknowledges it.
-    async fn retry<T: Send + 'static, F>(&self, request: impl Fn(NodeId, NodeServices) -> F + Send) -> T
+    async fn retry_on_random_nodes<T: Send + 'static, F>(&self, request: impl Fn(NodeId, NodeServices) -> F + Send) -> T
     where
         F: Future<Output = Option<T>> + Send + 'static,
     {
@@ -239,34 +240,34 @@ impl WorkflowCluster {
 
     async fn send_trigger(self: Arc<Self>, index: usize) {
         let (trigger, bug) = (&self.plan.triggers[index], self.plan.run.bug);
-        let position = self.caller_log().next_position();
-        let sent_position = *self.caller_log().first_request_positions.entry(trigger.key.clone()).or_insert(position);
+        let sequence = self.caller_log().next_sequence();
+        let sent_sequence = *self.caller_log().first_request_sequences.entry(trigger.key.clone()).or_insert(sequence);
         let request = |node, services: NodeServices| {
             let namespace = if bug == Some(Bug::KeyPerNode) { format!("node-{node}") } else { "main".into() };
             submit_trigger(services.main, namespace, trigger.clone())
         };
-        let receipt = self.retry(request).await;
-        let timing = self.acknowledge(sent_position);
+        let receipt = self.retry_on_random_nodes(request).await;
+        let timing = self.record_acknowledgement(sent_sequence);
         self.caller_log().triggers.entry(trigger.key.clone()).or_default().push((receipt, timing));
     }
 
     async fn send_cancel(self: Arc<Self>, index: usize) {
-        let (cancel, sent_position) = (&self.plan.cancels[index], self.caller_log().next_position());
+        let (cancel, sent_sequence) = (&self.plan.cancels[index], self.caller_log().next_sequence());
         let request = |_, services: NodeServices| {
             let (workflow, body) = (cancel.kind.name(), cancel.body().to_string());
             let request = CancelRequest::parse(&parse(body.as_bytes()).unwrap()).unwrap();
             async move { services.for_cancellations.cancel(&owner(), workflow, &request).await.ok() }
         };
-        let outcome = self.retry(request).await;
+        let outcome = self.retry_on_random_nodes(request).await;
         assert!(matches!(outcome, CancelOutcome::Cancelled(_)), "{outcome:?}");
-        let timing = self.acknowledge(sent_position);
+        let timing = self.record_acknowledgement(sent_sequence);
         self.caller_log().cancels.insert(index, timing);
     }
 
-    fn acknowledge(&self, sent_position: u64) -> RequestTiming {
+    fn record_acknowledgement(&self, sent_sequence: u64) -> RequestTiming {
         RequestTiming {
-            sent_position,
-            acknowledged_position: self.caller_log().next_position(),
+            sent_sequence,
+            acknowledged_sequence: self.caller_log().next_sequence(),
             acknowledged_at: self.world.now(),
         }
     }
@@ -277,7 +278,7 @@ impl WorkflowCluster {
         page.map(|page| page.items).unwrap_or_default()
     }
 
-    /// Whether nothing more will happen, or the time is up.
+    /// Whether all callers, workflow runs and deliveries have ended, or the deadline has passed.
     pub fn is_finished(&self, run: &SimRun) -> bool {
         let now = self.world.sim.now();
         if now > self.deadline {
@@ -299,11 +300,11 @@ impl WorkflowCluster {
         let has_ended =
             |id| run.read_record(id).is_none_or(|record| record.deliveries.iter().all(|delivery| delivery.has_ended()));
         self.caller_log().triggers.values().all(|acknowledgements| is_trigger_finished(acknowledgements[0].0.id))
-            && self.faults.offered_notifications.lock().unwrap().iter().copied().all(has_ended)
+            && self.faults.submitted_notification_ids.lock().unwrap().iter().copied().all(has_ended)
     }
 }
 
-/// Returns `None` if the store was unavailable or a template timed out.
+/// Submits a trigger and returns its receipt, or `None` if the store was unavailable or a template timed out.
 async fn submit_trigger(
     service: Arc<WorkflowService>,
     namespace: String,

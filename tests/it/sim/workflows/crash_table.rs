@@ -12,11 +12,11 @@ use super::cluster::{WorkflowCluster, expect_ready};
 use super::faults::Interruption;
 use super::oracle::Oracle;
 use super::plan::{PlannedTrigger, WorkflowPlan};
-use super::{BUGS, assert_no_violations, list_points};
+use super::{BUGS, assert_no_violations, list_interruption_points};
 use crate::sim::executor::WORLD;
 use crate::sim::scenario::{SimRun, owner};
 
-const KEY: &str = "the-comment";
+const TRIGGER_KEY: &str = "the-comment";
 
 /// The stages at which the node can die, described by what the store holds. Each is a row of the table.
 const STAGES: [&str; 9] = [
@@ -33,28 +33,28 @@ const STAGES: [&str; 9] = [
 
 /// Returns the index in [`STAGES`] of the stage that the store is in.
 fn current_stage(run: &SimRun, cluster: &WorkflowCluster) -> usize {
-    let id = TriggerId::from_idempotency_key("acme", "live", "main", KEY);
+    let id = TriggerId::from_idempotency_key("acme", "live", "main", TRIGGER_KEY);
     let Some(status) = expect_ready(cluster.reader.trigger_status(&owner(), id)) else { return 0 };
     let oracle = Oracle::read(run, cluster, [id]);
-    let Some(own_run) = oracle.runs.get(&RunId::new(id, "ann")) else { return 1 };
-    match own_run.state.status {
+    let Some(recipient_run) = oracle.runs.get(&RunId::new(id, "ann")) else { return 1 };
+    match recipient_run.state.status {
         _ if status.state_name == "fanning_out" => 2,
-        RunStatus::Ready | RunStatus::Decided => 3 + oracle.messages_of("ann", KEY, "first").len(),
+        RunStatus::Ready | RunStatus::Decided => 3 + oracle.messages_of("ann", TRIGGER_KEY, "first").len(),
         RunStatus::Sleeping { .. } => 5,
         RunStatus::Batched { .. } => 6,
-        RunStatus::Ended { .. } => 7 + oracle.messages_of("ann", KEY, "digest").len(),
+        RunStatus::Ended { .. } => 7 + oracle.messages_of("ann", TRIGGER_KEY, "digest").len(),
     }
 }
 
-/// Returns the stage of the crash, and the final numbers of runs, first notifications, batches and their notifications.
-/// Returns `None` if the run finished before that point.
+/// Crashes the node at interruption point `point`. Returns the stage of the crash, and the final numbers of runs, first
+/// notifications, batches and batch notifications. Returns `None` if the run finished before that point.
 fn crash_at(plan: WorkflowPlan, point: usize) -> Option<(usize, [usize; 4])> {
     let (run, cluster) =
         WorkflowCluster::prepare(WorkflowPlan { interruption: Some((point, Interruption::Crash)), ..plan });
     let stage = Arc::new(OnceLock::new());
-    let (observed_stage, observed_run, observed_cluster) = (stage.clone(), run.clone_for_restarts(), cluster.clone());
+    let (observed_stage, observed_run, observed_cluster) = (stage.clone(), run.clone_handle(), cluster.clone());
     let observer = async move {
-        observed_cluster.faults.interrupted().await;
+        observed_cluster.faults.wait_for_interruption().await;
         observed_stage.get_or_init(|| current_stage(&observed_run, &observed_cluster));
     };
     run.world.sim.spawn(WORLD, Box::pin(observer));
@@ -62,14 +62,14 @@ fn crash_at(plan: WorkflowPlan, point: usize) -> Option<(usize, [usize; 4])> {
     let oracle = Oracle::check(&run, &cluster);
     assert_no_violations(&oracle, &format!("crash at point {point}"));
     let batch_count = oracle.runs.values().filter(|run| !run.items.is_empty()).count();
-    let count_of = |step| oracle.messages_of("ann", KEY, step).len();
+    let count_of = |step| oracle.messages_of("ann", TRIGGER_KEY, step).len();
     Some((*stage.get()?, [oracle.runs.len() - batch_count, count_of("first"), batch_count, count_of("digest")]))
 }
 
 pub fn render_section() -> String {
-    let plan = WorkflowPlan::new(0, 1, vec![PlannedTrigger::new(KEY, Duration::from_millis(100))]);
+    let plan = WorkflowPlan::new(0, 1, vec![PlannedTrigger::new(TRIGGER_KEY, Duration::from_millis(100))]);
     let mut counts_by_stage: BTreeMap<usize, [BTreeSet<usize>; 4]> = BTreeMap::new();
-    for point in 1..=list_points(plan.clone()).len() {
+    for point in 1..=list_interruption_points(plan.clone()).len() {
         let Some((stage, counts)) = crash_at(plan.clone(), point) else { continue };
         for (column, count) in counts_by_stage.entry(stage).or_default().iter_mut().zip(counts) {
             column.insert(count);

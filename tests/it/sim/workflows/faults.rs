@@ -33,13 +33,14 @@ pub enum Point {
 /// Shared by all nodes of a run.
 pub struct WorkflowFaults {
     world: World,
+    /// The number of the point to interrupt at, counted from 1, and the kind of interruption.
     interruption: Option<(usize, Interruption)>,
     /// Every point that was passed, in order.
     points: Mutex<Vec<Point>>,
     has_interrupted: watch::Sender<bool>,
     /// When the last stalled or delayed call resumes.
     stalled_until: Mutex<MonotonicTime>,
-    pub offered_notifications: Mutex<BTreeSet<NotificationId>>,
+    pub submitted_notification_ids: Mutex<BTreeSet<NotificationId>>,
 }
 
 impl WorkflowFaults {
@@ -50,14 +51,15 @@ impl WorkflowFaults {
             points: Mutex::default(),
             has_interrupted: watch::Sender::new(false),
             stalled_until: Mutex::default(),
-            offered_notifications: Mutex::default(),
+            submitted_notification_ids: Mutex::default(),
         }
     }
 
+    /// Records the point and injects the planned interruption if it is due here. Otherwise may stall at random.
     pub async fn pass_point(&self, node: NodeId, point: Point) -> Result<(), StoreError> {
         self.points.lock().unwrap().push(point);
-        let (sim, number) = (&self.world.sim, self.points.lock().unwrap().len());
-        if let Some((_, interruption)) = self.interruption.filter(|(chosen_number, _)| *chosen_number == number) {
+        let (sim, point_number) = (&self.world.sim, self.points.lock().unwrap().len());
+        if let Some((_, interruption)) = self.interruption.filter(|(chosen_number, _)| *chosen_number == point_number) {
             self.has_interrupted.send_replace(true);
             match interruption {
                 Interruption::Crash => {
@@ -90,7 +92,7 @@ impl WorkflowFaults {
         self.points.lock().unwrap().clone()
     }
 
-    pub async fn interrupted(&self) {
+    pub async fn wait_for_interruption(&self) {
         self.has_interrupted.subscribe().wait_for(|has_interrupted| *has_interrupted).await.unwrap();
     }
 }

@@ -22,7 +22,7 @@ use oracle::{Oracle, Rule};
 use plan::{DONE_RECIPIENT, MAX_BATCH_ITEMS, PlannedCancel, PlannedTrigger, WorkflowKind, WorkflowPlan};
 
 const DEFAULT_SEED_COUNT: u64 = 60;
-const START: Duration = Duration::from_millis(100);
+const TRIGGER_TIME: Duration = Duration::from_millis(100);
 
 /// A bug, the rule by which the simulation must find it, and its row in `docs/guarantees.md`.
 struct InjectedBug {
@@ -102,7 +102,7 @@ fn assert_no_violations(oracle: &Oracle<'_>, context: &str) {
 }
 
 /// Returns the interruption points that an uninterrupted run of the plan reaches.
-fn list_points(plan: WorkflowPlan) -> Vec<Point> {
+fn list_interruption_points(plan: WorkflowPlan) -> Vec<Point> {
     let (run, cluster) = WorkflowCluster::prepare(WorkflowPlan { cancels: Vec::new(), ..plan });
     run.run_to_completion();
     assert_no_violations(&Oracle::check(&run, &cluster), "without an interruption");
@@ -111,9 +111,9 @@ fn list_points(plan: WorkflowPlan) -> Vec<Point> {
 
 /// Runs the plan once for each store call, with the interruption before that call. If the interruption is an error,
 /// also runs it with the error after each call.
-fn interrupt_everywhere(plan: &WorkflowPlan, interruption: Interruption, mut inspect: impl FnMut(&Oracle<'_>)) {
+fn interrupt_at_each_store_call(plan: &WorkflowPlan, interruption: Interruption, mut inspect: impl FnMut(&Oracle<'_>)) {
     let is_chosen = |point: &Point| *point == Point::BeforeCall || interruption == Interruption::Error;
-    for (point, _) in (1..).zip(list_points(plan.clone())).filter(|(_, point)| is_chosen(point)) {
+    for (point, _) in (1..).zip(list_interruption_points(plan.clone())).filter(|(_, point)| is_chosen(point)) {
         simulate(WorkflowPlan { interruption: Some((point, interruption)), ..plan.clone() }, |oracle| {
             assert_no_violations(oracle, &format!("{interruption:?} at point {point}"));
             inspect(oracle);
@@ -151,12 +151,12 @@ fn concurrent_joins_of_a_batch_violate_no_guarantee() {
 fn every_injected_workflow_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
-        let plan = if bug == Bug::BatchWrittenWithoutVersionCheck {
+        let build_plan = if bug == Bug::BatchWrittenWithoutVersionCheck {
             WorkflowPlan::concurrent_joins
         } else {
             WorkflowPlan::random
         };
-        let detecting_seed = (0..400).find(|seed| simulate(plan(*seed, Some(bug)), is_found));
+        let detecting_seed = (0..400).find(|seed| simulate(build_plan(*seed, Some(bug)), is_found));
         assert!(detecting_seed.is_some(), "400 seeds did not find {bug:?} by {rule:?}");
         println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
     }
@@ -173,34 +173,34 @@ fn the_same_seed_reproduces_the_same_workflow_run() {
 
 #[test]
 fn a_worker_killed_at_any_store_call_strands_no_run_and_repeats_no_send() {
-    let reminder = PlannedTrigger { kind: WorkflowKind::Reminder, ..PlannedTrigger::large("reminder", START) };
-    interrupt_everywhere(&WorkflowPlan::new(1, 1, vec![reminder]), Interruption::Crash, |oracle| {
+    let reminder = PlannedTrigger { kind: WorkflowKind::Reminder, ..PlannedTrigger::large("reminder", TRIGGER_TIME) };
+    interrupt_at_each_store_call(&WorkflowPlan::new(1, 1, vec![reminder]), Interruption::Crash, |oracle| {
         assert!(oracle.runs.values().all(|run| run.state.end() == Some(RunEnd::Completed)));
     });
 }
 
 #[test]
 fn a_lost_write_or_reply_at_any_step_leaves_no_delayed_run_waiting() {
-    let plan = WorkflowPlan::new(2, 1, vec![PlannedTrigger::new("comment", START)]);
-    interrupt_everywhere(&plan, Interruption::Error, |oracle| assert_eq!(oracle.messages.len(), 2));
+    let plan = WorkflowPlan::new(2, 1, vec![PlannedTrigger::new("comment", TRIGGER_TIME)]);
+    interrupt_at_each_store_call(&plan, Interruption::Error, |oracle| assert_eq!(oracle.messages.len(), 2));
 }
 
 #[test]
 fn a_worker_that_stalls_at_any_store_call_repeats_nothing_that_another_node_did() {
-    let plan = WorkflowPlan::new(3, 2, ["a", "b"].map(|key| PlannedTrigger::new(key, START)).into());
-    interrupt_everywhere(&plan, Interruption::Stall, |_| {});
+    let plan = WorkflowPlan::new(3, 2, ["a", "b"].map(|key| PlannedTrigger::new(key, TRIGGER_TIME)).into());
+    interrupt_at_each_store_call(&plan, Interruption::Stall, |_| {});
 }
 
 #[test]
-fn a_stalled_worker_does_not_send_what_another_node_has_stopped() {
+fn a_stalled_worker_sends_nothing_for_a_run_that_another_node_stopped() {
     let reminder = PlannedTrigger {
         kind: WorkflowKind::Reminder,
         recipients: vec![DONE_RECIPIENT],
-        ..PlannedTrigger::new("reminder", START)
+        ..PlannedTrigger::new("reminder", TRIGGER_TIME)
     };
     let plan = WorkflowPlan { done_at: Some(Duration::from_secs(5)), ..WorkflowPlan::new(4, 2, vec![reminder]) };
     let mut end_states = BTreeSet::new();
-    interrupt_everywhere(&plan, Interruption::Stall, |oracle| {
+    interrupt_at_each_store_call(&plan, Interruption::Stall, |oracle| {
         end_states.extend(oracle.runs.values().map(|run| run.state_name));
     });
     assert_eq!(end_states, ["completed", "stopped"].into());
@@ -208,11 +208,11 @@ fn a_stalled_worker_does_not_send_what_another_node_has_stopped() {
 
 #[test]
 fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_yet() {
-    let trigger = PlannedTrigger::large("comment", START);
+    let trigger = PlannedTrigger::large("comment", TRIGGER_TIME);
     let (audience_size, mut run_counts) = (trigger.audience().len(), BTreeSet::new());
     let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
     let plan = WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(5, 2, vec![trigger]) };
-    interrupt_everywhere(&plan, Interruption::Stall, |oracle| {
+    interrupt_at_each_store_call(&plan, Interruption::Stall, |oracle| {
         run_counts.insert(oracle.runs.values().filter(|run| run.items.is_empty()).count());
     });
     assert!(run_counts.range(1..audience_size).count() > 0, "no cancellation came between two pages: {run_counts:?}");
@@ -221,16 +221,17 @@ fn a_cancellation_at_any_point_of_a_fan_out_covers_the_runs_that_do_not_exist_ye
 #[test]
 fn a_run_cancelled_during_a_step_records_what_it_has_sent() {
     let cancel = PlannedCancel { kind: WorkflowKind::Comment, document: 0, recipient: None, at: None };
-    let plan = WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(7, 2, vec![PlannedTrigger::new("a", START)]) };
+    let plan =
+        WorkflowPlan { cancels: vec![cancel], ..WorkflowPlan::new(7, 2, vec![PlannedTrigger::new("a", TRIGGER_TIME)]) };
     for interruption in [Interruption::Crash, Interruption::Stall] {
-        interrupt_everywhere(&plan, interruption, |_| {});
+        interrupt_at_each_store_call(&plan, interruption, |_| {});
     }
 }
 
 #[test]
 fn first_items_that_arrive_together_on_several_nodes_open_one_batch() {
     for seed in 0..20 {
-        let triggers = ["a", "b", "c"].map(|key| PlannedTrigger::new(key, START));
+        let triggers = ["a", "b", "c"].map(|key| PlannedTrigger::new(key, TRIGGER_TIME));
         simulate(WorkflowPlan::new(seed, 3, triggers.into()), |oracle| {
             assert_no_violations(oracle, &format!("seed {seed}"));
             let digests = oracle.messages.iter().filter(|message| message.step == "digest");
@@ -240,7 +241,7 @@ fn first_items_that_arrive_together_on_several_nodes_open_one_batch() {
 }
 
 #[test]
-fn a_definition_that_changes_under_an_open_batch_sends_each_item_once_in_its_own_version() {
+fn after_a_redefinition_during_an_open_batch_each_item_is_sent_once_with_its_own_version() {
     let triggers =
         [("old", 0), ("new", 6), ("newer", 7)].map(|(key, at)| PlannedTrigger::new(key, Duration::from_secs(at)));
     let plan = WorkflowPlan {

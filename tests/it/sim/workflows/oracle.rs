@@ -58,7 +58,7 @@ pub struct Message {
     is_sent: bool,
 }
 
-/// One person's run of one trigger.
+/// One recipient's run of one trigger.
 struct RecipientRun<'a> {
     trigger: &'a PlannedTrigger,
     timing: RequestTiming,
@@ -104,15 +104,16 @@ pub fn outcome(run: &RunView, step: &str) -> Option<StepOutcome> {
 impl<'a> Oracle<'a> {
     /// Reads the store without checking anything.
     pub fn read(run: &SimRun, cluster: &'a WorkflowCluster, triggers: impl IntoIterator<Item = TriggerId>) -> Self {
-        let offered_ids = cluster.faults.offered_notifications.lock().unwrap().clone();
+        let submitted_ids = cluster.faults.submitted_notification_ids.lock().unwrap().clone();
         Self {
             cluster,
-            messages: offered_ids.into_iter().filter_map(|id| read_message(run, id)).collect(),
+            messages: submitted_ids.into_iter().filter_map(|id| read_message(run, id)).collect(),
             runs: triggers.into_iter().flat_map(|id| cluster.runs_of(id)).map(|run| (run.id, run)).collect(),
             violations: Vec::new(),
         }
     }
 
+    /// Reads the store and checks every rule. The results are in `violations`.
     pub fn check(run: &SimRun, cluster: &'a WorkflowCluster) -> Self {
         let ids: Vec<TriggerId> =
             cluster.caller_log().triggers.values().map(|acknowledgements| acknowledgements[0].0.id).collect();
@@ -131,6 +132,7 @@ impl<'a> Oracle<'a> {
         oracle
     }
 
+    /// Records a violation of `rule` unless `condition` holds.
     fn require(&mut self, condition: bool, rule: Rule, describe: impl FnOnce() -> String) {
         if !condition {
             self.violations.push((rule, describe()));
@@ -148,23 +150,25 @@ impl<'a> Oracle<'a> {
             self.violations.push((Rule::OneTrigger, format!("{key} is not stored")));
             return Vec::new();
         };
-        let is_same = acknowledgements.iter().all(|(receipt, _)| *receipt == status.receipt);
-        self.require(is_same, Rule::OneTrigger, || format!("{key}: {acknowledgements:?}"));
-        let is_own = |run: &&RunView| run.trigger == status.receipt.id && run.items.is_empty();
-        let runs: Vec<RunView> = self.runs.values().filter(is_own).cloned().collect();
+        let all_receipts_match = acknowledgements.iter().all(|(receipt, _)| *receipt == status.receipt);
+        self.require(all_receipts_match, Rule::OneTrigger, || format!("{key}: {acknowledgements:?}"));
+        let is_recipient_run = |run: &&RunView| run.trigger == status.receipt.id && run.items.is_empty();
+        let runs: Vec<RunView> = self.runs.values().filter(is_recipient_run).cloned().collect();
 
-        let (mut missing_recipients, mut counts) = (trigger.audience(), BTreeMap::new());
+        let (mut missing_recipients, mut counts_by_state) = (trigger.audience(), BTreeMap::new());
         for run in &runs {
             self.require(missing_recipients.remove(&run.recipient), Rule::OneRunPerRecipient, || {
                 format!("{key}: {}", run.recipient)
             });
-            *counts.entry(run.state_name.to_owned()).or_default() += 1;
+            *counts_by_state.entry(run.state_name.to_owned()).or_default() += 1;
         }
         let is_cancelled = status.cancelled_at.is_some();
-        let is_excused = |person: &String| is_cancelled && self.may_be_cancelled(trigger, timing, person);
-        let is_complete = missing_recipients.iter().all(is_excused);
+        let may_lack_run = |person: &String| is_cancelled && self.may_be_cancelled(trigger, timing, person);
+        let is_complete = missing_recipients.iter().all(may_lack_run);
         self.require(is_complete, Rule::OneRunPerRecipient, || format!("{key}: no run for {missing_recipients:?}"));
-        self.require(counts == status.runs, Rule::CountersMatch, || format!("{key}: {counts:?}, {:?}", status.runs));
+        self.require(counts_by_state == status.runs, Rule::CountersMatch, || {
+            format!("{key}: {counts_by_state:?}, {:?}", status.runs)
+        });
         let version = if status.receipt.version == cluster.plan.workflow(trigger.kind, 1).version { 1 } else { 2 };
         runs.into_iter().map(|run| RecipientRun { trigger, timing, version, run }).collect()
     }
@@ -182,17 +186,18 @@ impl<'a> Oracle<'a> {
     /// Whether a cancellation may apply to the run. One that was acknowledged before the trigger's first request must
     /// not affect it.
     fn may_be_cancelled(&self, trigger: &PlannedTrigger, timing: RequestTiming, person: &str) -> bool {
-        self.cancels_of(trigger, person).iter().any(|cancel| cancel.acknowledged_position > timing.sent_position)
+        self.cancels_of(trigger, person).iter().any(|cancel| cancel.acknowledged_sequence > timing.sent_sequence)
     }
 
     /// Returns the time from which the run is certainly cancelled. Returns `None` if the clock jumps, because
     /// wall-clock times cannot be compared then.
     fn cancelled_since(&self, recipient_run: &RecipientRun<'_>) -> Option<UnixMs> {
         let cancels = self.cancels_of(recipient_run.trigger, &recipient_run.run.recipient).into_iter();
-        let later_cancels = cancels.filter(|cancel| cancel.sent_position > recipient_run.timing.acknowledged_position);
+        let later_cancels = cancels.filter(|cancel| cancel.sent_sequence > recipient_run.timing.acknowledged_sequence);
         later_cancels.map(|cancel| cancel.acknowledged_at).min().filter(|_| !self.cluster.plan.run.inject_clock_jumps)
     }
 
+    /// Returns the recipient's notifications of `step` with the trigger's data, once per occurrence of that data.
     pub fn messages_of(&self, recipient: &str, trigger_key: &str, step: &str) -> Vec<&Message> {
         let step_messages =
             self.messages.iter().filter(|message| message.recipient == recipient && message.step == step);
@@ -207,19 +212,19 @@ impl<'a> Oracle<'a> {
         let run = continuation.unwrap_or(own_run).clone();
         let describe = || format!("`{step}` of {} for {}: {:?}", trigger.key, run.recipient, run.state);
         let messages = self.messages_of(&run.recipient, &trigger.key, step);
-        let (count, is_frozen) =
+        let (count, has_trigger_version) =
             (messages.len(), messages.iter().all(|message| message.version == recipient_run.version));
         self.require(count <= 1, Rule::AtMostOnce, describe);
-        self.require(is_frozen, Rule::FrozenVersion, describe);
+        self.require(has_trigger_version, Rule::FrozenVersion, describe);
 
         let due_at = match outcome(&run, "wait") {
             Some(StepOutcome::Delayed { until }) if step != "first" => Some(until),
             _ if step == "first" || run.id != own_run.id => Some(run.state.started_at),
             _ => None,
         };
-        let is_stopped =
+        let is_due_after_cancellation =
             self.cancelled_since(recipient_run).is_some_and(|since| due_at.is_none_or(|due_at| due_at > since));
-        self.require(count == 0 || !is_stopped, Rule::CancellationIsEnforced, describe);
+        self.require(count == 0 || !is_due_after_cancellation, Rule::CancellationIsEnforced, describe);
 
         let is_reason_true = match (outcome(&run, step), run.state.end()) {
             (_, None) => return self.require(false, Rule::EveryRunEnds, describe),
@@ -269,11 +274,11 @@ impl<'a> Oracle<'a> {
         let Some(batch) = batches.first() else { return };
         let items: Vec<_> =
             batch.items.iter().filter_map(|id| recipient_runs.iter().find(|other| other.run.id == *id)).collect();
-        let group = |item: &RecipientRun<'_>| (item.run.recipient.clone(), item.trigger.document, item.version);
+        let batch_group = |item: &RecipientRun<'_>| (item.run.recipient.clone(), item.trigger.document, item.version);
         let titles: Vec<&String> = items.iter().map(|item| &item.trigger.key).collect();
         let digests = self.messages_of(&run.recipient, &recipient_run.trigger.key, "digest");
         let is_well_formed = batch.items.len() <= MAX_BATCH_ITEMS
-            && items.iter().all(|item| group(item) == group(recipient_run))
+            && items.iter().all(|item| batch_group(item) == batch_group(recipient_run))
             && digests.iter().all(|digest| digest.titles.iter().eq(titles.iter().copied()));
         self.require(is_well_formed, Rule::OneBatch, describe);
     }

@@ -55,7 +55,7 @@ pub struct PlannedTrigger {
     pub kind: WorkflowKind,
     pub recipients: Vec<&'static str>,
     pub topics: Vec<&'static str>,
-    /// The batch key, and the cancel key.
+    /// The id of the document that the trigger is about, which is both its batch key and its cancel key.
     pub document: u64,
     pub is_urgent: bool,
     /// When each caller starts to send this request. All but one are duplicates.
@@ -120,9 +120,9 @@ impl PlannedTrigger {
         Self { topics: vec![LARGE_TOPIC, "team"], ..Self::new(key, at) }
     }
 
-    fn excluded(&self) -> Vec<String> {
-        let size = if self.topics.contains(&LARGE_TOPIC) { LARGE_TOPIC_SIZE } else { 0 };
-        (0..size).filter(|index| !LARGE_TOPIC_RECIPIENTS.contains(index)).map(large_topic_member).collect()
+    fn excluded_recipients(&self) -> Vec<String> {
+        let member_count = if self.topics.contains(&LARGE_TOPIC) { LARGE_TOPIC_SIZE } else { 0 };
+        (0..member_count).filter(|index| !LARGE_TOPIC_RECIPIENTS.contains(index)).map(large_topic_member).collect()
     }
 
     /// Returns the people who must get a run.
@@ -130,15 +130,16 @@ impl PlannedTrigger {
         let members =
             self.topics.iter().flat_map(|topic| subscribers(topic)).filter(|member| member != MUTED_SUBSCRIBER);
         let people = members.chain(self.recipients.iter().map(ToString::to_string));
-        let excluded: BTreeSet<String> = self.excluded().into_iter().chain([ACTOR.to_owned()]).collect();
-        people.filter(|person| !excluded.contains(person)).collect()
+        let excluded_recipients: BTreeSet<String> =
+            self.excluded_recipients().into_iter().chain([ACTOR.to_owned()]).collect();
+        people.filter(|person| !excluded_recipients.contains(person)).collect()
     }
 
     pub fn body(&self) -> Value {
         json!({
             "to": {"recipients": self.recipients, "topics": self.topics},
             "actor": ACTOR,
-            "exclude": self.excluded(),
+            "exclude": self.excluded_recipients(),
             "data": {"title": self.key, "document": self.document, "urgent": self.is_urgent},
             "cancel_key": format!("document-{}", self.document),
         })
