@@ -41,7 +41,7 @@ pub(super) fn data_free_error(message: &'static str) -> Error {
     Error::new(ErrorKind::InvalidOperation, "").with_source(DataFreeMessage(message))
 }
 
-/// Returns the tag syntax: a line that contains only a block tag produces no output line.
+/// Returns the syntax settings, under which a line that contains only a block tag produces no output line.
 pub(super) fn syntax() -> SyntaxConfig {
     SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build().unwrap_or_else(|_| SyntaxConfig::default())
 }
@@ -108,6 +108,7 @@ fn auto_escape_for(file: &str) -> AutoEscape {
     }
 }
 
+/// Prints the result of a `{{ … }}` tag, escaped for the file's format.
 fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(), Error> {
     let skip_escaping = value.is_safe() || *state.auto_escape() == AutoEscape::None;
     let in_json = *state.auto_escape() == JSON_ESCAPE;
@@ -235,8 +236,8 @@ impl io::Write for BoundedWriter {
     }
 }
 
-/// Converts an engine error to a render error. Only template text is copied from it, because its details may contain
-/// values.
+/// Converts an engine error to a render error. Copies only template text, because the engine error's details may
+/// contain data values.
 fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usize)) -> RenderError {
     // An error in an included file is the source of the including file's error. A source without a line is a filter's
     // own error, and shares its parent's location.
@@ -277,8 +278,11 @@ fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usiz
         ),
         kind => {
             let message = data_free_message.map_or_else(|| describe_error_kind(kind), ToOwned::to_owned);
-            let expression_suffix =
-                if expression.is_empty() { String::new() } else { format!(" (`{}`)", to_short_line(expression)) };
+            let expression_suffix = if expression.is_empty() {
+                String::new()
+            } else {
+                format!(" (`{}`)", truncate_to_one_line(expression))
+            };
             let mut render_error = RenderError::new(RenderErrorKind::Failed, format!("{message}{expression_suffix}"));
             render_error.pointer = to_json_pointer(expression.split('|').next().unwrap_or_default().trim());
             render_error
@@ -328,7 +332,7 @@ fn describe_error_kind(kind: ErrorKind) -> String {
     }
 }
 
-fn to_short_line(text: &str) -> String {
+fn truncate_to_one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(120).collect()
 }
 

@@ -17,7 +17,7 @@ pub const MIN_LARGE_DATA_BYTES: usize = 32 * 1024;
 const MAX_SMALL_CHILD_BYTES: usize = 512;
 
 /// Converts a small child to a template value.
-type Convert = Arc<dyn Fn(Json) -> Value + Send + Sync>;
+type ChildConverter = Arc<dyn Fn(Json) -> Value + Send + Sync>;
 
 /// An indexed array or object. Positions are byte offsets into `text`.
 pub struct LargeData {
@@ -25,7 +25,7 @@ pub struct LargeData {
     /// An object's member names, sorted and parallel to `children`; `None` for an array.
     names: Option<Vec<Value>>,
     children: Vec<Range<u32>>,
-    /// Children that are too large to convert repeatedly, by their start.
+    /// Children that are too large to convert repeatedly, keyed by start offset.
     large_children: BTreeMap<u32, LargeChild>,
 }
 
@@ -35,28 +35,28 @@ enum LargeChild {
 }
 
 impl LargeData {
-    /// Indexes an array or object that has passed [`crate::json::validate`]. Members of large objects that fail `keep`
-    /// are left out.
-    pub fn new(json: RawJson<'_>, keep: fn(RawJson<'_>) -> bool) -> Arc<Self> {
+    /// Indexes an array or object that has passed [`crate::json::validate`]. Members of large objects are left out
+    /// if `keep_member` returns false for their value.
+    pub fn new(json: RawJson<'_>, keep_member: fn(RawJson<'_>) -> bool) -> Arc<Self> {
         let text: Arc<str> = json.as_str().into();
-        Self::index(&text, RawJson::from_valid(&text), keep)
+        Self::index(&text, RawJson::from_valid(&text), keep_member)
     }
 
     /// Indexes `json`, which is a slice of `text`.
-    fn index(text: &Arc<str>, json: RawJson<'_>, keep: fn(RawJson<'_>) -> bool) -> Arc<Self> {
+    fn index(text: &Arc<str>, json: RawJson<'_>, keep_member: fn(RawJson<'_>) -> bool) -> Arc<Self> {
         let mut data = Self { text: text.clone(), names: None, children: Vec::new(), large_children: BTreeMap::new() };
         if json.kind() == JsonKind::Object {
-            let mut members: Vec<_> = json.members().filter(|(_, value)| keep(*value)).collect();
+            let mut members: Vec<_> = json.members().filter(|(_, value)| keep_member(*value)).collect();
             // Sorted by name, as in a fully converted object.
             members.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
             data.names = Some(members.iter().map(|(name, _)| Value::from(&**name)).collect());
-            members.into_iter().for_each(|(_, value)| data.push_child(value, keep));
+            members.into_iter().for_each(|(_, value)| data.push_child(value, keep_member));
         }
-        json.items().for_each(|item| data.push_child(item, keep));
+        json.items().for_each(|item| data.push_child(item, keep_member));
         Arc::new(data)
     }
 
-    fn push_child(&mut self, child: RawJson<'_>, keep: fn(RawJson<'_>) -> bool) {
+    fn push_child(&mut self, child: RawJson<'_>, keep_member: fn(RawJson<'_>) -> bool) {
         // The offset fits in a `u32`, because no request or event comes near 4 GiB.
         let start = (child.as_str().as_ptr().addr() - self.text.as_ptr().addr()) as u32;
         self.children.push(start..start + child.as_str().len() as u32);
@@ -64,7 +64,7 @@ impl LargeData {
             return;
         }
         let large_child = match child.kind() {
-            JsonKind::List | JsonKind::Object => LargeChild::Container(Self::index(&self.text, child, keep)),
+            JsonKind::List | JsonKind::Object => LargeChild::Container(Self::index(&self.text, child, keep_member)),
             JsonKind::Text => LargeChild::Text(Value::from(&*child.text().unwrap_or_default())),
             JsonKind::Null | JsonKind::Bool | JsonKind::Number => return,
         };
@@ -91,7 +91,7 @@ pub fn has_exact_number(json: RawJson<'_>) -> bool {
 
 struct LargeDataView {
     data: Arc<LargeData>,
-    convert: Convert,
+    convert: ChildConverter,
 }
 
 impl fmt::Debug for LargeDataView {

@@ -70,7 +70,7 @@ pub use render::{MAX_BODY_BYTES, MAX_PUSH_BYTES, MAX_SMS_CHARS, MAX_SUBJECT_BYTE
 
 /// Default value of `templates.path`.
 const DEFAULT_FOLDER: &str = "templates";
-/// Maximum number of versions that are no longer on disk but stay compiled for messages pinned to them.
+/// Maximum number of versions that are no longer on disk but stay compiled for the messages pinned to them.
 const MAX_OLD_VERSIONS: usize = 64;
 /// Maximum number of template names listed in an unknown-template error.
 const MAX_NAMES_IN_ERROR: usize = 20;
@@ -97,7 +97,7 @@ impl TemplateCatalog {
     /// Compiles the templates embedded in the binary, for running without configuration.
     ///
     /// # Errors
-    /// As [`TemplateCatalog::load`]; a test checks that there are none.
+    /// As [`TemplateCatalog::load`]. A test checks that the built-in templates compile.
     pub fn built_in() -> Result<Self, Vec<TemplateError>> {
         Self::with_built_in_fallback(&FolderContents::default())
     }
@@ -198,7 +198,7 @@ impl TemplateCatalog {
         format!("unknown template; available templates: {listed_names}{omitted}, and stored ones once published")
     }
 
-    /// Whether a version is the current one of a template in this catalog.
+    /// Whether `version` is the current version of a template in this catalog.
     #[must_use]
     pub fn has_version(&self, version: &str) -> bool {
         self.by_version.contains_key(version)
@@ -218,7 +218,7 @@ impl TemplateCatalog {
         template.compiled().variables.values().flatten().any(|variable| column_name::comparison_key(variable) == key)
     }
 
-    /// Renders the message for one address slot.
+    /// Renders the message for one of the notification's addresses, which `slot` names.
     ///
     /// # Errors
     /// The error names the file, the line and what is missing, but never contains a value. On

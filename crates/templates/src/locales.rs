@@ -21,21 +21,21 @@ fn extend_chain(locale: &str, fallback: &LocaleFallbacks, chain: &mut Vec<String
     chain.push(locale.to_owned());
     let explicit_fallbacks =
         fallback.iter().filter(|(name, _)| name.eq_ignore_ascii_case(locale)).flat_map(|(_, targets)| targets);
-    explicit_fallbacks.for_each(|next| extend_chain(&next.to_ascii_lowercase(), fallback, chain));
+    explicit_fallbacks.for_each(|target| extend_chain(&target.to_ascii_lowercase(), fallback, chain));
     extend_chain(locale.rsplit_once('-').map_or("", |(parent, _)| parent), fallback, chain);
 }
 
 /// Returns a locale that falls back to itself, directly or through others.
 #[must_use]
 pub fn find_cycle(fallback: &LocaleFallbacks) -> Option<&str> {
-    fallback.keys().map(String::as_str).find(|start| {
+    fallback.keys().map(String::as_str).find(|start_locale| {
         let mut seen = BTreeSet::new();
-        let mut pending = vec![start.to_ascii_lowercase()];
+        let mut pending = vec![start_locale.to_ascii_lowercase()];
         while let Some(locale) = pending.pop() {
             let explicit_fallbacks =
                 fallback.iter().filter(|(name, _)| name.eq_ignore_ascii_case(&locale)).flat_map(|(_, targets)| targets);
             for target in explicit_fallbacks.map(|target| target.to_ascii_lowercase()) {
-                if target.eq_ignore_ascii_case(start) {
+                if target.eq_ignore_ascii_case(start_locale) {
                     return true;
                 }
                 if seen.insert(target.clone()) {

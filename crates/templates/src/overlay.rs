@@ -1,7 +1,7 @@
 //! Merges a templates folder with the built-in templates, which it overrides, and compiles the result.
 //!
-//! A template in the folder gets a built-in shared file only if it refers to it. Its version therefore does not depend
-//! on built-in files that it does not use.
+//! A template in the folder gets only the built-in shared files that it refers to. Its version therefore does not
+//! depend on built-in files that it does not use.
 
 use std::sync::Arc;
 
@@ -60,8 +60,8 @@ pub fn compile_folder(folder: &FolderContents, built_in: &FolderContents) -> Com
             Some(_) if own_files.contains_key(META) => (TemplateOrigin::Override, own_files.clone()),
             Some(built_in_files) => (TemplateOrigin::Override, merge_files(built_in_files, own_files)),
         };
-        let mut files = with_shared(name, files, &folder.shared);
-        add_referenced_shared(&mut files, &built_in.shared);
+        let mut files = with_shared_files(name, files, &folder.shared);
+        add_referenced_shared_files(&mut files, &built_in.shared);
         problems.extend(find_conflicting_bodies(&files));
         record_rejected_files(&mut files, &problems);
         match compile_on_pool(files) {
@@ -82,11 +82,11 @@ fn compile_built_in(
     folder: &FolderContents,
 ) -> Result<Arc<Template>, Vec<TemplateError>> {
     let compile = |shared: &FilesByPath| {
-        let template = compile_on_pool(with_shared(name, files.clone(), shared));
+        let template = compile_on_pool(with_shared_files(name, files.clone(), shared));
         template.map(|template| Template { origin: TemplateOrigin::BuiltIn, ..template })
     };
     if !shared.keys().any(|path| folder.shared.contains_key(path)) {
-        return Template::from_built_in(with_shared(name, files.clone(), shared)).map(Arc::new);
+        return Template::from_built_in(with_shared_files(name, files.clone(), shared)).map(Arc::new);
     }
     let (reason, warnings) = match compile(&merge_files(shared, &folder.shared)).map(Arc::new) {
         Ok(template) => match unusable_reason(&template, &folder.shared) {
@@ -140,14 +140,14 @@ pub fn merge_files(base: &FilesByPath, overrides: &FilesByPath) -> FilesByPath {
     merged
 }
 
-fn with_shared(name: &str, mut files: FilesByPath, shared: &FilesByPath) -> TemplateFiles {
+fn with_shared_files(name: &str, mut files: FilesByPath, shared: &FilesByPath) -> TemplateFiles {
     files.extend(shared.iter().map(|(path, text)| (format!("{SHARED}/{path}"), text.clone())));
     TemplateFiles::new(name.to_owned(), files)
 }
 
 /// Adds the built-in shared files that the template refers to and the folder lacks. One pass is enough, because the
 /// built-in shared files do not refer to each other.
-fn add_referenced_shared(files: &mut TemplateFiles, built_in_shared: &FilesByPath) {
+fn add_referenced_shared_files(files: &mut TemplateFiles, built_in_shared: &FilesByPath) {
     for (name, text) in built_in_shared {
         let path = format!("{SHARED}/{name}");
         if files.files.iter().any(|(file_path, source)| !is_attachment(file_path) && source.contains(&path)) {
@@ -156,6 +156,7 @@ fn add_referenced_shared(files: &mut TemplateFiles, built_in_shared: &FilesByPat
     }
 }
 
+/// Returns an error for each folder that has both an HTML and an MJML email body.
 pub fn find_conflicting_bodies(files: &TemplateFiles) -> Vec<TemplateError> {
     let has_html = |folder: &str| files.files.contains_key(&format!("{folder}{HTML}"));
     let conflicts = files.files.keys().filter(|path| path.strip_suffix(MJML).is_some_and(has_html));

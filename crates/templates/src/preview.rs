@@ -99,12 +99,12 @@ pub fn preview(
         Preview { template, terminal_output: String::new(), files: Vec::new(), problems: Vec::new() };
     let TemplateRef { version, locale, .. } = &preview_result.template;
     preview_result.terminal_output = format!("{name}, {locale}, version {version}\n{}\n", meta.description);
-    let mut push_shown = false;
+    let mut is_push_shown = false;
     for channel in &meta.channels {
         // One payload serves all push channels.
         let is_push =
             matches!(channel, ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush | ChannelKind::Expo);
-        if is_push && std::mem::replace(&mut push_shown, true) {
+        if is_push && std::mem::replace(&mut is_push_shown, true) {
             continue;
         }
         let (heading, parts) = match catalog.render(&inputs, *channel, sample_slot(*channel)) {
@@ -160,8 +160,8 @@ pub fn render_channels(
     let template =
         catalog.freeze(name, options.locale.as_deref()).map_err(|_| PreviewError::UnknownTemplate(name.to_owned()))?;
     let inputs = RenderInputs { brand, ..options.build_inputs(catalog, &template).ok_or(PreviewError::NoSample)? };
-    let own_channels = || catalog.meta(name).map(|meta| meta.channels.clone()).unwrap_or_default();
-    let channels = channel.map_or_else(own_channels, |channel| vec![channel]);
+    let template_channels = || catalog.meta(name).map(|meta| meta.channels.clone()).unwrap_or_default();
+    let channels = channel.map_or_else(template_channels, |channel| vec![channel]);
     let render = |channel: ChannelKind| (channel, catalog.render(&inputs, channel, sample_slot(channel)));
     Ok((template, channels.into_iter().map(render).collect()))
 }
@@ -214,6 +214,7 @@ impl Preview {
 /// Each part's output file, if it has one, and its text, which ends in a newline.
 type PreviewParts = Vec<(Option<&'static str>, String)>;
 
+/// Returns a message's section heading and its parts.
 fn format_message(message: RenderedContent) -> (String, PreviewParts) {
     match message {
         RenderedContent::Email(email) => ("Email".to_owned(), email_parts(*email)),
@@ -289,7 +290,7 @@ fn sample_inputs(catalog: &TemplateCatalog, template: &TemplateRef, data: Box<Ra
     }
 }
 
-/// Returns the sample recipient's address slot on a channel.
+/// Returns the slot (the name under which the inputs list an address) of the sample recipient's address on a channel.
 pub(super) const fn sample_slot(channel: ChannelKind) -> &'static str {
     match channel {
         ChannelKind::Email => "to",

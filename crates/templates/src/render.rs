@@ -45,8 +45,8 @@ pub enum NumberCheck {
     Skip,
 }
 
-/// Renders the message for one address slot. If the inputs name a template, `template` is the version that they are
-/// pinned to.
+/// Renders the message for the address that `slot` names. If the inputs name a template, `template` is the version
+/// that they are pinned to.
 ///
 /// # Errors
 /// If the content has nothing for the channel, or cannot be rendered with this data.
@@ -193,7 +193,7 @@ fn render_inline(
         ChannelKind::Sms => build_sms(inline.sms.as_deref().ok_or_else(|| missing_field("sms"))?)?,
         ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush | ChannelKind::Expo => {
             let push_json = inline.push.as_ref().ok_or_else(|| missing_field("push"))?;
-            build_push(push_json.get(), channel, inputs.push_format).map_err(|problem| problem.at_pointer("/push"))?
+            build_push(push_json.get(), channel, inputs.push_format).map_err(|error| error.at_pointer("/push"))?
         }
         ChannelKind::Inbox => RenderedContent::Inbox {
             payload: build_inbox_payload(inline.push.as_ref().ok_or_else(|| missing_field("push"))?.get())?,
@@ -221,8 +221,8 @@ fn build_email(
     if subject.len() > MAX_SUBJECT_BYTES {
         return Err(too_large_error("the subject", MAX_SUBJECT_BYTES, "bytes"));
     }
-    let fits = |part: &Option<String>| part.as_ref().is_none_or(|part| part.len() <= MAX_BODY_BYTES);
-    if !fits(&body.text) || !fits(&body.html) {
+    let is_within_limit = |part: &Option<String>| part.as_ref().is_none_or(|part| part.len() <= MAX_BODY_BYTES);
+    if !is_within_limit(&body.text) || !is_within_limit(&body.html) {
         return Err(too_large_error("a body part", MAX_BODY_BYTES, "bytes"));
     }
     for (index, (name, value)) in headers.iter().enumerate() {
@@ -318,11 +318,11 @@ fn parse_data(data: &str) -> Result<RawJson<'_>, RenderError> {
         return Err(render_error("the data must be a JSON object".to_owned()));
     }
     if data.member(BUILTIN_VARIABLE).is_some() {
-        let mut problem = render_error(format!(
+        let mut reserved_name_error = render_error(format!(
             "`{BUILTIN_VARIABLE}` is reserved for built-in variables and cannot be used in the data"
         ));
-        problem.pointer = Some(format!("/{BUILTIN_VARIABLE}"));
-        return Err(problem);
+        reserved_name_error.pointer = Some(format!("/{BUILTIN_VARIABLE}"));
+        return Err(reserved_name_error);
     }
     Ok(data)
 }
@@ -331,6 +331,7 @@ fn parse_data(data: &str) -> Result<RawJson<'_>, RenderError> {
 struct TemplateRenderer<'a> {
     template: &'a Template,
     locale: &'a str,
+    /// The template variables: the caller's data and the built-in values.
     values: Value,
     /// Variants of `values` for [`NumberCheck`]: (exact numbers printed as floats, real floats).
     /// `None` if the data has no numbers that need exact representation, or the check is skipped.
@@ -351,8 +352,9 @@ impl<'a> TemplateRenderer<'a> {
         number_check: NumberCheck,
     ) -> Result<Self, RenderError> {
         let data = parse_data(data)?;
-        // Large data is converted lazily, as the template reads it. Cells need only the top-level names and strings. A
-        // digest's cells need its nested items too, so a digest, whose size is limited, is converted eagerly.
+        // Large data is converted lazily, as the template reads it. For data from a table row (`cells`), only the
+        // top-level names and strings are needed up front. A digest of rows needs its nested items too, so it is
+        // converted eagerly; its size is limited.
         let is_large = data.as_str().len() > MIN_LARGE_DATA_BYTES && cells.is_none_or(|cells| cells.items.is_empty());
         let large_data = is_large.then(|| LargeData::new(data, |_| true));
         let to_json = |value: RawJson<'_>| match value.kind() {
@@ -395,12 +397,12 @@ impl<'a> TemplateRenderer<'a> {
             ChannelKind::Sms => {
                 let file = self.require_file(SMS)?;
                 build_sms(&self.render_file(&file, MAX_BODY_BYTES)?)
-                    .map_err(|problem| self.attribute_error_to_file(problem, &file))?
+                    .map_err(|error| self.attribute_error_to_file(error, &file))?
             }
             ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush | ChannelKind::Expo => {
                 let file = self.require_file(PUSH)?;
                 build_push(&self.render_file(&file, MAX_BODY_BYTES)?, channel, inputs.push_format)
-                    .map_err(|problem| self.attribute_error_to_file(problem, &file))?
+                    .map_err(|error| self.attribute_error_to_file(error, &file))?
             }
             ChannelKind::Inbox => RenderedContent::Inbox { payload: self.render_inbox_payload()? },
             ChannelKind::Webhook => RenderedContent::Webhook {
@@ -418,12 +420,12 @@ impl<'a> TemplateRenderer<'a> {
 
     fn render_email(&self, to: &Destinations) -> Result<EmailMessage, RenderError> {
         let subject = self.render_file(&self.require_file(SUBJECT)?, MAX_SUBJECT_BYTES)?;
-        let (text, html) = self.template.find_body(self.locale);
+        let (text_path, html_path) = self.template.find_body(self.locale);
         let render_part = |path: Option<String>| {
             path.map(|path| self.render_file(&path, MAX_BODY_BYTES).map(text::with_trailing_newline)).transpose()
         };
-        let images = html.as_ref().and_then(|path| self.template.inline_images.get(path));
-        let body = EmailBody { text: render_part(text)?, html: render_part(html)? };
+        let images = html_path.as_ref().and_then(|path| self.template.inline_images.get(path));
+        let body = EmailBody { text: render_part(text_path)?, html: render_part(html_path)? };
         let mut headers = Vec::new();
         for name in self.template.meta.headers.keys() {
             let value = self.render_file(&header_template_name(name), mail_rules::MAX_HEADER_VALUE_LEN)?;
@@ -433,7 +435,7 @@ impl<'a> TemplateRenderer<'a> {
             }
         }
         let mut email =
-            build_email(to, &subject, body, headers).map_err(|problem| self.attribute_error_to_file(problem, ""))?;
+            build_email(to, &subject, body, headers).map_err(|error| self.attribute_error_to_file(error, ""))?;
         email.attachments = images
             .into_iter()
             .flatten()
@@ -466,12 +468,12 @@ impl<'a> TemplateRenderer<'a> {
     fn render_inbox_payload(&self) -> Result<String, RenderError> {
         let file = self.require_file(PUSH)?;
         build_inbox_payload(&self.render_file(&file, MAX_BODY_BYTES)?)
-            .map_err(|problem| self.attribute_error_to_file(problem, &file))
+            .map_err(|error| self.attribute_error_to_file(error, &file))
     }
 
-    fn attribute_error_to_file(&self, problem: RenderError, file: &str) -> RenderError {
+    fn attribute_error_to_file(&self, error: RenderError, file: &str) -> RenderError {
         let name = &self.template.files.name;
-        problem.in_file(if file.is_empty() { name.clone() } else { format!("{name}/{file}") })
+        error.in_file(if file.is_empty() { name.clone() } else { format!("{name}/{file}") })
     }
 
     fn require_file(&self, file: &str) -> Result<String, RenderError> {
@@ -480,23 +482,23 @@ impl<'a> TemplateRenderer<'a> {
             .ok_or_else(|| self.attribute_error_to_file(missing_part_error(&format!("{file} is missing")), file))
     }
 
-    /// Maps a problem back to the author's source: resolves a pointer that starts with a template-local variable to a
+    /// Maps an error back to the author's source: resolves a pointer that starts with a template-local variable to a
     /// pointer into the data, and a line of a generated file to its source file and line.
-    fn map_to_source(&self, mut problem: RenderError) -> RenderError {
+    fn map_to_source(&self, mut error: RenderError) -> RenderError {
         let template_dir = format!("{}/", self.template.files.name);
-        let path = problem.file.strip_prefix(&template_dir).unwrap_or(&problem.file);
-        let first_segment = problem.pointer.as_deref().and_then(|pointer| pointer.split('/').nth(1));
+        let path = error.file.strip_prefix(&template_dir).unwrap_or(&error.file);
+        let first_segment = error.pointer.as_deref().and_then(|pointer| pointer.split('/').nth(1));
         let variable_origin =
             first_segment.and_then(|name| self.template.compiled().variable_origins.get(path)?.get(name));
         if let Some(origin) = variable_origin {
-            problem.pointer.clone_from(origin);
+            error.pointer.clone_from(origin);
         }
-        let (file, line) = self.template.source_location(path, problem.line);
-        if (file.as_str(), line) != (path, problem.line) {
-            problem.line = line;
-            problem.file = if file.starts_with(SHARED) { file } else { format!("{template_dir}{file}") };
+        let (file, line) = self.template.source_location(path, error.line);
+        if (file.as_str(), line) != (path, error.line) {
+            error.line = line;
+            error.file = if file.starts_with(SHARED) { file } else { format!("{template_dir}{file}") };
         }
-        problem
+        error
     }
 
     fn render_file(&self, path: &str, max_bytes: usize) -> Result<String, RenderError> {
@@ -508,9 +510,9 @@ impl<'a> TemplateRenderer<'a> {
         let environment = regional::with_region(environment, region);
         let render_with =
             |values: &Value| language::render(&environment, &self.template.files.name, path, values, max_bytes);
-        let rendered = render_with(&self.values).map_err(|problem| match &self.cells {
-            Some(cells) => cells.explain_error(self.map_to_source(problem)),
-            None => self.map_to_source(problem),
+        let rendered = render_with(&self.values).map_err(|error| match &self.cells {
+            Some(cells) => cells.explain_error(self.map_to_source(error)),
+            None => self.map_to_source(error),
         })?;
         if let Some((with_exact_numbers, with_floats)) = &self.float_contexts {
             // The template engine silently compares an exact number with a native number by type, not by value. Fail if

@@ -19,7 +19,7 @@ const STARTER_FILES: [(&str, &str); 5] = [
 
 /// Names for which a new template starts as a copy of the built-in template of that name. Any other name gets the
 /// starter email, so that adding a built-in template does not change what a command creates.
-const COPIED_BY_NAME: [&str; 4] = ["login_code", "order_shipped", "receipt", "weekly_digest"];
+const NAMES_COPIED_FROM_BUILT_IN: [&str; 4] = ["login_code", "order_shipped", "receipt", "weekly_digest"];
 
 #[derive(Debug, Error)]
 pub enum ScaffoldError {
@@ -34,7 +34,7 @@ pub enum ScaffoldError {
 }
 
 /// Creates the template `name` under `dir` and returns the files written. It is a copy of the built-in template
-/// `source_template`, or else of `name` if that is in `COPIED_BY_NAME`, or else a starter email.
+/// `source_template`, or else of `name` if that is in `NAMES_COPIED_FROM_BUILT_IN`, or else a starter email.
 ///
 /// # Errors
 /// [`ScaffoldError`]. No partial template remains, because it would stop the server from starting.
@@ -43,7 +43,7 @@ pub fn create_template(dir: &Path, name: &str, source_template: Option<&str>) ->
         return Err(ScaffoldError::InvalidName);
     }
     let mut built_in = FolderContents::built_in().templates;
-    let source_template = source_template.or(COPIED_BY_NAME.contains(&name).then_some(name));
+    let source_template = source_template.or(NAMES_COPIED_FROM_BUILT_IN.contains(&name).then_some(name));
     let files: FilesByPath = match (source_template.and_then(|source| built_in.remove(source)), source_template) {
         (Some(files), _) => files,
         (None, None) => STARTER_FILES.into_iter().map(|(path, text)| (path.to_owned(), text.to_owned())).collect(),

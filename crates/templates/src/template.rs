@@ -124,7 +124,7 @@ impl Template {
 
     /// Validates and compiles the files. Skips MJML files for which no HTML was generated.
     fn compile_files(files: TemplateFiles, provenance: TemplateProvenance) -> Result<Self, Vec<TemplateError>> {
-        let problem = |file: &str, line: usize, message: String| TemplateError {
+        let error_at = |file: &str, line: usize, message: String| TemplateError {
             template: files.name.clone(),
             file: file.to_owned(),
             line,
@@ -132,7 +132,7 @@ impl Template {
             column: 0,
         };
         let to_problems = |file: &'static str, messages: Vec<String>| {
-            messages.into_iter().map(move |detail| problem(file, 0, detail))
+            messages.into_iter().map(move |detail| error_at(file, 0, detail))
         };
         let mut problems = Vec::new();
         let meta = match files.files.get(META).map(|text| TemplateMeta::parse(&files.name, text)) {
@@ -143,13 +143,13 @@ impl Template {
             }
             None if files.refused.contains(META) => None,
             None => {
-                problems.push(problem(META, 0, "is missing".to_owned()));
+                problems.push(error_at(META, 0, "is missing".to_owned()));
                 None
             }
         };
         for (path, text) in files.files.iter().filter(|(path, _)| path.ends_with(SAMPLE)) {
             if let Err(error) = Json::parse(text) {
-                problems.push(problem(path, 0, error.to_string()));
+                problems.push(error_at(path, 0, error.to_string()));
             }
         }
         let sources = collect_sources(&files, meta.as_ref());
@@ -160,7 +160,7 @@ impl Template {
         problems.extend(
             attachments::check_inline_images(&files)
                 .into_iter()
-                .map(|(location, detail)| problem(&location.file, location.line, detail)),
+                .map(|(location, detail)| error_at(&location.file, location.line, detail)),
         );
         let mut environment = language::environment();
         let errors = compile_sources(&mut environment, &sources, provenance);
@@ -189,7 +189,8 @@ impl Template {
         }
     }
 
-    /// Makes all of a tenant template's operations count against its work budget.
+    /// Makes all operations count against the work budget if the template was stored by a tenant. Only such a template
+    /// has a [`SOURCE_HASH`] file.
     fn with_metering(mut self) -> Result<Self, Vec<TemplateError>> {
         if let Some(compiled) = self.compiled.get_mut().filter(|_| self.files.contains(SOURCE_HASH)) {
             metering::enable(&mut compiled.environment)
@@ -238,10 +239,11 @@ impl Template {
     #[must_use]
     pub fn find_body(&self, locale: &str) -> (Option<String>, Option<String>) {
         let if_exists = |path: String| self.files.contains(&path).then_some(path);
-        let html = |folder: &str| if_exists(join_path(folder, HTML)).or_else(|| if_exists(join_path(folder, MJML)));
+        let find_html =
+            |folder: &str| if_exists(join_path(folder, HTML)).or_else(|| if_exists(join_path(folder, MJML)));
         self.search_folders(locale)
             .into_iter()
-            .map(|folder| (if_exists(join_path(folder, TEXT)), html(folder)))
+            .map(|folder| (if_exists(join_path(folder, TEXT)), find_html(folder)))
             .find(|(text, html)| text.is_some() || html.is_some())
             .unwrap_or_default()
     }

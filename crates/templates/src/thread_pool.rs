@@ -44,7 +44,7 @@ pub enum TemplateJobError {
     Panicked,
 }
 
-/// Counts the jobs of one kind that were abandoned and are still running.
+/// Counts the abandoned jobs that are still running, for one group of jobs such as a template's renders.
 pub type AbandonedJobCount = Arc<AtomicUsize>;
 
 type JobFn = Box<dyn FnOnce() + Send>;
@@ -60,6 +60,7 @@ struct JobState {
     abandoned_count: AbandonedJobCount,
 }
 
+// The values of `JobState::phase`.
 const WAITING: u8 = 0;
 const RUNNING: u8 = 1;
 const DONE: u8 = 2;

@@ -61,25 +61,27 @@ pub enum NumberMode {
 /// Converts JSON to a template value. Also returns whether any number needed exact representation.
 #[must_use]
 pub fn from_json(json: &Json, mode: NumberMode) -> (Value, bool) {
-    let mut has_exact = false;
-    let value = convert(json, mode, &mut has_exact);
-    (value, has_exact)
+    let mut has_exact_number = false;
+    let value = convert(json, mode, &mut has_exact_number);
+    (value, has_exact_number)
 }
 
-fn convert(json: &Json, mode: NumberMode, has_exact: &mut bool) -> Value {
+fn convert(json: &Json, mode: NumberMode, has_exact_number: &mut bool) -> Value {
     match json {
         Json::Null => Value::from(()),
         Json::Bool(value) => Value::from(*value),
         Json::Text(text) => Value::from(text.as_str()),
-        Json::List(items) => Value::from(items.iter().map(|item| convert(item, mode, has_exact)).collect::<Vec<_>>()),
+        Json::List(items) => {
+            Value::from(items.iter().map(|item| convert(item, mode, has_exact_number)).collect::<Vec<_>>())
+        }
         Json::Object(members) => {
             // Sorted by name, so that iterating over an object is deterministic.
             let sorted_members: BTreeMap<String, Value> =
-                members.iter().map(|(name, value)| (name.clone(), convert(value, mode, has_exact))).collect();
+                members.iter().map(|(name, value)| (name.clone(), convert(value, mode, has_exact_number))).collect();
             Value::from(sorted_members)
         }
         Json::Number(text) => parse_native_integer(text).unwrap_or_else(|| {
-            *has_exact = true;
+            *has_exact_number = true;
             let float: f64 = text.parse().unwrap_or(f64::NAN);
             match mode {
                 NumberMode::Exact => Value::from_object(ExactNumber { text: text.clone(), float }),
@@ -107,45 +109,45 @@ fn parse_native_integer(text: &str) -> Option<Value> {
 /// # Errors
 /// If the value cannot be represented in JSON or is too large.
 pub fn to_json(value: &Value, max_bytes: usize) -> Result<Json, &'static str> {
-    BoundedJsonWriter { remaining_bytes: max_bytes }.write_value(value)
+    BoundedJsonConverter { remaining_bytes: max_bytes }.convert_value(value)
 }
 
-struct BoundedJsonWriter {
+struct BoundedJsonConverter {
     remaining_bytes: usize,
 }
 
-impl BoundedJsonWriter {
+impl BoundedJsonConverter {
     fn consume_budget(&mut self, bytes: usize) -> Result<(), &'static str> {
         self.remaining_bytes = self.remaining_bytes.checked_sub(bytes).ok_or("the value is too large for `tojson`")?;
         Ok(())
     }
 
-    fn write_text(&mut self, text: &str) -> Result<String, &'static str> {
+    fn copy_text(&mut self, text: &str) -> Result<String, &'static str> {
         self.consume_budget(text.len() + 2)?;
         Ok(text.to_owned())
     }
 
-    fn write_value(&mut self, value: &Value) -> Result<Json, &'static str> {
+    fn convert_value(&mut self, value: &Value) -> Result<Json, &'static str> {
         self.consume_budget(1)?;
         Ok(match value.kind() {
             ValueKind::None => Json::Null,
             ValueKind::Bool => Json::Bool(value.is_true()),
             ValueKind::Number => Json::Number(value.to_string()),
-            ValueKind::String => Json::Text(self.write_text(value.as_str().unwrap_or_default())?),
+            ValueKind::String => Json::Text(self.copy_text(value.as_str().unwrap_or_default())?),
             ValueKind::Seq | ValueKind::Iterable => {
                 let items = value.try_iter().map_err(|_| "the value cannot be represented as JSON")?;
-                Json::List(items.map(|item| self.write_value(&item)).collect::<Result<_, _>>()?)
+                Json::List(items.map(|item| self.convert_value(&item)).collect::<Result<_, _>>()?)
             }
             ValueKind::Map => {
                 let names = value.try_iter().map_err(|_| "the value cannot be represented as JSON")?;
-                let write_member = |name: Value| {
+                let convert_member = |name: Value| {
                     let member_value = value.get_item(&name).map_err(|_| "the value cannot be represented as JSON")?;
-                    Ok((self.write_text(&name.to_string())?, self.write_value(&member_value)?))
+                    Ok((self.copy_text(&name.to_string())?, self.convert_value(&member_value)?))
                 };
-                Json::Object(names.map(write_member).collect::<Result<_, &'static str>>()?)
+                Json::Object(names.map(convert_member).collect::<Result<_, &'static str>>()?)
             }
             ValueKind::Plain => match value.downcast_object_ref::<ExactNumber>() {
-                Some(exact) => Json::Number(self.write_text(&exact.text)?),
+                Some(exact) => Json::Number(self.copy_text(&exact.text)?),
                 None => return Err("the value cannot be represented as JSON"),
             },
             ValueKind::Undefined => return Err("an undefined value cannot be represented as JSON"),
@@ -189,8 +191,8 @@ mod tests {
     #[test]
     fn exact_numbers_are_ordered_by_value() {
         let list = Json::parse("[10.50, 9.75, 10.5, -0.0, 0.0]").unwrap();
-        let (value, has_exact) = from_json(&list, NumberMode::Exact);
-        assert!(has_exact);
+        let (value, has_exact_number) = from_json(&list, NumberMode::Exact);
+        assert!(has_exact_number);
         let mut items: Vec<Value> = value.try_iter().unwrap().collect();
         assert_eq!(items[0], items[2]);
         assert_eq!(items[3], items[4]);

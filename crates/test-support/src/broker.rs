@@ -14,19 +14,20 @@ use crate::ports::free_ports;
 pub struct Broker {
     /// The scheme of the broker's URL.
     pub kind: &'static str,
-    /// The broker's own port, the port that clients connect to, and two spare ports.
+    /// The broker's own port, the port that clients connect to, and RabbitMQ's epmd and Erlang distribution ports.
     pub ports: [u16; 4],
     folder: tempfile::TempDir,
     process: Option<Child>,
 }
 
 impl Broker {
-    /// Starts the broker. `client_port` receives the broker's port and returns the port that clients should connect to.
-    pub fn start(kind: &'static str, client_port: impl FnOnce(u16) -> u16) -> Self {
+    /// Starts the broker. `choose_client_port` receives the broker's port and returns the port that clients
+    /// should connect to.
+    pub fn start(kind: &'static str, choose_client_port: impl FnOnce(u16) -> u16) -> Self {
         let [port, epmd_port, distribution_port] = free_ports();
         let folder = tempfile::tempdir().expect("failed to create a temporary directory");
         let mut broker =
-            Self { kind, ports: [port, client_port(port), epmd_port, distribution_port], folder, process: None };
+            Self { kind, ports: [port, choose_client_port(port), epmd_port, distribution_port], folder, process: None };
         broker.restart();
         broker
     }

@@ -24,19 +24,19 @@ pub fn first_half(generate: impl FnOnce() -> String) -> String {
     update_and_read(|[first, _]| *first = generate())[0].clone()
 }
 
-/// Returns the second half, after applying `change` to it if `UPDATE_DOCS` is set.
-pub fn second_half(change: impl FnOnce(&str) -> String) -> String {
-    update_and_read(|[_, second]| *second = change(second))[1].clone()
+/// Returns the second half, after applying `edit` to it if `UPDATE_DOCS` is set.
+pub fn second_half(edit: impl FnOnce(&str) -> String) -> String {
+    update_and_read(|[_, second]| *second = edit(second))[1].clone()
 }
 
-fn update_and_read(change: impl FnOnce(&mut [String; 2])) -> [String; 2] {
+fn update_and_read(edit: impl FnOnce(&mut [String; 2])) -> [String; 2] {
     // Tests run in parallel processes, and each reads the file before writing it. `fs::write` keeps the inode, so the
     // lock stays valid until `lock_file` is dropped.
     let lock_file = File::open(GUARANTEES_PATH).unwrap();
     lock_file.lock().unwrap();
     if is_updating() {
         let mut halves = read_halves();
-        change(&mut halves);
+        edit(&mut halves);
         fs::write(GUARANTEES_PATH, halves.concat()).unwrap();
     }
     read_halves()

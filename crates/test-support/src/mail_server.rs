@@ -37,9 +37,9 @@ impl MailServer {
             fs::create_dir(root.join(name)).unwrap();
             make_world_readable(&root.join(name));
         }
-        run("chown", &["postfix", &path_string(&root.join("lib"))]);
-        run("chown", &["mail:mail", &path_string(&root.join("mail"))]);
-        run("chown", &["mail:mail", &path_string(&root.join("maildir"))]);
+        run_command("chown", &["postfix", &path_string(&root.join("lib"))]);
+        run_command("chown", &["mail:mail", &path_string(&root.join("mail"))]);
+        run_command("chown", &["mail:mail", &path_string(&root.join("maildir"))]);
         fs::write(root.join("postfix/main.cf"), postfix_main_cf(root, lmtp_port)).unwrap();
         fs::write(root.join("postfix/master.cf"), postfix_master_cf(smtp_port)).unwrap();
         fs::write(root.join("dovecot/dovecot.conf"), dovecot_conf(root, lmtp_port, [imap_port, imaps_port])).unwrap();
@@ -55,7 +55,7 @@ impl MailServer {
             .expect("dovecot (Debian: dovecot-core, dovecot-lmtpd, dovecot-imapd)");
         // From here on, any failure drops `server`, which stops both processes.
         let server = Self { folder, dovecot, smtp_port, imap_port, imaps_port };
-        run("postfix", &["-c", &path_string(&server.folder.path().join("postfix")), "start"]);
+        run_command("postfix", &["-c", &path_string(&server.folder.path().join("postfix")), "start"]);
         Self::wait_for_greeting(smtp_port, "220 ");
         Self::wait_for_greeting(lmtp_port, "220 ");
         Self::wait_for_greeting(imap_port, "* OK");
@@ -137,7 +137,7 @@ fn make_world_readable(path: &Path) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn run(program: &str, arguments: &[&str]) {
+fn run_command(program: &str, arguments: &[&str]) {
     let output = Command::new(program).args(arguments).output().unwrap_or_else(|error| panic!("{program}: {error}"));
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{program} {arguments:?}: {stderr} (the tests run as root)");

@@ -1,5 +1,5 @@
-//! Runs moto, an independent implementation of the AWS APIs, with signature checking on. It has the SQS queue `e` and
-//! the verified SES domain `example.com`, and exits with the process that started it.
+//! Runs moto, an independent implementation of the AWS APIs, with signature checking on. It has an SQS queue named `e`
+//! and the verified SES domain `example.com`, and exits with the process that started it.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdout, Stdio};
@@ -44,25 +44,25 @@ impl Moto {
 
     pub fn enqueue(&mut self, events: impl IntoIterator<Item = Value>) {
         let bodies: Vec<String> = events.into_iter().map(|event| event.to_string()).collect();
-        self.run(&json!(["enqueue", bodies]));
+        self.send_command(&json!(["enqueue", bodies]));
     }
 
     /// Publishes to an SNS topic that delivers to the queue. `attributes` is an object of strings.
     pub fn publish_through_sns(&mut self, body: &Value, attributes: &Value) {
-        self.run(&json!(["publish", body.to_string(), attributes]));
+        self.send_command(&json!(["publish", body.to_string(), attributes]));
     }
 
     /// Returns the number of messages that have not been deleted.
     pub fn queue_length(&mut self) -> usize {
-        serde_json::from_value(self.run(&json!(["count"]))).unwrap()
+        serde_json::from_value(self.send_command(&json!(["count"]))).unwrap()
     }
 
     /// Returns the `id`, `destinations` and `raw` text of each email that SES accepted.
     pub fn sent_emails(&mut self) -> Vec<Value> {
-        serde_json::from_value(self.run(&json!(["emails"]))).unwrap()
+        serde_json::from_value(self.send_command(&json!(["emails"]))).unwrap()
     }
 
-    fn run(&mut self, command: &Value) -> Value {
+    fn send_command(&mut self, command: &Value) -> Value {
         self.process.stdin.as_mut().unwrap().write_all(format!("{command}\n").as_bytes()).unwrap();
         read_reply(&mut self.replies)
     }

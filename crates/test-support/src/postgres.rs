@@ -43,13 +43,14 @@ wait
 "#;
 
 /// Returns the path of a program of the newest Postgres that is installed.
-fn program(name: &str) -> PathBuf {
+fn postgres_program_path(name: &str) -> PathBuf {
     let versions = fs::read_dir("/usr/lib/postgresql").expect("Postgres is not installed: run scripts/prepare");
     let paths = versions.map(|version| version.unwrap().path().join("bin").join(name));
     paths.filter(|path| path.exists()).max().expect("Postgres is not installed: run scripts/prepare")
 }
 
-fn unprivileged(folder: &Path, script: &str, script_name: &str) -> Command {
+/// Builds a command that runs `script` in `folder`, with `"$@"` set up to run unprivileged. `script_name` becomes `$0`.
+fn unprivileged_command(folder: &Path, script: &str, script_name: &str) -> Command {
     let mut command = Command::new("bash");
     command
         .arg("-c")
@@ -60,7 +61,7 @@ fn unprivileged(folder: &Path, script: &str, script_name: &str) -> Command {
     command
 }
 
-fn run(command: &mut Command) {
+fn run_to_success(command: &mut Command) {
     let output = command.output().expect("failed to run a command");
     assert!(output.status.success(), "{command:?} failed: {output:?}");
 }
@@ -68,31 +69,31 @@ fn run(command: &mut Command) {
 /// Creates the folder `data` for a new server. The first such folder is cached as an archive beside the test binaries,
 /// because `initdb` costs five times as much as unpacking it.
 fn create_data_folder(parent: &Path) {
-    let initdb = program("initdb");
+    let initdb = postgres_program_path("initdb");
     let version = initdb.ancestors().nth(2).and_then(Path::file_name).unwrap().to_string_lossy();
     let archive = std::env::current_exe().unwrap().with_file_name(format!("postgres-{version}-data.tar"));
     if archive.exists() {
-        return run(Command::new("tar").arg("-xpf").arg(&archive).current_dir(parent));
+        return run_to_success(Command::new("tar").arg("-xpf").arg(&archive).current_dir(parent));
     }
     let args = ["-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync", "--wal-segsize=1"];
-    run(unprivileged(parent, r#"exec "$@""#, "initdb").arg(&initdb).args(args));
+    run_to_success(unprivileged_command(parent, r#"exec "$@""#, "initdb").arg(&initdb).args(args));
     let new_archive = NamedTempFile::new_in(archive.parent().unwrap()).unwrap();
-    run(Command::new("tar").arg("-cf").arg(new_archive.path()).arg("data").current_dir(parent));
+    run_to_success(Command::new("tar").arg("-cf").arg(new_archive.path()).arg("data").current_dir(parent));
     new_archive.persist(&archive).unwrap();
 }
 
 /// A running server, which is stopped on drop.
-struct Process(Child);
+struct ServerProcess(Child);
 
-impl Process {
+impl ServerProcess {
     fn start(folder: &Path, stop_signal: &str, server: &Path, args: &[&str]) -> Self {
-        let mut command = unprivileged(folder, WATCHDOG_SCRIPT, stop_signal);
+        let mut command = unprivileged_command(folder, WATCHDOG_SCRIPT, stop_signal);
         command.arg(server).args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Self(command.spawn().expect("failed to run bash"))
     }
 }
 
-impl Drop for Process {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         // `wait` closes the watchdog script's standard input, which makes the script stop the server.
         self.0.wait().ok();
@@ -101,7 +102,7 @@ impl Drop for Process {
 
 /// A server whose superuser is `postgres`.
 pub struct PostgresServer {
-    process: Option<Process>,
+    process: Option<ServerProcess>,
     folder: TempDir,
     port: u16,
     database_count: AtomicU32,
@@ -138,7 +139,8 @@ impl PostgresServer {
     /// Stops the server if it is running, and starts it with the same data and port.
     pub fn restart(&mut self) {
         self.stop();
-        self.process = Some(Process::start(self.folder.path(), "QUIT", &program("postgres"), &["-D", "data"]));
+        self.process =
+            Some(ServerProcess::start(self.folder.path(), "QUIT", &postgres_program_path("postgres"), &["-D", "data"]));
         let description = format!("Postgres starts in {}", self.folder.path().display());
         wait_until(&description, START_TIMEOUT, || self.psql("postgres", "SELECT 1").status.success().then_some(()));
     }
@@ -187,7 +189,7 @@ impl PostgresServer {
     }
 
     fn psql(&self, database: &str, statements: &str) -> Output {
-        let mut command = Command::new(program("psql"));
+        let mut command = Command::new(postgres_program_path("psql"));
         command.args(["-qAtXw", "-v", "ON_ERROR_STOP=1", "-c", statements]).arg(self.url_of(database));
         command.output().expect("failed to run psql")
     }
@@ -196,7 +198,7 @@ impl PostgresServer {
 /// PgBouncer in transaction mode. It resets a server connection after every transaction, so a client that relies on
 /// session state fails every time.
 pub struct PgBouncer {
-    _process: Process,
+    _process: ServerProcess,
     _folder: TempDir,
     port: u16,
 }
@@ -211,7 +213,7 @@ impl PgBouncer {
             server.port
         );
         fs::write(folder.path().join("pgbouncer.ini"), config).unwrap();
-        let process = Process::start(folder.path(), "KILL", Path::new("pgbouncer"), &["pgbouncer.ini"]);
+        let process = ServerProcess::start(folder.path(), "KILL", Path::new("pgbouncer"), &["pgbouncer.ini"]);
         let description = "PgBouncer starts (scripts/prepare installs it)";
         wait_until(description, START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port)).ok());
         Self { _process: process, _folder: folder, port }

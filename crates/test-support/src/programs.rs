@@ -2,12 +2,14 @@
 
 use std::process::Command;
 
+/// Builds a command that runs `code` in Python.
 pub fn python(code: &str) -> Command {
     let mut command = Command::new(std::env::var("BELFRY_TEST_PYTHON").unwrap_or_else(|_| "python3".to_owned()));
     command.args(["-c", code]).env("no_proxy", "127.0.0.1");
     command
 }
 
+/// Builds a command that runs `code` in Node.js.
 pub fn node(code: &str) -> Command {
     let mut command = Command::new("node");
     command.args(["-e", code]).env("NODE_PATH", std::env::var("BELFRY_TEST_NODE_MODULES").unwrap_or_default());

@@ -101,11 +101,11 @@ pub(crate) fn lint_template(
     classes: &UnsubscribeByClass,
 ) -> Vec<LintFinding> {
     let mut linter = TemplateLinter { template, findings: Vec::new() };
-    linter.report_warnings();
+    linter.report_compile_warnings();
     linter.check_wording();
     linter.check_unsafe_values();
-    linter.check_styles();
-    linter.check_layout();
+    linter.report_style_notes();
+    linter.report_layout_problem();
     linter.check_variables();
     linter.check_parts();
     linter.check_locale_folders();
@@ -148,7 +148,7 @@ impl TemplateLinter<'_> {
         self.template.files.files.iter().filter(|(path, _)| is_part(path)).collect()
     }
 
-    fn report_warnings(&mut self) {
+    fn report_compile_warnings(&mut self) {
         for warning in self.template.warnings.clone() {
             self.add_finding(LintLevel::Warning, "compile", (&warning.file, warning.line), warning.message);
         }
@@ -199,13 +199,13 @@ impl TemplateLinter<'_> {
         }
     }
 
-    fn check_styles(&mut self) {
+    fn report_style_notes(&mut self) {
         for (location, message) in self.template.files.notes.clone() {
             self.add_finding(LintLevel::Info, "styles", (&location.file, location.line), message);
         }
     }
 
-    fn check_layout(&mut self) {
+    fn report_layout_problem(&mut self) {
         if let Some(message) = self.template.layout_problem.clone() {
             self.add_finding(LintLevel::Info, "built_in_layout", (SHARED, 0), message);
         }
@@ -302,6 +302,7 @@ impl TemplateLinter<'_> {
         }
     }
 
+    /// Renders the sample data in every locale and on every channel, and checks each message.
     fn check_samples(&mut self, catalog: &TemplateCatalog) {
         if !self.template.files.files.contains_key(SAMPLE) {
             return self.add_finding(
@@ -414,6 +415,6 @@ fn sample_keys(text: Option<&String>, sample: Option<&Json>) -> Vec<(String, usi
     if let Some(sample) = sample {
         collect_keys(sample, &mut keys);
     }
-    let line = |key: &str| text.map_or(0, |text| wording::line_of(text, &format!("\"{key}\"")));
-    keys.into_iter().map(|key| (line(&key), key)).map(|(line, key)| (key, line)).collect()
+    let first_line_of = |key: &str| text.map_or(0, |text| wording::line_of(text, &format!("\"{key}\"")));
+    keys.into_iter().map(|key| (first_line_of(&key), key)).map(|(line, key)| (key, line)).collect()
 }

@@ -15,15 +15,15 @@ impl TemplateLinter<'_> {
         let folders = template.files.files.keys().filter_map(|path| path.split_once('/')).map(|(folder, _)| folder);
         for folder in folders.filter(|folder| is_locale(folder)).collect::<BTreeSet<&str>>() {
             let is_same_locale = |other: &&str| other.eq_ignore_ascii_case(folder);
-            let duplicate =
-                template.locales().into_iter().skip(1).find(is_same_locale).filter(|duplicate| *duplicate != folder);
+            let equivalent_folder =
+                template.locales().into_iter().skip(1).find(is_same_locale).filter(|other| *other != folder);
             if is_same_locale(&template.meta.locale.as_str()) {
                 unused_folders.push((
                     folder,
                     "never used: the template's default locale is read from the parent folder".to_owned(),
                 ));
-            } else if let Some(duplicate) = duplicate {
-                unused_folders.push((folder, format!("never used: `{duplicate}` is the same locale")));
+            } else if let Some(equivalent_folder) = equivalent_folder {
+                unused_folders.push((folder, format!("never used: `{equivalent_folder}` is the same locale")));
             }
         }
         for (folder, message) in unused_folders {
@@ -31,6 +31,7 @@ impl TemplateLinter<'_> {
         }
     }
 
+    /// Reports the parts that are missing in each locale other than the default.
     pub(super) fn check_translations(&mut self) {
         let default_locale = self.template.meta.locale.as_str();
         let other_locales =
@@ -72,9 +73,9 @@ impl TemplateLinter<'_> {
 
     /// Checks the email body. Its text and HTML always come from the same folder, whatever other folders contain.
     fn check_body_translated(&mut self, locale: &str) {
-        let (text_path, html) = self.template.find_body(locale);
-        let folder = |path: &String| path.rsplit_once('/').map(|(folder, _)| folder.to_owned());
-        let Some(body_folder) = text_path.as_ref().or(html.as_ref()).and_then(folder) else {
+        let (text_path, html_source_path) = self.template.find_body(locale);
+        let folder_of = |path: &String| path.rsplit_once('/').map(|(folder, _)| folder.to_owned());
+        let Some(body_folder) = text_path.as_ref().or(html_source_path.as_ref()).and_then(folder_of) else {
             for part in [TEXT, HTML, MJML].into_iter().filter(|part| self.has_part(part)).collect::<Vec<_>>() {
                 self.report_untranslated(locale, part, "this part");
             }
@@ -88,7 +89,7 @@ impl TemplateLinter<'_> {
         if body_folder != locale {
             return;
         }
-        if html.is_none() && (self.has_part(HTML) || self.has_part(MJML)) {
+        if html_source_path.is_none() && (self.has_part(HTML) || self.has_part(MJML)) {
             let message = format!(
                 "email in locale `{locale}` has no HTML part: text and HTML are taken from the same folder, and \
                  `{body_folder}/` has only the text"
@@ -96,7 +97,7 @@ impl TemplateLinter<'_> {
             self.add_finding(LintLevel::Warning, "missing_html", (&format!("{body_folder}/{HTML}"), 0), message);
         }
         if text_path.is_none() && self.has_part(TEXT) {
-            let html_path = html.unwrap_or_default();
+            let html_path = html_source_path.unwrap_or_default();
             let message = format!(
                 "email in locale `{locale}` has a text part generated from {html_path}; a hand-written one reads \
                  better"

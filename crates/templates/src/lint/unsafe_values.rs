@@ -32,6 +32,7 @@ pub(super) fn find_unsafe_values(html: &str) -> Vec<(usize, String)> {
     findings
 }
 
+/// Returns why the value is unsafe at its position in the start tag, or `None` if it is in a quoted attribute value.
 fn check_value_in_start_tag(start_tag: &StartTag, value_tag: &TemplateTag) -> Option<String> {
     let contains_tag = |range: &std::ops::Range<usize>| range.contains(&value_tag.range.start);
     let Some(attribute) = start_tag.attributes.iter().find(|candidate| contains_tag(&candidate.range)) else {

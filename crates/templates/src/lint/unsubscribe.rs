@@ -37,7 +37,7 @@ impl TemplateLinter<'_> {
 
     /// Whether a file, or any file it includes, uses the unsubscribe or preferences link.
     fn has_unsubscribe_link(&self, path: &str) -> bool {
-        let (mut seen, mut pending) = (BTreeSet::new(), vec![path.to_owned()]);
+        let (mut visited_paths, mut pending) = (BTreeSet::new(), vec![path.to_owned()]);
         while let Some(path) = pending.pop() {
             let variables = self.template.compiled().variables.get(&path).map_or(&[][..], Vec::as_slice);
             if variables.iter().any(|name| LINK_VARIABLES.contains(&name.as_str())) {
@@ -45,7 +45,7 @@ impl TemplateLinter<'_> {
             }
             let text = self.template.files.template_sources().find(|(file_path, _)| **file_path == path);
             let included_paths = text.map(|(_, text)| referenced_files(text)).unwrap_or_default();
-            pending.extend(included_paths.into_iter().filter(|name| seen.insert(name.clone())));
+            pending.extend(included_paths.into_iter().filter(|name| visited_paths.insert(name.clone())));
         }
         false
     }

@@ -144,10 +144,10 @@ pub(super) fn is_delta(name: &str) -> bool {
 
 /// Returns the 1-based line of the first occurrence of `needle`, or 0 if there is none.
 pub(super) fn line_of(text: &str, needle: &str) -> usize {
-    text.find(needle).map_or(0, |at| text[..at].matches('\n').count() + 1)
+    text.find(needle).map_or(0, |offset| text[..offset].matches('\n').count() + 1)
 }
 
-/// Returns the lines that use the filter.
+/// Returns the 1-based numbers of the lines that use the Jinja filter named `filter`.
 pub(super) fn lines_with_filter(text: &str, filter: &'static str) -> impl Iterator<Item = usize> {
     let uses_filter = move |line: &str| {
         line.split('|').skip(1).any(|after_pipe| {
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_are_found_as_words() {
+    fn filter_names_match_only_whole_words() {
         let text = "{{ a|safe }}\n{{ a|safely }}\n{{ a | safe}}\nsafe | b";
         assert_eq!(lines_with_filter(text, "safe").collect::<Vec<_>>(), [1, 3]);
     }

@@ -15,7 +15,7 @@ use crate::language::data_free_error;
 
 /// Name of the filter that charges for a value's full size, including nested values.
 const FULL_SIZE_FILTER: &str = "metered";
-/// Like [`FULL_SIZE_FILTER`] for the right side of `in`, where an object is searched by key and so is free.
+/// Like [`FULL_SIZE_FILTER`], for the right side of `in`. An object costs no fuel there, because it is searched by key.
 const CONTAINER_FILTER: &str = "metered_container";
 /// Name of the filter that charges only for a string, which is scanned when it is indexed.
 const TEXT_FILTER: &str = "metered_text";
@@ -31,7 +31,7 @@ const BYTES_PER_VALUE: usize = 8;
 /// Maximum size of an argument that is used once per item, in bytes.
 const MAX_PER_ITEM_ARGUMENT_BYTES: usize = 1_024;
 
-/// Rewrites every file in the environment so that these operations consume fuel.
+/// Rewrites every file in the environment so that comparing, searching, sorting and indexing consume fuel.
 ///
 /// # Errors
 /// The path of a file that exceeds the parser's nesting limit once it is rewritten.
@@ -44,17 +44,19 @@ pub fn enable(environment: &mut Environment<'static>) -> Result<(), String> {
         environment.add_template_owned(path.clone(), source).map_err(|_| path)?;
     }
     environment.add_global(ENABLED_GLOBAL, true);
-    environment.add_filter(FULL_SIZE_FILTER, |state: &State, value: Value| charge(state, &value).map(|()| value));
+    environment
+        .add_filter(FULL_SIZE_FILTER, |state: &State, value: Value| charge_full_size(state, &value).map(|()| value));
     environment
         .add_filter(CONTAINER_FILTER, |state: &State, value: Value| charge_container(state, &value).map(|()| value));
     environment.add_filter(TEXT_FILTER, |state: &State, value: Value| {
         state.consume_fuel(fuel_for(value.as_str().map_or(0, str::len))).map(|()| value)
     });
     environment.add_filter(ARGUMENT_LIMIT_FILTER, limit_per_item_argument);
-    // The following charge fuel themselves: `select` and `map` can call them by name, which bypasses the rewriting.
+    // The filter and tests below charge fuel themselves, because `select` and `map` can call them by name, which
+    // bypasses the rewriting.
     environment.add_filter("trim", trim);
     environment.add_test("in", |state: &State, value: Value, container: Value| {
-        charge(state, &value)?;
+        charge_full_size(state, &value)?;
         charge_container(state, &container)?;
         tests::is_in(state, &value, &container)
     });
@@ -84,17 +86,17 @@ const fn fuel_for(bytes: usize) -> u64 {
     (bytes / BYTES_PER_FUEL_UNIT) as u64
 }
 
-fn charge(state: &State, value: &Value) -> Result<(), Error> {
-    let remaining_fuel = state.fuel_levels().map_or(0, |(_, remaining)| remaining) as usize;
-    state.consume_fuel(fuel_for(measure(value, (remaining_fuel + 1).saturating_mul(BYTES_PER_FUEL_UNIT))))
+fn charge_full_size(state: &State, value: &Value) -> Result<(), Error> {
+    let remaining_fuel = state.fuel_levels().map_or(0, |(_, fuel_left)| fuel_left) as usize;
+    state.consume_fuel(fuel_for(deep_size(value, (remaining_fuel + 1).saturating_mul(BYTES_PER_FUEL_UNIT))))
 }
 
 fn charge_container(state: &State, container: &Value) -> Result<(), Error> {
-    if container.kind() == ValueKind::Map { Ok(()) } else { charge(state, container) }
+    if container.kind() == ValueKind::Map { Ok(()) } else { charge_full_size(state, container) }
 }
 
 /// Returns the size of a value and everything in it, in bytes. Stops counting above `limit`.
-fn measure(value: &Value, limit: usize) -> usize {
+fn deep_size(value: &Value, limit: usize) -> usize {
     let mut size = BYTES_PER_VALUE + value.as_str().map_or(0, str::len);
     let kind = value.kind();
     if !matches!(kind, ValueKind::Seq | ValueKind::Iterable | ValueKind::Map) {
@@ -106,15 +108,15 @@ fn measure(value: &Value, limit: usize) -> usize {
             break;
         }
         if kind == ValueKind::Map {
-            size += value.get_item(&item).map_or(0, |member| measure(&member, limit - size));
+            size += value.get_item(&item).map_or(0, |member| deep_size(&member, limit - size));
         }
-        size += measure(&item, limit.saturating_sub(size));
+        size += deep_size(&item, limit.saturating_sub(size));
     }
     size
 }
 
 fn limit_per_item_argument(value: Value) -> Result<Value, Error> {
-    if measure(&value, MAX_PER_ITEM_ARGUMENT_BYTES) > MAX_PER_ITEM_ARGUMENT_BYTES {
+    if deep_size(&value, MAX_PER_ITEM_ARGUMENT_BYTES) > MAX_PER_ITEM_ARGUMENT_BYTES {
         return Err(data_free_error("an argument that a filter applies to every item must be at most 1 KiB"));
     }
     Ok(value)

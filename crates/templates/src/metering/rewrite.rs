@@ -15,9 +15,9 @@ const SELECTING_FILTERS: &[&str] = &["reject", "rejectattr", "select", "selectat
 /// Tests whose cost does not depend on the size of the value.
 const TYPE_TESTS: &[&str] =
     &["boolean", "defined", "iterable", "mapping", "none", "number", "sequence", "string", "undefined"];
-/// Maximum length of a string literal whose comparison is free.
+/// Maximum length of a string literal that can be compared without charging fuel.
 const MAX_FREE_LITERAL_BYTES: usize = 256;
-/// Maximum constant index at which indexing a string is free.
+/// Maximum constant index at which a string can be indexed without charging fuel.
 const MAX_FREE_INDEX: i64 = 256;
 
 /// Returns the rewritten source, or `None` if nothing in it needs to change.
@@ -44,7 +44,8 @@ pub(super) fn rewrite(source: &str, syntax: &SyntaxConfig) -> Option<String> {
 struct Rewriter<'s> {
     source: &'s str,
     token_starts: Vec<usize>,
-    /// Insertions at one offset apply in this order, so an inner expression must be visited before the one around it.
+    /// (offset, text to insert) pairs. Insertions at the same offset apply in list order, so an inner expression must
+    /// be visited before the one around it.
     insertions: Vec<(usize, String)>,
 }
 
@@ -71,36 +72,36 @@ impl Rewriter<'_> {
             Stmt::Do(node) => node.call.args.iter().map(argument_value).chain([&node.call.expr]).collect(),
             Stmt::Template(_) | Stmt::EmitRaw(_) | Stmt::Block(_) => Vec::new(),
         };
-        expressions.into_iter().for_each(|expression| self.visit(expression));
+        expressions.into_iter().for_each(|expression| self.visit_expression(expression));
         child_statements(statement).into_iter().flatten().for_each(|child| self.visit_statement(child));
     }
 
-    fn visit(&mut self, expression: &Expr<'_>) {
+    fn visit_expression(&mut self, expression: &Expr<'_>) {
         use BinOpKind::{Eq, Gt, Gte, In, Lt, Lte, Ne};
         let operands = operands(expression);
-        operands.iter().for_each(|operand| self.visit(operand));
+        operands.iter().for_each(|operand| self.visit_expression(operand));
         match expression {
             Expr::BinOp(node) if matches!(node.op, In) => {
-                self.wrap(&node.left, FULL_SIZE_FILTER);
-                self.wrap(&node.right, CONTAINER_FILTER);
+                self.wrap_in_filter(&node.left, FULL_SIZE_FILTER);
+                self.wrap_in_filter(&node.right, CONTAINER_FILTER);
             }
             // Comparing with a short literal is cheap, because a comparison stops at the end of the shorter operand.
             Expr::BinOp(_) if operands.iter().any(|operand| is_short_literal(operand)) => {}
             Expr::BinOp(node) if matches!(node.op, Eq | Ne | Lt | Lte | Gt | Gte) => {
-                operands.iter().for_each(|operand| self.wrap(operand, FULL_SIZE_FILTER));
+                operands.iter().for_each(|operand| self.wrap_in_filter(operand, FULL_SIZE_FILTER));
             }
-            Expr::Compare(_) => operands.iter().for_each(|operand| self.wrap(operand, FULL_SIZE_FILTER)),
-            Expr::Map(node) => node.keys.iter().for_each(|key| self.wrap(key, FULL_SIZE_FILTER)),
+            Expr::Compare(_) => operands.iter().for_each(|operand| self.wrap_in_filter(operand, FULL_SIZE_FILTER)),
+            Expr::Map(node) => node.keys.iter().for_each(|key| self.wrap_in_filter(key, FULL_SIZE_FILTER)),
             Expr::Test(node) if !TYPE_TESTS.contains(&node.name) => {
-                self.wrap(&node.expr, FULL_SIZE_FILTER);
-                node.args.first().into_iter().for_each(|first| self.bracket_bare_argument(argument_value(first)));
+                self.wrap_in_filter(&node.expr, FULL_SIZE_FILTER);
+                node.args.first().into_iter().for_each(|first| self.parenthesize_bare_argument(argument_value(first)));
             }
             Expr::Filter(node) => self.meter_filter(node),
             Expr::GetItem(node) if !is_cheap_subscript(&node.subscript_expr) => {
-                self.wrap_indexed(&node.expr);
-                self.wrap(&node.subscript_expr, FULL_SIZE_FILTER);
+                self.meter_indexed_value(&node.expr);
+                self.wrap_in_filter(&node.subscript_expr, FULL_SIZE_FILTER);
             }
-            Expr::Slice(node) => self.wrap_indexed(&node.expr),
+            Expr::Slice(node) => self.meter_indexed_value(&node.expr),
             _ => {}
         }
     }
@@ -111,11 +112,11 @@ impl Rewriter<'_> {
         }
         let is_per_item = PER_ITEM_FILTERS.contains(&filter.name);
         if is_per_item || SELECTING_FILTERS.contains(&filter.name) {
-            filter.expr.iter().for_each(|input| self.wrap(input, FULL_SIZE_FILTER));
+            filter.expr.iter().for_each(|input| self.wrap_in_filter(input, FULL_SIZE_FILTER));
         }
         for (index, argument) in filter.args.iter().enumerate() {
             let is_attribute_name = index == 0 && matches!(filter.name, "selectattr" | "rejectattr");
-            self.wrap(
+            self.wrap_in_filter(
                 argument_value(argument),
                 if is_per_item || is_attribute_name { ARGUMENT_LIMIT_FILTER } else { FULL_SIZE_FILTER },
             );
@@ -123,7 +124,7 @@ impl Rewriter<'_> {
     }
 
     /// Applies `filter` to the value of the expression, unless that value is known to be small.
-    fn wrap(&mut self, expression: &Expr<'_>, filter: &str) {
+    fn wrap_in_filter(&mut self, expression: &Expr<'_>, filter: &str) {
         if is_short_literal(expression) || matches!(expression, Expr::UnaryOp(_) | Expr::Compare(_) | Expr::Test(_)) {
             return;
         }
@@ -134,7 +135,7 @@ impl Rewriter<'_> {
 
     /// Turns `is eq b[i]` into `is eq (b[i])`, so that a bracket inserted before `b` is not mistaken for the start of
     /// the argument list.
-    fn bracket_bare_argument(&mut self, argument: &Expr<'_>) {
+    fn parenthesize_bare_argument(&mut self, argument: &Expr<'_>) {
         if let Some(start) = self.start_of(argument)
             && matches!(argument, Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Slice(_) | Expr::Call(_))
             && !self.source[..start].trim_end().ends_with(['(', '*', '='])
@@ -146,7 +147,7 @@ impl Rewriter<'_> {
 
     /// Meters the value before a subscript. The closing bracket goes directly before the subscript, after any brackets
     /// around the value.
-    fn wrap_indexed(&mut self, expression: &Expr<'_>) {
+    fn meter_indexed_value(&mut self, expression: &Expr<'_>) {
         let next_token = self.token_starts.partition_point(|start| *start < expression.span().end_offset as usize);
         let end = self.token_starts[next_token..].iter().find(|start| !self.source[**start..].starts_with(')'));
         if let (Some(start), Some(&end)) = (self.start_of(expression), end) {

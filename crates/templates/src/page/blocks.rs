@@ -58,7 +58,7 @@ pub fn check_block_nesting(masked: &MaskedText, source: &str) -> Result<(), (usi
                     };
                     track_statements((masked, source), value, &container, &mut open_blocks)?;
                 }
-                if emits_wrapper(&start_tag.name)
+                if emits_wrapper_markup(&start_tag.name)
                     && !start_tag.self_closing
                     && !VOID_ELEMENTS.contains(&start_tag.name.as_str())
                 {
@@ -70,7 +70,7 @@ pub fn check_block_nesting(masked: &MaskedText, source: &str) -> Result<(), (usi
                 track_statements((masked, source), range, &container, &mut open_blocks)?;
             }
             HtmlToken::End { name, .. } => {
-                if emits_wrapper(&name) && containers.len() > 1 {
+                if emits_wrapper_markup(&name) && containers.len() > 1 {
                     containers.pop();
                 }
             }
@@ -79,11 +79,12 @@ pub fn check_block_nesting(masked: &MaskedText, source: &str) -> Result<(), (usi
     Ok(())
 }
 
-fn emits_wrapper(name: &str) -> bool {
+fn emits_wrapper_markup(name: &str) -> bool {
     name.starts_with("mj") && name != RAW_ELEMENT
 }
 
-/// Tracks the statements in `range`, all of which are inside `container`.
+/// Updates `open_blocks` for the statements in `range`, all of which are inside `container`. Fails if a statement
+/// continues or ends a block that began in another container.
 fn track_statements(
     (masked, source): (&MaskedText, &str),
     range: Range<usize>,

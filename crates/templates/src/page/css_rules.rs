@@ -94,13 +94,13 @@ fn blank_comments(css: &str) -> Option<String> {
 
 /// Finds the first of `delimiters` outside brackets and quotes.
 fn find_top_level(css: &str, delimiters: &[char]) -> Option<usize> {
-    let (mut depth, mut quote, mut escaped) = (0_usize, None, false);
+    let (mut depth, mut quote, mut is_escaped) = (0_usize, None, false);
     for (offset, c) in css.char_indices() {
-        if std::mem::take(&mut escaped) {
+        if std::mem::take(&mut is_escaped) {
             continue;
         }
         match (quote, c) {
-            (_, '\\') => escaped = true,
+            (_, '\\') => is_escaped = true,
             (Some(open_quote), c) if c == open_quote => quote = None,
             (Some(_), _) => {}
             (None, '"' | '\'') => quote = Some(c),

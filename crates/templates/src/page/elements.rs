@@ -11,6 +11,7 @@ const OPTIONAL_END_TAG_ELEMENTS: [&str; 14] =
     ["p", "li", "td", "th", "tr", "dt", "dd", "option", "tbody", "thead", "tfoot", "colgroup", "html", "body"];
 /// Statements that compose a page from several files, or from parts used elsewhere.
 const COMPOSITION_STATEMENTS: [&str; 7] = ["extends", "include", "import", "from", "block", "macro", "call"];
+/// Statements that open a block whose content may be omitted, repeated or transformed.
 const OPENING_STATEMENTS: [&str; 7] = ["if", "for", "macro", "call", "filter", "with", "autoescape"];
 
 /// Returns a statement's keyword, or an empty string for other tags.
@@ -50,7 +51,7 @@ pub fn referenced_files(text: &str) -> Vec<String> {
     paths
 }
 
-/// Whether the page is composed of more than this file.
+/// Whether the file uses any of [`COMPOSITION_STATEMENTS`], so that its text alone does not show the whole page.
 #[must_use]
 pub fn is_composed(tags: &[TemplateTag]) -> bool {
     tags.iter().any(|tag| COMPOSITION_STATEMENTS.contains(&statement_keyword(tag)))

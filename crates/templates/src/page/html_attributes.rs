@@ -61,13 +61,13 @@ pub fn apply(html: String, rules: &[AttributeRule]) -> Option<String> {
     for (start_tag, rule_indices) in
         match_selectors(&html, &selectors)?.into_iter().skip_while(|(tag, _)| tag.name != "body")
     {
-        let mut values = BTreeMap::new();
+        let mut values_by_name = BTreeMap::new();
         for (name, value) in
             rule_indices.into_iter().filter_map(|index| rules.get(index)).flat_map(|rule| &rule.attributes)
         {
-            values.insert(name, value);
+            values_by_name.insert(name, value);
         }
-        for (name, value) in values {
+        for (name, value) in values_by_name {
             edits.push(match start_tag.attribute(name) {
                 Some(existing) => (existing.range.clone(), format!("{name}=\"{value}\"")),
                 None => (start_tag.name_end..start_tag.name_end, format!(" {name}=\"{value}\"")),

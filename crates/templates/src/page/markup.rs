@@ -152,17 +152,17 @@ fn parse_attribute(text: &str, offset: usize) -> Attribute {
     if text.as_bytes().get(equals_offset) != Some(&b'=') {
         return Attribute { name, range: offset..name_end, value: None, quote: None };
     }
-    let value = skip_whitespace(equals_offset + 1);
-    let quote = text[value..].chars().next().filter(|c| matches!(c, '"' | '\''));
+    let value_start = skip_whitespace(equals_offset + 1);
+    let quote = text[value_start..].chars().next().filter(|c| matches!(c, '"' | '\''));
     let (value, end) = match quote {
         Some(quote) => {
-            let end = text[value + 1..].find(quote).map(|length| value + 1 + length);
-            (value + 1..end.unwrap_or(text.len()), end.map_or(text.len(), |end| end + 1))
+            let end = text[value_start + 1..].find(quote).map(|length| value_start + 1 + length);
+            (value_start + 1..end.unwrap_or(text.len()), end.map_or(text.len(), |end| end + 1))
         }
         None => {
-            let end = text[value..].find(|c: char| c.is_ascii_whitespace() || c == '>');
-            let end = end.map_or(text.len(), |length| value + length);
-            (value..end, end)
+            let end = text[value_start..].find(|c: char| c.is_ascii_whitespace() || c == '>');
+            let end = end.map_or(text.len(), |length| value_start + length);
+            (value_start..end, end)
         }
     };
     Attribute { name, range: offset..end, value: Some(value), quote }
@@ -210,14 +210,14 @@ mod tests {
     proptest! {
         #[test]
         fn tokens_are_ordered_and_in_bounds_for_any_input(text in "(<|</|>|\"|'|=| |/|p|style|class|<!--|-->|<style>|</style>|é|[a-z]{1,3}){0,60}") {
-            let mut last = 0;
+            let mut last_end = 0;
             for token in tokenize_html(&text) {
                 let range = match token {
                     HtmlToken::Start(start) => start.range,
                     HtmlToken::End { range, .. } | HtmlToken::RawText { range, .. } => range,
                 };
-                prop_assert!(last <= range.start && range.end <= text.len() && text.get(range.clone()).is_some());
-                last = range.end;
+                prop_assert!(last_end <= range.start && range.end <= text.len() && text.get(range.clone()).is_some());
+                last_end = range.end;
             }
         }
     }

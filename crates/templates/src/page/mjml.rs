@@ -206,7 +206,8 @@ fn find_displaced_tags(masked: &MaskedText, html: &str, source: &MappedSource) -
     errors
 }
 
-/// Adds to a message the element and attribute that contain the tag at `tag_offset`.
+/// Prefixes `message` with the element and attribute that contain the tag at `tag_offset`. Returns a more specific
+/// message instead if the tag is used as an attribute name.
 fn with_attribute_context(masked: &MaskedText, tag_offset: usize, message: &str) -> String {
     let attribute_name_error =
         find_tags_as_attributes(&masked.text, masked).into_iter().find(|(offset, _)| *offset == tag_offset);

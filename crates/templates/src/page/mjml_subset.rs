@@ -26,7 +26,7 @@ pub struct MjmlSubset {
     /// The ranges of the input that were replaced, in order, each with the length of its replacement.
     replaced_ranges: Vec<(Range<usize>, usize)>,
     /// The prefix of every placeholder; it occurs nowhere in the input.
-    prefix: String,
+    placeholder_prefix: String,
     /// The original text of each placeholder, by index.
     fragments: Vec<String>,
     /// The content of `<mj-raw position="file-start">`.
@@ -40,16 +40,16 @@ impl MjmlSubset {
     /// # Errors
     /// The first problem, with its offset in `input`.
     pub fn new(input: &str, elements: &[Element]) -> Result<Self, (usize, String)> {
-        let mut prefix = "belfrycontent".to_owned();
-        while input.contains(&prefix) {
-            prefix.push('q');
+        let mut placeholder_prefix = "belfrycontent".to_owned();
+        while input.contains(&placeholder_prefix) {
+            placeholder_prefix.push('q');
         }
         let mut rewriter = Rewriter {
             input,
             elements,
             nested_defaults: collect_nested_defaults(input, elements),
             edits: Vec::new(),
-            subset: Self { prefix, ..Self::default() },
+            subset: Self { placeholder_prefix, ..Self::default() },
         };
         if let Some(root) = elements.first() {
             // Only comments and declarations can precede the root, and nothing that follows it is output.
@@ -86,7 +86,7 @@ impl MjmlSubset {
     pub fn postprocess(&self, rendered: &str) -> Option<String> {
         let mut html = String::with_capacity(rendered.len());
         let mut copied_until = 0;
-        for placeholder in find_placeholders(rendered, &self.prefix) {
+        for placeholder in find_placeholders(rendered, &self.placeholder_prefix) {
             let Some(fragment) = self.fragments.get(placeholder.tag_index) else { continue };
             let Range { start, end } = placeholder.range;
             // A placeholder that passed through mrml as a comment stands for that whole comment.
@@ -154,9 +154,9 @@ impl<'a> Rewriter<'a> {
 
     fn rewrite_attributes(&mut self, element: &'a Element, classes: &'a str) {
         let start_tag = &element.start_tag;
-        let mut present_names = BTreeSet::new();
+        let mut present_attribute_names = BTreeSet::new();
         for attribute in &start_tag.attributes {
-            present_names.insert(attribute.name.as_str());
+            present_attribute_names.insert(attribute.name.as_str());
             let is_ignored = match start_tag.name.as_str() {
                 "mjml" => !ROOT_ATTRIBUTES.contains(&attribute.name.as_str()),
                 // All CSS rules are inlined, so `inline` has no effect.
@@ -174,7 +174,8 @@ impl<'a> Rewriter<'a> {
         // The element's own attributes take precedence over class defaults, and a later class over an earlier one.
         for class in classes.split_whitespace().rev() {
             let defaults = self.nested_defaults.get(&(class, start_tag.name.as_str())).copied().unwrap_or_default();
-            for attribute in defaults.iter().filter(|attribute| present_names.insert(attribute.name.as_str())) {
+            for attribute in defaults.iter().filter(|attribute| present_attribute_names.insert(attribute.name.as_str()))
+            {
                 let attribute_text = format!(" {}", format_attribute(self.input, attribute));
                 self.edits.push((start_tag.name_end..start_tag.name_end, attribute_text));
             }
@@ -247,7 +248,7 @@ impl<'a> Rewriter<'a> {
     /// Stores a fragment and returns the placeholder that stands for it.
     fn add_fragment(&mut self, fragment: String) -> String {
         self.subset.fragments.push(fragment);
-        format!("{}{}z", self.subset.prefix, self.subset.fragments.len() - 1)
+        format!("{}{}z", self.subset.placeholder_prefix, self.subset.fragments.len() - 1)
     }
 
     fn remove(&mut self, range: Range<usize>) {

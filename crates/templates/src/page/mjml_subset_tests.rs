@@ -111,7 +111,7 @@ fn a_class_sets_defaults_for_the_descendants_of_its_elements() {
 }
 
 #[test]
-fn raw_content_can_start_the_file_and_stand_between_links() {
+fn mj_raw_is_allowed_at_file_start_and_between_navbar_links() {
     let navbar = "<mj-navbar><mj-raw>{% for l in links %}</mj-raw><mj-navbar-link href=\"/\">{{ l }}</mj-navbar-link>\
         <mj-raw>{% endfor %}</mj-raw></mj-navbar>";
     let text = page("", navbar).replace("<mjml>", "<mjml><mj-raw position=\"file-start\"><!-- top --></mj-raw>");
@@ -121,7 +121,7 @@ fn raw_content_can_start_the_file_and_stand_between_links() {
 }
 
 #[test]
-fn errors_after_rewritten_text_name_their_own_line() {
+fn errors_after_rewritten_text_report_the_original_line() {
     let rewritten_prefix = "<mj-style inline=\"inline\">\n\n\np { top: 0 }</mj-style><!--\n-->\n";
     for (element, expected) in [
         ("<mj-breakpoint wide=1px />", "unknown attribute `wide` on <mj-breakpoint>"),
@@ -134,7 +134,7 @@ fn errors_after_rewritten_text_name_their_own_line() {
 
 proptest! {
     #[test]
-    fn no_markup_panics_or_leaves_a_placeholder(
+    fn arbitrary_markup_never_panics_or_leaks_a_placeholder(
         head in "(<mj-attributes>|</mj-attributes>|<mj-class name=a>|</mj-class>|<mj-text a=é />|<!--|-->| |é){0,8}",
         column in "(<mj-text>|</mj-text>|<mj-raw>|</mj-raw>|<li>|</b>|<!--|-->|<|>| |é|\\{\\{ a \\}\\}){0,8}",
     ) {

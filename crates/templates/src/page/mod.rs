@@ -46,6 +46,7 @@ const MAX_EXTENDS_DEPTH: usize = 10;
 /// Preprocesses the files that need it and returns the errors. Non-fatal hints are added to the files' `notes`.
 pub fn preprocess(files: &mut TemplateFiles, meta: Option<&TemplateMeta>) -> Vec<PageError> {
     let mut errors = Vec::new();
+    // `und` is the language tag for "undetermined".
     let default_locale = meta.map_or("und", |meta| &meta.locale);
     let mjml_paths: Vec<String> =
         files.files.keys().filter(|path| path.rsplit('/').next() == Some(MJML)).cloned().collect();

@@ -10,7 +10,7 @@ use super::tags::{MaskedText, TemplateTagKind};
 
 /// Maximum element nesting depth; the MJML parser recurses once per level.
 const MAX_DEPTH: usize = 100;
-/// The elements of MJML. Any other `mj-…` element would be sent unprocessed.
+/// The elements of MJML, each surrounded by spaces. Any other `mj-…` element would be sent unprocessed.
 const KNOWN_ELEMENTS: &str = " mj-accordion mj-accordion-element mj-accordion-text mj-accordion-title mj-all mj-attributes \
     mj-body mj-breakpoint mj-button mj-carousel mj-carousel-image mj-class mj-column mj-divider mj-font mj-group \
     mj-head mj-hero mj-html-attribute mj-html-attributes mj-image mj-navbar mj-navbar-link mj-preview mj-raw \
@@ -109,6 +109,7 @@ impl StructureParser {
         self.open_elements.last().map(|index| &self.elements[*index])
     }
 
+    /// Returns the name of the innermost open element, if it is one of [`LAYOUT_ELEMENTS`].
     fn layout_parent(&self) -> Option<&str> {
         self.innermost_open_element()
             .map(|element| element.start_tag.name.as_str())

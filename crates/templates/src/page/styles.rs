@@ -18,7 +18,7 @@ use super::mjml::AUTHOR_STYLE_MARKER;
 use super::tags::{TemplateTag, blank_template_tags, find_template_tags};
 
 /// The attribute that numbers the elements in the copy of the page that is passed to the CSS inliner.
-const NUMBER_ATTRIBUTE: &str = "data-belfry-number";
+const ELEMENT_NUMBER_ATTRIBUTE: &str = "data-belfry-number";
 /// Maximum element nesting depth; HTML parsing time is quadratic in it.
 const MAX_DEPTH: usize = 200;
 
@@ -63,13 +63,13 @@ impl<'t> ScannedPage<'t> {
             else {
                 continue;
             };
-            let is_unconditional = start_tag.attributes.iter().all(|attribute| match attribute.name.as_str() {
+            let applies_to_all_screens = start_tag.attributes.iter().all(|attribute| match attribute.name.as_str() {
                 "type" => true,
                 "media" => matches_every_screen(attribute.value.clone().map_or("", |value| &self.blanked_text[value])),
                 _ => false,
             });
             let is_by_author = self.blanked_text[range.clone()].trim_start().starts_with(AUTHOR_STYLE_MARKER);
-            if element_name != "style" || !is_unconditional || (author_styles_only && !is_by_author) {
+            if element_name != "style" || !applies_to_all_screens || (author_styles_only && !is_by_author) {
                 continue;
             }
             let offset = start_tag.range.start;
@@ -216,8 +216,8 @@ pub fn inline_css(text: &str, inherited: &[CssRule], author_styles_only: bool) -
     let is_composed_page = is_composed(&page.tags);
     let retained = retained_rules(&rules, is_composed_page || !dynamic_tags.is_empty() || unbalanced_tag.is_some());
     let styles = compute_styles(&page, &rules, &retained);
-    let all_resolved = styles.len() == page.start_tags().count() - dynamic_tags.len();
-    let can_remove_rules = !is_composed_page && dynamic_tags.is_empty() && all_resolved;
+    let all_elements_resolved = styles.len() == page.start_tags().count() - dynamic_tags.len();
+    let can_remove_rules = !is_composed_page && dynamic_tags.is_empty() && all_elements_resolved;
     let inlined_families = rules
         .iter()
         .zip(&retained)
@@ -240,8 +240,8 @@ pub fn strip_author_markers(text: &str) -> String {
     text.replace(AUTHOR_STYLE_MARKER, "")
 }
 
-/// Flags the rules that must stay in `<style>`: those whose matches are not known statically, and those that set the
-/// same properties as such a rule, because an inlined style would override it regardless of their order in the sheet.
+/// Returns, for each rule, whether it must stay in `<style>`. A rule stays if its matches are not known statically, or
+/// if it sets the same properties as a rule that stays: once inlined, it would override that rule whatever their order.
 fn retained_rules(rules: &[CssRule], nesting_unknown: bool) -> Vec<bool> {
     let mut retained: Vec<bool> = rules
         .iter()
@@ -266,16 +266,17 @@ fn retained_rules(rules: &[CssRule], nesting_unknown: bool) -> Vec<bool> {
     }
 }
 
-/// Runs the inliner and returns the style of each static element, by element number.
+/// Runs the inliner and returns the style of each static element, by element number. Skips the rules that
+/// are flagged in `retained`.
 fn compute_styles(page: &ScannedPage<'_>, rules: &[CssRule], retained: &[bool]) -> BTreeMap<usize, String> {
     let mut numbered_html = String::with_capacity(page.text.len() * 2);
     let mut copied_until = 0;
-    for (number, start_tag) in page.start_tags().enumerate() {
+    for (element_number, start_tag) in page.start_tags().enumerate() {
         if find_dynamic_tag(start_tag, &page.tags).is_some() {
             continue;
         }
         numbered_html.push_str(&page.blanked_text[copied_until..start_tag.name_end]);
-        numbered_html.push_str(&format!(" {NUMBER_ATTRIBUTE}=\"{number}\""));
+        numbered_html.push_str(&format!(" {ELEMENT_NUMBER_ATTRIBUTE}=\"{element_number}\""));
         copied_until = start_tag.name_end;
         if let Some(style) = start_tag.attribute("style") {
             numbered_html.push_str(&page.blanked_text[copied_until..style.range.start]);
@@ -307,9 +308,11 @@ fn compute_styles(page: &ScannedPage<'_>, rules: &[CssRule], retained: &[bool]) 
         let attribute_value = |name: &str| {
             start_tag.attribute(name).and_then(|attribute| attribute.value.clone()).map(|range| &inlined_html[range])
         };
-        if let Some(number) = attribute_value(NUMBER_ATTRIBUTE).and_then(|number| number.parse().ok()) {
+        if let Some(element_number) =
+            attribute_value(ELEMENT_NUMBER_ATTRIBUTE).and_then(|element_number| element_number.parse().ok())
+        {
             let style = attribute_value("style").unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
-            styles.entry(number).or_insert(style);
+            styles.entry(element_number).or_insert(style);
         }
     }
     styles

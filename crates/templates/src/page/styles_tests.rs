@@ -20,7 +20,7 @@ fn inlined_body(css: &str, body: &str) -> String {
 }
 
 #[test]
-fn rules_are_inlined_and_media_queries_stay() {
+fn rules_are_inlined_and_media_queries_stay_in_the_sheet() {
     let css = "p { color: red } .a { margin: 0; color: blue }\n\
                @media (max-width: 9px) { p { color: green !important } }\n a:hover, a { color: black }";
     let (output, notes) =
@@ -109,18 +109,18 @@ fn rules_from_the_parent_template_are_inlined_in_the_child() {
     assert_eq!(inline_css(child, &inherited, false).0, child.replace("<p>", "<p style=\"color: red\">"));
 }
 
-fn markup() -> impl Strategy<Value = String> {
+fn markup_strategy() -> impl Strategy<Value = String> {
     "(<p>|<p class=\"a\">|</p>|<table>|<tr>|<td>|</table>|<b>|</b>|<br>|\\{\\{ a \\}\\}|\\{% if a < b %\\}|\\{% else %\\}|\\{% endif %\\}|\\{% for x in y %\\}|\\{% endfor %\\}|<a href=\"\\{\\{ u \\}\\}\">|<i \\{\\{ x \\}\\}>|<!-- \\{% if c %\\} -->|&amp;|é| |\n){0,40}"
 }
 
 proptest! {
     #[test]
-    fn without_rules_nothing_changes(text in markup()) {
+    fn without_rules_nothing_changes(text in markup_strategy()) {
         prop_assert_eq!(inline_css(&text, &[], false).0, text);
     }
 
     #[test]
-    fn inlining_changes_only_style_attributes(text in markup()) {
+    fn inlining_changes_only_style_attributes(text in markup_strategy()) {
         let document = format!("<style>p, .a, td {{ top: 0 }} @media print {{ p {{ left: 0 }} }}</style>{text}");
         let (output, _) = inline_css(&document, &[], false);
         let (_, rest) = output.split_once("</style>").unwrap();

@@ -94,10 +94,10 @@ pub fn blank_template_tags(text: &str, tags: &[TemplateTag]) -> String {
 pub struct MaskedText {
     pub text: String,
     /// The prefix of every placeholder; it occurs nowhere else in the text.
-    prefix: String,
+    placeholder_prefix: String,
     tags: Vec<TemplateTag>,
     /// The offset of each placeholder in `text`.
-    offsets: Vec<usize>,
+    placeholder_offsets: Vec<usize>,
 }
 
 /// A placeholder found in the output, with the index of the tag it replaces.
@@ -110,23 +110,23 @@ pub struct Placeholder {
 impl MaskedText {
     #[must_use]
     pub fn new(text: &str, tags: Vec<TemplateTag>) -> Self {
-        let mut prefix = "belfrytag".to_owned();
-        while text.contains(&prefix) {
-            prefix.push('q');
+        let mut placeholder_prefix = "belfrytag".to_owned();
+        while text.contains(&placeholder_prefix) {
+            placeholder_prefix.push('q');
         }
         let mut masked = String::with_capacity(text.len());
-        let (mut copied_until, mut offsets) = (0, Vec::new());
+        let (mut copied_until, mut placeholder_offsets) = (0, Vec::new());
         for (index, tag) in tags.iter().enumerate() {
             masked.push_str(&text[copied_until..tag.range.start]);
-            offsets.push(masked.len());
+            placeholder_offsets.push(masked.len());
             // Comments produce no output, so they get no placeholder.
             if tag.kind != TemplateTagKind::CommentOrRaw || text[tag.range.clone()].starts_with("{%") {
-                masked.push_str(&format!("{prefix}{index}z"));
+                masked.push_str(&format!("{placeholder_prefix}{index}z"));
             }
             copied_until = tag.range.end;
         }
         masked.push_str(&text[copied_until..]);
-        Self { text: masked, prefix, tags, offsets }
+        Self { text: masked, placeholder_prefix, tags, placeholder_offsets }
     }
 
     #[must_use]
@@ -137,16 +137,16 @@ impl MaskedText {
     /// Returns the offset in `text` of a tag's placeholder.
     #[must_use]
     pub fn placeholder_offset(&self, tag_index: usize) -> usize {
-        self.offsets.get(tag_index).copied().unwrap_or_default()
+        self.placeholder_offsets.get(tag_index).copied().unwrap_or_default()
     }
 
     /// Converts an offset in the masked text to an offset in the source.
     #[must_use]
     pub fn to_source_offset(&self, offset: usize) -> usize {
-        match self.offsets.partition_point(|start| *start <= offset).checked_sub(1) {
+        match self.placeholder_offsets.partition_point(|start| *start <= offset).checked_sub(1) {
             None => offset,
             Some(tag_index) => {
-                let (start, source_range) = (self.offsets[tag_index], &self.tags[tag_index].range);
+                let (start, source_range) = (self.placeholder_offsets[tag_index], &self.tags[tag_index].range);
                 let placeholder_bytes = self.placeholder_at(start).map_or(0, |placeholder| placeholder.range.len());
                 if offset < start + placeholder_bytes {
                     source_range.start
@@ -158,7 +158,7 @@ impl MaskedText {
     }
 
     fn placeholder_at(&self, start: usize) -> Option<Placeholder> {
-        find_placeholders(self.text.get(start..)?, &self.prefix)
+        find_placeholders(self.text.get(start..)?, &self.placeholder_prefix)
             .next()
             .filter(|placeholder| placeholder.range.start == 0)
     }
@@ -166,7 +166,9 @@ impl MaskedText {
     /// Returns every placeholder in `output`, in order.
     #[must_use]
     pub fn placeholders(&self, output: &str) -> Vec<Placeholder> {
-        find_placeholders(output, &self.prefix).filter(|placeholder| placeholder.tag_index < self.tags.len()).collect()
+        find_placeholders(output, &self.placeholder_prefix)
+            .filter(|placeholder| placeholder.tag_index < self.tags.len())
+            .collect()
     }
 
     /// Replaces the placeholders in `output` with the tags from `source`, and maps the resulting lines to source
@@ -185,19 +187,19 @@ impl MaskedText {
             copied_until = placeholder.range.end;
             let range = &self.tags[placeholder.tag_index].range;
             let (tag, location) = (&source.text[range.clone()], source.locate(range.start));
-            let opener_len = 2 + usize::from(matches!(tag.as_bytes().get(2), Some(b'-' | b'+')));
-            text.push_str(&tag[..opener_len]);
+            let opening_delimiter_len = 2 + usize::from(matches!(tag.as_bytes().get(2), Some(b'-' | b'+')));
+            text.push_str(&tag[..opening_delimiter_len]);
             if lines.get(&line).is_some_and(|existing| *existing != location)
                 && self.tags[placeholder.tag_index].kind != TemplateTagKind::CommentOrRaw
             {
                 text.push('\n');
                 line += 1;
             }
-            text.push_str(&tag[opener_len..]);
+            text.push_str(&tag[opening_delimiter_len..]);
             lines.insert(line, location);
-            for (newline_offset, _) in tag[opener_len..].match_indices('\n') {
+            for (newline_offset, _) in tag[opening_delimiter_len..].match_indices('\n') {
                 line += 1;
-                lines.insert(line, source.locate(range.start + opener_len + newline_offset + 1));
+                lines.insert(line, source.locate(range.start + opening_delimiter_len + newline_offset + 1));
             }
         }
         text.push_str(&output[copied_until..]);
@@ -205,13 +207,13 @@ impl MaskedText {
     }
 }
 
-/// Finds the placeholders in `text`, which have the form `{prefix}{index}z`.
-pub fn find_placeholders<'t>(text: &'t str, prefix: &'t str) -> impl Iterator<Item = Placeholder> {
-    text.match_indices(prefix).filter_map(move |(offset, _)| {
-        let after_prefix = &text[offset + prefix.len()..];
+/// Finds the placeholders in `text`, which have the form `{placeholder_prefix}{index}z`.
+pub fn find_placeholders<'t>(text: &'t str, placeholder_prefix: &'t str) -> impl Iterator<Item = Placeholder> {
+    text.match_indices(placeholder_prefix).filter_map(move |(offset, _)| {
+        let after_prefix = &text[offset + placeholder_prefix.len()..];
         let digit_count = after_prefix.find('z')?;
         let tag_index = after_prefix[..digit_count].parse().ok()?;
-        Some(Placeholder { tag_index, range: offset..offset + prefix.len() + digit_count + 1 })
+        Some(Placeholder { tag_index, range: offset..offset + placeholder_prefix.len() + digit_count + 1 })
     })
 }
 

@@ -1,8 +1,8 @@
 //! Converts HTML to plain text, for recipients who do not read HTML.
 //!
 //! The sender can nest HTML arbitrarily deep, which costs a browser-style parser quadratic time and memory. So a single
-//! pass first reduces it to a small, balanced, shallow document with the same visible content, and only that is laid
-//! out.
+//! pass first reduces the HTML to a small, balanced, shallow document with the same visible content, and only that
+//! document is laid out as text.
 
 mod links;
 mod long_words;
@@ -27,12 +27,12 @@ pub fn from_html(html: &str) -> Option<String> {
     if html.len() > MAX_HTML_BYTES {
         return None;
     }
-    let layout = config::with_decorator(PlainTextDecorator::default())
+    let text_renderer = config::with_decorator(PlainTextDecorator::default())
         .no_table_borders()
         .no_link_wrapping()
         .allow_width_overflow();
     let (simplified, long_words) = HtmlSimplifier::default().simplify(&sanitize_markers(html));
-    let wrapped = long_words.restore(&layout.string_from_read(simplified.as_bytes(), LINE_WIDTH).ok()?);
+    let wrapped = long_words.restore(&text_renderer.string_from_read(simplified.as_bytes(), LINE_WIDTH).ok()?);
     let mut text = String::with_capacity(wrapped.len());
     let mut blank_line_count = 0;
     for line in wrapped.lines().map(str::trim_end) {
@@ -46,7 +46,7 @@ pub fn from_html(html: &str) -> Option<String> {
 }
 
 /// Maps a tag that affects text layout to its simplified equivalent.
-fn layout_tag(name: &str) -> Option<&'static str> {
+fn simplified_tag_name(name: &str) -> Option<&'static str> {
     Some(match name {
         "p" => "p",
         "div" | "section" | "article" | "main" | "header" | "footer" | "center" | "address" | "figure" => "div",
@@ -78,8 +78,8 @@ struct HtmlSimplifier {
     output: String,
     long_words: LongWords,
     open_elements: Vec<&'static str>,
-    /// For each open table, whether it is only for layout. Its cells are rendered as blocks, because text columns would
-    /// split links across lines.
+    /// For each open table, whether it is only for layout. A layout table's cells are rendered as blocks, because text
+    /// columns would split links across lines.
     table_is_layout: Vec<bool>,
     /// The name of the hidden element being skipped, and how many elements of that name are open.
     hidden_element: Option<(String, usize)>,
@@ -140,7 +140,7 @@ impl HtmlSimplifier {
             }
             return;
         }
-        let Some(name) = layout_tag(&tag.name) else { return };
+        let Some(name) = simplified_tag_name(&tag.name) else { return };
         let name = self.effective_tag(name, tag);
         match name {
             "br" | "hr" => self.output.push_str(if name == "br" { "<br>" } else { "<hr>" }),
@@ -272,6 +272,7 @@ fn find_attribute<'a>(attributes: &'a str, attribute_name: &str) -> Option<&'a s
     }
 }
 
+/// Whether the attributes include an inline style with `display: none`.
 fn is_hidden(attributes: &str) -> bool {
     find_attribute(attributes, "style").is_some_and(|style| {
         style.split(';').any(|declaration| {

@@ -59,6 +59,7 @@ const CONTENT_FIELDS: [&str; 11] =
     ["title", "body", "title_key", "body_key", "badge", "data", "silent", "apns", "fcm", "web_push", "expo"];
 /// Maximum number of action buttons. Browsers show two, iOS four.
 const MAX_ACTIONS: usize = 4;
+/// Maximum number of strings in `title_args` or `body_args`.
 const MAX_ARGS: usize = 20;
 /// Maximum badge value. A badge is an absolute count, not an increment, so a duplicate push does not change it.
 const MAX_BADGE: u64 = 1_000_000;
@@ -136,9 +137,10 @@ impl PushValidator {
         }
     }
 
-    fn check_text(&mut self, pointer: &str, value: &Json, max_chars: usize, multiline: bool) {
+    fn check_text(&mut self, pointer: &str, value: &Json, max_chars: usize, allow_line_breaks: bool) {
         let Json::Text(text) = value else { return self.add_error(pointer, "must be a string") };
-        // Skip the checks below for template output: it may include a person's name, so only payload size limits it.
+        // Skip the checks below for template output, which may include a person's name. Only the payload size limit
+        // applies to it.
         if !self.is_inline {
             return;
         }
@@ -146,7 +148,7 @@ impl PushValidator {
         if char_count > max_chars || char_count == 0 {
             return self.add_error(pointer, &format!("must have 1 to {max_chars} characters, has {char_count}"));
         }
-        let is_forbidden = |c: char| c.is_control() && !(multiline && matches!(c, '\n' | '\r' | '\t'));
+        let is_forbidden = |c: char| c.is_control() && !(allow_line_breaks && matches!(c, '\n' | '\r' | '\t'));
         if text.contains(is_forbidden) {
             self.add_error(pointer, "must not contain control characters");
         }

@@ -131,6 +131,7 @@ fn build_supplementary_aps(push: &ValidPush<'_>, is_background: bool) -> Json {
     Json::Object(aps.into_iter().filter(|(name, _)| name != "alert" || needs_alert).collect())
 }
 
+/// Whether the `apns` or `fcm` section sets or removes the iPhone alert. Always `false` in format V1.
 fn overrides_alert(push: &ValidPush<'_>) -> bool {
     let overrides =
         [push.json.get_path(&["apns", "aps", "alert"]), push.get("fcm").and_then(|fcm| fcm.get_path(&ALERT_PATH))];

@@ -68,7 +68,7 @@ pub enum PushFormat {
     /// ignores `apns` on FCM.
     #[default]
     V1,
-    /// Decides for each platform, after its overrides are applied.
+    /// Decides whether a push is visible separately for each platform, after that platform's overrides are applied.
     V2,
 }
 
@@ -175,7 +175,7 @@ impl<'a> ValidPush<'a> {
     }
 
     fn urgency(&self) -> Urgency {
-        // The `fcm` section can display an alert on iPhones alone.
+        // The `fcm` section can set an alert that only iPhones display, which `is_background` does not consider.
         let has_fcm_alert =
             self.format != PushFormat::V1 && self.is_override_set(&["fcm", "apns", "payload", "aps", "alert"]);
         match self.get_str("urgency") {

@@ -11,7 +11,7 @@ fn build(push: &Json, channel: ChannelKind) -> Result<PlatformPush, PushTooLarge
     build_payload(push, channel, PushFormat::CURRENT)
 }
 
-fn checked_payload(push: &str, channel: ChannelKind) -> String {
+fn validate_and_build_payload(push: &str, channel: ChannelKind) -> String {
     let push = json(push);
     assert_eq!(check(&push, PushFormat::CURRENT), []);
     build(&push, channel).unwrap().payload
@@ -23,7 +23,7 @@ fn one_push_is_converted_for_each_platform() {
         "image":"https://shop.example/42.png","category":"ORDER","thread":"order-42","data":{"order":"42"},
         "actions":[{"id":"track","title":"Track"}]}"#;
     assert_eq!(
-        checked_payload(push, Apns),
+        validate_and_build_payload(push, Apns),
         concat!(
             r#"{"aps":{"alert":{"title":"Shipped","body":"Order 42"},"badge":3,"sound":"ding.caf","category":"ORDER","#,
             r#""thread-id":"order-42","mutable-content":1},"order":"42","link":"https://shop.example/42","#,
@@ -31,7 +31,7 @@ fn one_push_is_converted_for_each_platform() {
         )
     );
     assert_eq!(
-        checked_payload(push, Fcm),
+        validate_and_build_payload(push, Fcm),
         concat!(
             r#"{"notification":{"title":"Shipped","body":"Order 42","image":"https://shop.example/42.png"},"#,
             r#""data":{"order":"42","link":"https://shop.example/42","category":"ORDER","thread":"order-42","#,
@@ -41,16 +41,16 @@ fn one_push_is_converted_for_each_platform() {
             r#""mutable-content":1}}},"webpush":{"fcm_options":{"link":"https://shop.example/42"}}}"#
         )
     );
-    assert_eq!(checked_payload(push, WebPush), json(push).to_string());
+    assert_eq!(validate_and_build_payload(push, WebPush), json(push).to_string());
 }
 
 #[test]
 fn localization_keys_map_to_each_platforms_fields() {
     let push = r#"{"title_key":"T","title_args":["42"],"body_key":"B","body_args":["Ann"]}"#;
     let alert = r#"{"title-loc-key":"T","title-loc-args":["42"],"loc-key":"B","loc-args":["Ann"]}"#;
-    assert_eq!(checked_payload(push, Apns), format!(r#"{{"aps":{{"alert":{alert}}}}}"#));
+    assert_eq!(validate_and_build_payload(push, Apns), format!(r#"{{"aps":{{"alert":{alert}}}}}"#));
     assert_eq!(
-        checked_payload(push, Fcm),
+        validate_and_build_payload(push, Fcm),
         format!(
             r#"{{"android":{{"notification":{{"title_loc_key":"T","title_loc_args":["42"],"body_loc_key":"B","body_loc_args":["Ann"]}}}},"apns":{{"payload":{{"aps":{{"alert":{alert}}}}}}}}}"#
         )
@@ -64,13 +64,13 @@ fn platform_sections_override_common_fields() {
         "fcm":{"android":{"notification":{"channel_id":"orders","sound":null}},"data":{"b":"2"}},
         "web_push":{"tag":"t","body":null}}"#;
     assert_eq!(
-        checked_payload(push, Apns),
+        validate_and_build_payload(push, Apns),
         r#"{"aps":{"alert":{"title":"T","body":"B"},"sound":{"critical":1,"name":"x"},"interruption-level":"critical"},"a":"1","n":9007199254740993}"#
     );
     assert_eq!(build(&json(push), Apns).unwrap().settings.push_type, PushType::Voip);
     assert_eq!(build(&json(push), Fcm).unwrap().settings.push_type, PushType::Alert);
     assert_eq!(
-        checked_payload(push, Fcm),
+        validate_and_build_payload(push, Fcm),
         concat!(
             r#"{"notification":{"title":"T","body":"B"},"data":{"a":"1","b":"2"},"#,
             r#""android":{"notification":{"channel_id":"orders"}},"#,
@@ -78,7 +78,10 @@ fn platform_sections_override_common_fields() {
             r#""n":9007199254740993},"headers":{"apns-push-type":"voip"}}}"#
         )
     );
-    assert_eq!(checked_payload(push, WebPush), r#"{"title":"T","sound":"default","data":{"a":"1"},"tag":"t"}"#);
+    assert_eq!(
+        validate_and_build_payload(push, WebPush),
+        r#"{"title":"T","sound":"default","data":{"a":"1"},"tag":"t"}"#
+    );
 }
 
 #[test]
@@ -105,7 +108,7 @@ fn an_invisible_push_is_a_background_push_of_normal_urgency() {
 }
 
 #[test]
-fn sizes_are_bytes_of_utf8_and_nothing_is_escaped() {
+fn payload_size_counts_utf8_bytes_and_non_ascii_text_is_not_escaped() {
     let push_with_title = |length: usize| json(&format!(r#"{{"title":"{}"}}"#, "你".repeat(length)));
     let apns_payload = build(&push_with_title(800), Apns).unwrap().payload;
     assert_eq!(
@@ -200,7 +203,7 @@ fn overrides_for_other_platforms_do_not_make_an_apple_background_push_visible() 
         assert_eq!(platform_push.settings.push_type, PushType::Background, "{section}");
     }
     assert_eq!(
-        checked_payload(&format!(r#"{{"image":"https://shop.example/a.png",{android_section}}}"#), Fcm),
+        validate_and_build_payload(&format!(r#"{{"image":"https://shop.example/a.png",{android_section}}}"#), Fcm),
         concat!(
             r#"{"apns":{"payload":{"aps":{"mutable-content":1,"content-available":1}}},"#,
             r#""android":{"notification":{"image":"https://shop.example/a.png","title":"T"}}}"#
@@ -213,7 +216,7 @@ fn apns_alert_override_via_fcm_keeps_common_text_and_the_fcm_section_takes_prece
     let push = r#"{"title":"T","body":"B","apns":{"aps":{"alert":{"body":"iOS"},"badge":1}},
         "fcm":{"apns":{"payload":{"aps":{"badge":2}}}}}"#;
     assert_eq!(
-        checked_payload(push, Fcm),
+        validate_and_build_payload(push, Fcm),
         r#"{"notification":{"title":"T","body":"B"},"apns":{"payload":{"aps":{"alert":{"title":"T","body":"iOS"},"badge":2}}}}"#
     );
 }
@@ -245,7 +248,7 @@ fn null_removes_a_member_at_any_depth() {
             .as_str(),
         ),
     ] {
-        assert_eq!(checked_payload(push, channel), expected, "{push}");
+        assert_eq!(validate_and_build_payload(push, channel), expected, "{push}");
     }
     assert_eq!(check(&json(r#"{"data":{"a":null}}"#), PushFormat::CURRENT)[0].pointer, "/data/a");
 }
@@ -271,7 +274,7 @@ fn the_fcm_size_limit_covers_each_platforms_overrides() {
 }
 
 #[test]
-fn a_background_push_must_have_no_visible_field_unless_it_is_already_stored() {
+fn a_background_push_rejects_subtitle_and_localization_keys_except_in_format_v1() {
     for field in ["subtitle", "title_key", "body_key"] {
         let push = json(&format!(r#"{{"{field}":"x","apns":{{"push_type":"background"}}}}"#));
         assert_eq!(check(&push, PushFormat::CURRENT)[0].pointer, "/apns/push_type", "{field}");
@@ -280,7 +283,7 @@ fn a_background_push_must_have_no_visible_field_unless_it_is_already_stored() {
 }
 
 #[test]
-fn a_push_stored_without_a_format_keeps_its_payload() {
+fn a_push_stored_without_a_format_is_built_with_the_v1_rules() {
     let build_v1 = |push: &str, channel| build_payload(&json(push), channel, PushFormat::default()).unwrap();
     let push_with_large_override = format!(r#"{{"title":"T","apns":{{"extra":"{}"}}}}"#, "x".repeat(5000));
     assert_eq!(build_v1(&push_with_large_override, Fcm).payload, r#"{"notification":{"title":"T"}}"#);

@@ -85,6 +85,7 @@ const NO_TIME_OF_DAY_MESSAGE: &str = "the value is a date without a time of day"
 const FORMAT_FAILED_MESSAGE: &str = "the date cannot be formatted";
 
 impl LocalizedMoment<'_> {
+    /// Returns the wall-clock time in the display zone, and its UTC offset (`None` for a date without a time).
     fn to_civil(&self) -> (civil::DateTime, Option<Offset>) {
         match self.moment {
             Moment::Date(date) => (date.at(0, 0, 0, 0), None),

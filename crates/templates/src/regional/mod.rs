@@ -68,7 +68,7 @@ pub fn register(env: &mut Environment<'static>) {
     });
 }
 
-fn current_region(state: &State) -> Result<Arc<RegionalSettings>, Error> {
+fn charge_and_get_region(state: &State) -> Result<Arc<RegionalSettings>, Error> {
     state.consume_fuel(FUEL_PER_CALL)?;
     let region =
         state.env().globals().find(|(name, _)| *name == REGION_GLOBAL).and_then(|(_, value)| value.downcast_object());
@@ -81,7 +81,7 @@ fn format_moment(
     (style, kwargs): (Option<&str>, Kwargs),
     format: fn(&LocalizedMoment<'_>) -> Result<String, &'static str>,
 ) -> Result<String, Error> {
-    let region = current_region(state)?;
+    let region = charge_and_get_region(state)?;
     let zone: Option<&str> = kwargs.get("zone")?;
     kwargs.assert_all_used()?;
     let zone = zone.or(region.time_zone.as_deref());
@@ -104,7 +104,7 @@ fn format_number(
     places: Option<i64>,
     format: fn(fixed_decimal::Decimal, Option<i16>, &str) -> Result<String, &'static str>,
 ) -> Result<String, Error> {
-    let region = current_region(state)?;
+    let region = charge_and_get_region(state)?;
     let places = match places.map(checked_places) {
         Some(None) => return Err(data_free_error(INVALID_PLACES_MESSAGE)),
         Some(valid_places) => valid_places,
@@ -142,7 +142,7 @@ impl FilterSignature {
         }
     }
 
-    /// Returns why a literal in a template is not valid input for the filter, if it is not.
+    /// Returns why a literal in a template is invalid input for the filter, or `None` if it is valid.
     #[must_use]
     pub fn input_error(self, input: &Value) -> Option<&'static str> {
         match self {

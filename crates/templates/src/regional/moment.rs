@@ -18,7 +18,7 @@ struct LocalTime(DateTime);
 
 impl Object for LocalTime {}
 
-/// Returns the input for the date filters if `text` is an ISO 8601 date and time without a zone.
+/// Converts `text` to a value that the date filters accept, if it is an ISO 8601 date and time without a zone.
 #[must_use]
 pub fn local_time_value(text: &str) -> Option<Value> {
     let is_local = text.contains('T') && !text.ends_with('Z');

@@ -35,6 +35,7 @@ pub enum AuthoringError {
 
 #[derive(Clone)]
 struct TenantLimit {
+    /// Has one permit, so that the tenant runs one job at a time.
     permit: Arc<Semaphore>,
     abandoned_jobs: AbandonedJobCount,
 }
@@ -51,6 +52,7 @@ impl Default for AuthoringLimiter {
 }
 
 impl AuthoringLimiter {
+    /// Returns the tenant's limit, creating it if needed. Also drops the limits that no job is using.
     fn tenant_limit(&self, tenant: &str) -> TenantLimit {
         let mut tenants = lock(&self.tenants);
         tenants.retain(|_, limit| Arc::strong_count(&limit.permit) > 1 || Arc::strong_count(&limit.abandoned_jobs) > 1);

@@ -20,6 +20,7 @@ const BYTES_PER_SOURCE_BYTE: usize = 6;
 struct Entry {
     catalog: Arc<TemplateCatalog>,
     bytes: usize,
+    /// The value of [`Entries::use_count`] when this entry was last used.
     last_use: u64,
 }
 
@@ -27,6 +28,7 @@ struct Entry {
 struct Entries {
     by_version: HashMap<String, Entry>,
     total_bytes: usize,
+    /// Incremented on every hit and insertion; the logical clock for LRU eviction.
     use_count: u64,
 }
 
@@ -35,7 +37,7 @@ struct Entries {
 pub(super) struct CompiledCache {
     entries: Mutex<Entries>,
     /// One permit per version that is being loaded, so that a burst of requests compiles it once.
-    loads: Mutex<HashMap<String, Weak<Semaphore>>>,
+    load_semaphores: Mutex<HashMap<String, Weak<Semaphore>>>,
 }
 
 impl CompiledCache {
@@ -49,7 +51,7 @@ impl CompiledCache {
         version: &str,
         load_files: impl Future<Output = Result<Option<TemplateFiles>>> + Send,
     ) -> Result<Option<Arc<TemplateCatalog>>> {
-        let _permit = self.load_permit(version).acquire_owned().await;
+        let _permit = self.load_semaphore_for(version).acquire_owned().await;
         if let Some(catalog) = self.get(version) {
             return Ok(Some(catalog));
         }
@@ -64,11 +66,12 @@ impl CompiledCache {
         Ok(Some(catalog))
     }
 
-    fn load_permit(&self, version: &str) -> Arc<Semaphore> {
-        let mut loads = lock(&self.loads);
-        loads.retain(|_, semaphore| semaphore.strong_count() > 0);
-        let semaphore = loads.get(version).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
-        loads.insert(version.to_owned(), Arc::downgrade(&semaphore));
+    fn load_semaphore_for(&self, version: &str) -> Arc<Semaphore> {
+        let mut load_semaphores = lock(&self.load_semaphores);
+        load_semaphores.retain(|_, semaphore| semaphore.strong_count() > 0);
+        let semaphore =
+            load_semaphores.get(version).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
+        load_semaphores.insert(version.to_owned(), Arc::downgrade(&semaphore));
         semaphore
     }
 }

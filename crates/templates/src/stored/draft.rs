@@ -73,7 +73,7 @@ impl TemplateVersion {
         let is_unchanged = |path: &&String| compiled.files.get(*path) == sources.get(*path);
         let unchanged_paths: Vec<String> = sources.keys().filter(is_unchanged).cloned().collect();
         compiled.files.retain(|path, _| unchanged_paths.binary_search(path).is_err());
-        let is_data = |variable: &&String| variable.split('.').next() != Some("belfry");
+        let is_data_variable = |variable: &&String| variable.split('.').next() != Some("belfry");
         Self {
             version: template.version.clone(),
             sources,
@@ -81,7 +81,7 @@ impl TemplateVersion {
             channels: template.meta.channels.clone(),
             locales: template.locales().into_iter().map(str::to_owned).collect(),
             class: template.meta.class.clone(),
-            variables: template.compiled().variables.values().flatten().filter(is_data).cloned().collect(),
+            variables: template.compiled().variables.values().flatten().filter(is_data_variable).cloned().collect(),
             lint: lint.into_iter().take(MAX_FINDINGS).map(Finding::from).collect(),
             compiled,
             unchanged_paths,
@@ -132,7 +132,7 @@ impl Draft {
             return Err(too_large(MAX_TEMPLATE_BYTES, ""));
         }
         let sources = check_submitted_files(name, files).map_err(AuthoringError::Invalid)?;
-        let files = complete_files(name, &sources, folder);
+        let files = with_shared_files_and_source_hash(name, &sources, folder);
         let conflicts = find_conflicting_bodies(&files);
         if !conflicts.is_empty() {
             return Err(AuthoringError::Invalid(conflicts));
@@ -162,7 +162,7 @@ impl Draft {
 
 /// Adds the shared files that the sources use but do not include, and a hash of the sources. The hash makes the version
 /// depend on files that no message is rendered from, such as the sample.
-fn complete_files(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -> TemplateFiles {
+fn with_shared_files_and_source_hash(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -> TemplateFiles {
     let mut available_shared = FolderContents::built_in().shared;
     // If the folder's layout is incompatible with a built-in template, the stored copy must not use it either.
     if folder.layout_problem(name).is_none() {

@@ -23,8 +23,8 @@ pub struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Rejects a change from `current` to `target` if `current` is not the expected version. A change that has already
-    /// been made succeeds, so that it can be retried.
+    /// Rejects a change from `current` to `target` if `current` is not the expected version. Succeeds if `current` is
+    /// already `target`, so that a change can be retried.
     fn check(self, current: Option<&str>, target: &str) -> std::result::Result<(), WriteError> {
         if current == Some(target) || self.expected.is_none_or(|expected| expected == current) {
             return Ok(());
@@ -94,7 +94,7 @@ impl StoredTemplates {
         {
             return Ok(Err(conflict));
         }
-        if record.is_none() && !self.reserve_template(owner).await? {
+        if record.is_none() && !self.reserve_template_quota(owner).await? {
             return Ok(Err(WriteError::TooManyTemplates));
         }
         let entry = VersionEntry {
@@ -179,7 +179,7 @@ impl StoredTemplates {
     }
 
     /// Increments the owner's template count, and returns whether the count is within [`MAX_TEMPLATES`].
-    async fn reserve_template(&self, owner: &Owner) -> Result<bool> {
+    async fn reserve_template_quota(&self, owner: &Owner) -> Result<bool> {
         let (key, limit) = (owner.document_key("template count", &[]), usize::from(MAX_TEMPLATES));
         let increment = |count: &mut Option<TemplateCount>| {
             let count = count.get_or_insert_default();

@@ -20,7 +20,9 @@ pub struct ListEntry {
 /// A pagination cursor that identifies the last entry of the previous page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListCursor {
+    /// The name of a folder or built-in template.
     Folder(String),
+    /// The document key of a stored template.
     Stored(Key),
 }
 

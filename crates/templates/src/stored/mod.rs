@@ -50,6 +50,7 @@ const SNAPSHOT_RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// The stored templates of all owners (an owner is a tenant and environment). Every fallible method is safe to retry.
 pub struct StoredTemplates {
+    /// Caches which version of each template is live (published).
     pointers: DocumentCache<LivePointer>,
     vault: Arc<Vault>,
     installation: Arc<dyn InstallationStore>,
@@ -141,7 +142,7 @@ impl StoredTemplates {
     }
 
     /// Stores a snapshot of a version, from which workers render. This must happen before a notification is accepted
-    /// with it, so that the notification renders the same whatever is published or deleted afterwards.
+    /// with that version, so that the notification renders the same whatever is published or deleted afterwards.
     ///
     /// # Errors
     /// [`StoreError`], unless this call was only renewing an existing snapshot.
@@ -171,8 +172,8 @@ impl StoredTemplates {
     }
 }
 
-/// Returns the key of a version's document. It includes the time of saving, so that pruning a version cannot delete a
-/// copy that is saved again at the same moment.
+/// Returns the key of a version's document. The key includes the time of saving, so that pruning a version cannot
+/// delete a copy of it that is being saved concurrently.
 fn version_key(owner: &Owner, entry: &VersionEntry) -> Key {
     owner.document_key("template version", &[&entry.version, &entry.created_at.0.to_string()])
 }

@@ -83,16 +83,17 @@ impl TemplateRecord {
         let existing_index = self.versions.iter().position(|existing_entry| existing_entry.version == entry.version);
         let entry = existing_index.map_or(entry, |index| self.versions.remove(index));
         self.versions.insert(0, entry);
-        let mut removed = Vec::new();
-        while let Some(index) = self.next_to_prune() {
-            removed.push(self.versions.remove(index));
+        let mut pruned_entries = Vec::new();
+        while let Some(index) = self.next_index_to_prune() {
+            pruned_entries.push(self.versions.remove(index));
         }
-        removed
+        pruned_entries
     }
 
-    /// Returns the version to drop from a full history: the oldest that was never published, so that frequent drafts do
-    /// not displace the versions to roll back to. The newest few are dropped last, since editors may be using them.
-    fn next_to_prune(&self) -> Option<usize> {
+    /// Returns the index of the version to drop, or `None` if the history is within its limits. Prefers the oldest that
+    /// was never published, so that frequent drafts do not displace the versions to roll back to. The newest few are
+    /// dropped last, since editors may be using them.
+    fn next_index_to_prune(&self) -> Option<usize> {
         const RECENT_VERSIONS: usize = 5;
         let total_bytes: usize = self.versions.iter().map(|entry| entry.bytes).sum();
         if self.versions.len() <= MAX_VERSIONS && total_bytes <= MAX_HISTORY_BYTES {

@@ -24,57 +24,58 @@ pub enum PublishWarning {
     SampleFails(String),
 }
 
-/// Checks the `next` version of a template, and compares it with the `live` one if there is one. Renders the template,
-/// so it can be slow.
+/// Checks the `candidate` version of a template, and compares it with the `live` one if there is one. Renders the
+/// template, so it can be slow.
 #[must_use]
-pub fn publish_warnings(name: &str, live: Option<&Draft>, next: &Draft) -> Vec<PublishWarning> {
-    let mut warnings = live.map(|live| compare_versions(name, live, next)).unwrap_or_default();
-    let failure = next.version.lint.iter().find(|finding| matches!(&*finding.rule, "sample_fails" | "too_large"));
+pub fn publish_warnings(name: &str, live: Option<&Draft>, candidate: &Draft) -> Vec<PublishWarning> {
+    let mut warnings = live.map(|live| compare_versions(name, live, candidate)).unwrap_or_default();
+    let failure = candidate.version.lint.iter().find(|finding| matches!(&*finding.rule, "sample_fails" | "too_large"));
     warnings.extend(failure.map(|finding| PublishWarning::SampleFails(finding.message.clone())));
     warnings
 }
 
-fn compare_versions(name: &str, live: &Draft, next: &Draft) -> Vec<PublishWarning> {
+fn compare_versions(name: &str, live: &Draft, candidate: &Draft) -> Vec<PublishWarning> {
     // If the live version needs `order.id`, callers already supply `order`.
-    let is_supplied =
-        |variable: &str| live.version.variables.iter().any(|used_variable| is_within(used_variable, variable));
+    let is_supplied = |variable: &str| {
+        live.version.variables.iter().any(|used_variable| is_same_or_member_of(used_variable, variable))
+    };
     let mut new_variables: BTreeSet<String> =
-        next.version.variables.iter().filter(|variable| !is_supplied(variable)).cloned().collect();
-    new_variables.extend(missing_item_member(name, live, next));
-    let common_variables: BTreeSet<&str> = next
+        candidate.version.variables.iter().filter(|variable| !is_supplied(variable)).cloned().collect();
+    new_variables.extend(find_missing_loop_item_member(name, live, candidate));
+    let common_variables: BTreeSet<&str> = candidate
         .version
         .variables
         .iter()
         .flat_map(|variable| std::iter::successors(Some(variable.as_str()), |path| Some(path.rsplit_once('.')?.0)))
         .filter(|variable| is_supplied(variable))
         .collect();
-    let sample = merged_sample(live, next);
+    let sample = merged_sample(live, candidate);
     let required_variables = common_variables
         .into_iter()
         .take(MAX_CHECKED_VARIABLES)
-        .filter(|variable| has_become_required(name, live, next, &sample, variable))
+        .filter(|variable| has_become_required(name, live, candidate, &sample, variable))
         .map(|variable| PublishWarning::RequiredVariable(variable.to_owned()));
-    let removed_channels = live.version.channels.iter().filter(|channel| !next.version.channels.contains(channel));
+    let removed_channels = live.version.channels.iter().filter(|channel| !candidate.version.channels.contains(channel));
     let removed_channels = removed_channels.map(|channel| PublishWarning::RemovedChannel(channel.name()));
     let new_variables = new_variables.into_iter().map(PublishWarning::NewVariable);
     new_variables.chain(required_variables).chain(removed_channels).collect()
 }
 
 /// Whether `path` is `variable` or one of its members.
-fn is_within(path: &str, variable: &str) -> bool {
+fn is_same_or_member_of(path: &str, variable: &str) -> bool {
     path.strip_prefix(variable).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
 /// Returns sample data that suits both versions: the live version's sample, overlaid with the new version's.
-fn merged_sample(live: &Draft, next: &Draft) -> Value {
+fn merged_sample(live: &Draft, candidate: &Draft) -> Value {
     let parse = |draft: &Draft| -> serde_json::Map<String, Value> {
         draft.version.sample("").and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
     };
-    Value::Object(parse(live).into_iter().chain(parse(next)).collect())
+    Value::Object(parse(live).into_iter().chain(parse(candidate)).collect())
 }
 
 /// Whether the live version renders the sample without `variable`, and the new one fails for lack of it.
-fn has_become_required(name: &str, live: &Draft, next: &Draft, sample: &Value, variable: &str) -> bool {
+fn has_become_required(name: &str, live: &Draft, candidate: &Draft, sample: &Value, variable: &str) -> bool {
     let mut data = sample.clone();
     let pointer = format!("/{}", variable.replace('.', "/"));
     if let Some((parent, member)) = pointer.rsplit_once('/')
@@ -84,16 +85,21 @@ fn has_become_required(name: &str, live: &Draft, next: &Draft, sample: &Value, v
     }
     let data = data.to_string();
     render_errors(name, live, &data).is_empty()
-        && render_errors(name, next, &data).iter().filter_map(missing_variable).any(|path| is_within(path, variable))
+        && render_errors(name, candidate, &data)
+            .iter()
+            .filter_map(missing_variable)
+            .any(|path| is_same_or_member_of(path, variable))
 }
 
 /// Renders the new version with the live version's sample. This finds missing members of a loop's items, such as
 /// `item.sku`, which the lists of variables do not cover.
-fn missing_item_member(name: &str, live: &Draft, next: &Draft) -> Option<String> {
-    render_errors(name, next, live.version.sample("")?)
+fn find_missing_loop_item_member(name: &str, live: &Draft, candidate: &Draft) -> Option<String> {
+    render_errors(name, candidate, live.version.sample("")?)
         .iter()
         .filter_map(missing_variable)
-        .find(|variable| !next.version.variables.iter().any(|used_variable| is_within(used_variable, variable)))
+        .find(|variable| {
+            !candidate.version.variables.iter().any(|used_variable| is_same_or_member_of(used_variable, variable))
+        })
         .map(str::to_owned)
 }
 

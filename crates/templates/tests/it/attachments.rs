@@ -278,7 +278,7 @@ fn a_diff_shows_what_changes_for_recipients() {
     let html_change =
         changes.list.iter().find(|change| change.part == "html" && change.locale.as_deref() == Some("en")).unwrap();
     assert_eq!(html_change.diff, "@@ -1 +1 @@\n-<p>8</p>\n+<p>No. 8</p>\n");
-    let german = PreviewOptions { locale: Some("de".to_owned()), ..all_locales };
-    let german = diff(&load(&old_dir), &load(&new_dir), Some("t"), &german).unwrap().list;
-    assert!(!german.is_empty() && german.iter().all(|change| change.locale.as_deref() == Some("de")));
+    let german_options = PreviewOptions { locale: Some("de".to_owned()), ..all_locales };
+    let german_changes = diff(&load(&old_dir), &load(&new_dir), Some("t"), &german_options).unwrap().list;
+    assert!(!german_changes.is_empty() && german_changes.iter().all(|change| change.locale.as_deref() == Some("de")));
 }

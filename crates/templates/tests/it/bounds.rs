@@ -8,16 +8,16 @@ use proptest::prelude::*;
 
 use crate::{META, body_text, inline_inputs, raw_json, render, single_template, template_dir, template_inputs};
 
-/// Loads a template with this text and returns the first problem, or `None` if it is valid.
-fn load_problem(text: &str) -> Option<TemplateError> {
+/// Loads a template with this text and returns the first error, or `None` if it is valid.
+fn first_load_error(text: &str) -> Option<TemplateError> {
     let load_result = TemplateCatalog::load(template_dir(&[("t/meta.toml", META), ("t/sms.txt", text)]).path());
-    load_result.err().map(|problems| problems.into_iter().next().unwrap())
+    load_result.err().map(|errors| errors.into_iter().next().unwrap())
 }
 
 fn render_sms(text: &str, json: &str) -> Result<String, (RenderErrorKind, String)> {
     let catalog = single_template(&[("sms.txt", text)]);
     let result = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms);
-    result.map(|message| body_text(&message).to_owned()).map_err(|problem| (problem.kind, problem.to_string()))
+    result.map(|message| body_text(&message).to_owned()).map_err(|error| (error.kind, error.to_string()))
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn expressions_that_can_grow_without_bound_are_rejected() {
         "{% for a in x %}{% set b = [a] %}{% endfor %}",
         "{% block b %}{% filter replace('x', [a]) %}{% endfilter %}{% endblock %}",
     ] {
-        let problem = load_problem(text).unwrap_or_else(|| panic!("should have been rejected: {text}"));
-        assert_eq!((problem.file.as_str(), problem.line), ("sms.txt", 1), "{text}: {problem}");
+        let error = first_load_error(text).unwrap_or_else(|| panic!("should have been rejected: {text}"));
+        assert_eq!((error.file.as_str(), error.line), ("sms.txt", 1), "{text}: {error}");
     }
 }
 
@@ -121,9 +121,9 @@ fn deeply_nested_templates_are_rejected_before_parsing() {
         (repeat("{{ 1 }}", 30_000), "more than 50000 tokens"),
         (format!("{{{{ {}{} }}}}", repeat("[", 900), repeat("]", 900)), "recursion"),
     ] {
-        let problem = load_problem(&text).unwrap_or_else(|| panic!("should have been rejected: {expected}"));
-        assert!(problem.message.contains(expected), "{problem}");
-        assert_eq!((problem.file.as_str(), problem.line), ("sms.txt", 1));
+        let error = first_load_error(&text).unwrap_or_else(|| panic!("should have been rejected: {expected}"));
+        assert!(error.message.contains(expected), "{error}");
+        assert_eq!((error.file.as_str(), error.line), ("sms.txt", 1));
     }
 }
 
@@ -164,7 +164,7 @@ trait RenderResultExt {
 
 impl<T> RenderResultExt for Result<T, belfry_templates::RenderError> {
     fn finished_in_time(&self) -> bool {
-        self.as_ref().err().is_none_or(|problem| problem.kind != RenderErrorKind::TimedOut)
+        self.as_ref().err().is_none_or(|error| error.kind != RenderErrorKind::TimedOut)
     }
 }
 
@@ -213,9 +213,9 @@ fn a_render_timeout_names_the_template_and_does_not_block_others() {
     let catalog = single_template(&[("sms.txt", SLOW_TEMPLATE), ("push.json", "{\"title\": \"{{ n }}\"}")]);
     let other_catalog = single_template(&[("sms.txt", "{{ n }}")]);
     let inputs = template_inputs(&catalog, "t", None, &large_data());
-    let problem = render(&catalog, &inputs, ChannelKind::Sms).unwrap_err();
-    assert_eq!(problem.kind, RenderErrorKind::TimedOut);
-    assert_eq!(problem.to_string(), "t/sms.txt: did not finish within 2 s");
+    let error = render(&catalog, &inputs, ChannelKind::Sms).unwrap_err();
+    assert_eq!(error.kind, RenderErrorKind::TimedOut);
+    assert_eq!(error.to_string(), "t/sms.txt: did not finish within 2 s");
     // While that render is still running, its template fails immediately and other templates render normally.
     let second_error = render(&catalog, &inputs, ChannelKind::Apns).unwrap_err();
     assert_eq!((second_error.kind, second_error.file.as_str()), (RenderErrorKind::TimedOut, "t"));

@@ -8,9 +8,9 @@ use belfry_templates::inputs::{InlineMessage, RenderInputs};
 
 use crate::{body_text, inline_inputs, mailbox, render, render_email, template_inputs};
 
-const MARKUP: &str = "\"'></style></title><script>alert(1)</script><img src=x onerror=alert(1)>{{ 7*7 }}";
+const INJECTION_PAYLOAD: &str = "\"'></style></title><script>alert(1)</script><img src=x onerror=alert(1)>{{ 7*7 }}";
 
-fn acme() -> Brand {
+fn acme_brand() -> Brand {
     Brand {
         id: "acme".into(),
         name: "Acme".into(),
@@ -34,7 +34,7 @@ fn every_built_in_template_shows_the_brand_instead_of_the_sender_variable() {
     let catalog = TemplateCatalog::built_in().unwrap();
     for name in catalog.names() {
         for locale in catalog.locales(name) {
-            let email = render_email(&catalog, &branded_sample(&catalog, name, &locale, acme()));
+            let email = render_email(&catalog, &branded_sample(&catalog, name, &locale, acme_brand()));
             let html = email.html.unwrap();
             for expected in [
                 r#"src="https://acme.example/logo.png?a=1&amp;b=2" alt="Acme""#,
@@ -48,7 +48,7 @@ fn every_built_in_template_shows_the_brand_instead_of_the_sender_variable() {
             assert!(!email.subject.contains("Northwind"), "{name} {locale}: {}", email.subject);
         }
     }
-    let invitation = render_email(&catalog, &branded_sample(&catalog, "invitation", "en", acme()));
+    let invitation = render_email(&catalog, &branded_sample(&catalog, "invitation", "en", acme_brand()));
     assert!(invitation.html.unwrap().contains("background-color:#ffcc00;color:#000000;"), "dark text on yellow");
 }
 
@@ -56,8 +56,13 @@ fn every_built_in_template_shows_the_brand_instead_of_the_sender_variable() {
 fn markup_in_brand_values_is_escaped() {
     let catalog = TemplateCatalog::built_in().unwrap();
     for name in catalog.names() {
-        for logo_url in [None, acme().logo_url] {
-            let brand = Brand { name: MARKUP.into(), footer: Some(MARKUP.into()), logo_url, ..acme() };
+        for logo_url in [None, acme_brand().logo_url] {
+            let brand = Brand {
+                name: INJECTION_PAYLOAD.into(),
+                footer: Some(INJECTION_PAYLOAD.into()),
+                logo_url,
+                ..acme_brand()
+            };
             let inputs = branded_sample(&catalog, name, "en", brand);
             let html = render_email(&catalog, &inputs).html.unwrap();
             assert!(!html.contains("<script") && !html.contains("<img src=x"), "{name}: {html}");
@@ -74,7 +79,7 @@ fn a_request_overrides_the_brands_senders() {
     let catalog = TemplateCatalog::built_in().unwrap();
     let text = || Some("Hello".to_owned());
     let content = InlineMessage { subject: text(), text: text(), sms: text(), ..InlineMessage::default() };
-    let branded = |content| RenderInputs { brand: Some(Box::new(acme())), ..inline_inputs(content) };
+    let branded = |content| RenderInputs { brand: Some(Box::new(acme_brand())), ..inline_inputs(content) };
     let inputs = branded(content.clone());
     let email = render_email(&catalog, &inputs);
     assert_eq!(email.from, Some(mailbox(Some("Acme"), "hello@acme.example")));

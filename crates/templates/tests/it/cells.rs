@@ -35,7 +35,7 @@ fn render_sample_data(template: &str, row_cells: Option<Cells>) -> Result<String
     render_with_data(template, DATA, row_cells)
 }
 
-/// Renders from inputs that have been stored and loaded.
+/// Renders `template` as an SMS, after a JSON round trip of the inputs.
 fn render_with_data(template: &str, data: &str, row_cells: Option<Cells>) -> Result<String, RenderError> {
     let macros = "{% macro tier(n) %}{{ 'gold' if n > 100 else 'basic' }}{% endmacro %}";
     let catalog = single_template(&[("sms.txt", template), ("text.txt", macros)]);
@@ -46,7 +46,7 @@ fn render_with_data(template: &str, data: &str, row_cells: Option<Cells>) -> Res
     render(&catalog, &inputs, ChannelKind::Sms).map(|message| body_text(&message).to_owned())
 }
 
-/// Checks each (expression, expected output) pair.
+/// Renders each (expression, expected output) pair with the sample row, and compares the output.
 fn assert_prints(cases: &[(&str, &str)]) {
     let template: Vec<String> = cases.iter().map(|(expression, _)| format!("{{{{ {expression} }}}}")).collect();
     let rendered = render_sample_data(&template.join("\n"), Some(sample_cells())).unwrap();
@@ -89,7 +89,7 @@ fn a_numeric_cell_acts_as_a_number_in_comparisons_and_arithmetic() {
 }
 
 #[test]
-fn false_zero_and_missing_cells_fail_a_condition() {
+fn false_zero_and_missing_cells_are_falsy() {
     let template = "{% for cell in [vip, zero, empty, gone, member, points, CITY] %}{% if cell %}+{% else %}-{% endif %}{% endfor %}";
     assert_eq!(render_sample_data(template, Some(sample_cells())).unwrap(), "----+++");
     assert_prints(&[
@@ -111,7 +111,7 @@ fn dates_are_formatted_and_a_time_without_a_zone_is_not_converted() {
 }
 
 #[test]
-fn a_variable_finds_its_column_in_any_spelling() {
+fn column_lookup_ignores_case_and_separators_and_accepts_aliases() {
     assert_prints(&[("first_name", "Mia"), ("firstName", "Mia"), ("city", "Umeå"), ("last_name", "Berg")]);
     let error = render_sample_data("{% if country == 'SE' %}x{% endif %}", Some(sample_cells())).unwrap_err();
     assert_eq!(error.message, "`country` is not in the data");
@@ -160,7 +160,7 @@ fn render_digest(template: &str, note: &str) -> Result<String, RenderError> {
 }
 
 #[test]
-fn the_items_of_a_digest_keep_their_cells() {
+fn digest_items_keep_the_parsed_values_of_their_cells() {
     let template = "{% for item in items %}{{ item.at }} {{ item.data.first_name }} {{ item.data.points }} \
                     {{ item.data.points > 100 }} {{ 'VIP' if item.data.vip else '-' }};{% endfor %}";
     for note in [String::new(), "large ".repeat(6_000)] {

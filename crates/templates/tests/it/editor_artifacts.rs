@@ -9,7 +9,7 @@ use crate::{
 };
 
 fn version_of(dir: &tempfile::TempDir) -> String {
-    let catalog = TemplateCatalog::load(dir.path()).unwrap_or_else(|problems| panic!("{problems:?}"));
+    let catalog = TemplateCatalog::load(dir.path()).unwrap_or_else(|errors| panic!("{errors:?}"));
     catalog.freeze("t", None).unwrap().version
 }
 
@@ -17,7 +17,7 @@ fn version_of(dir: &tempfile::TempDir) -> String {
 fn system_files_backups_and_readmes_are_ignored() {
     let template_files = [("t/meta.toml", META), ("t/text.txt", "x"), ("t/de/text.txt", "y")];
     let dir = template_dir(&template_files);
-    let expected = version_of(&dir);
+    let expected_version = version_of(&dir);
     let ignored_names = [
         "Thumbs.db",
         "desktop.ini",
@@ -40,7 +40,7 @@ fn system_files_backups_and_readmes_are_ignored() {
             std::fs::write(path, b"\xd0\xcf\x11\xe0 {{ not a template").unwrap();
         }
     }
-    assert_eq!(version_of(&dir), expected);
+    assert_eq!(version_of(&dir), expected_version);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_file_that_a_template_refers_to_is_never_ignored() {
         ("_shared/license.txt", "or MIT"),
         ("_shared/README.md", "{{ not a template"),
     ]);
-    let catalog = TemplateCatalog::load(dir.path()).unwrap_or_else(|problems| panic!("{problems:?}"));
+    let catalog = TemplateCatalog::load(dir.path()).unwrap_or_else(|errors| panic!("{errors:?}"));
     let email = render_email(&catalog, &template_inputs(&catalog, "changelog", None, "{}"));
     assert_eq!((email.text.as_str(), email.attachments[0].filename.as_str()), ("Apache-2.0 or MIT\n", "README.txt"));
 }
@@ -68,7 +68,7 @@ fn encoding_and_line_endings_do_not_change_a_template() {
     let files =
         [("t/meta.toml", META), ("t/text.txt", "Grüße\n{% if a %} \n🎉\n{% endif %}\n"), ("t/sample.json", "{}\n")];
     let dir = template_dir(&files);
-    let expected = version_of(&dir);
+    let expected_version = version_of(&dir);
     let encodings: [fn(&str) -> Vec<u8>; 3] = [
         |text| text.as_bytes().to_vec(),
         |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
@@ -78,22 +78,22 @@ fn encoding_and_line_endings_do_not_change_a_template() {
         for (path, text) in files {
             std::fs::write(dir.path().join(path), encode(&format!("\u{feff}{}", text.replace('\n', "\r\n")))).unwrap();
         }
-        assert_eq!(version_of(&dir), expected);
+        assert_eq!(version_of(&dir), expected_version);
     }
     std::fs::write(dir.path().join("t/text.txt"), b"Hallo\nGr\xfc\xdfe").unwrap();
-    let problems = TemplateCatalog::load(dir.path()).err().expect("loading should fail");
-    assert_eq!(problems[0].to_string(), "t/text.txt: is not UTF-8 (line 2); save it as UTF-8");
+    let errors = TemplateCatalog::load(dir.path()).err().expect("loading should fail");
+    assert_eq!(errors[0].to_string(), "t/text.txt: is not UTF-8 (line 2); save it as UTF-8");
 }
 
 #[test]
-fn a_blank_after_a_tag_leaves_no_empty_line() {
+fn trailing_whitespace_after_a_tag_leaves_no_empty_line() {
     let catalog = single_template(&[("sms.txt", "A\n{% if true %} \nB\n{% endif %}\t\nC\n")]);
     let message = render(&catalog, &template_inputs(&catalog, "t", None, "{}"), ChannelKind::Sms).unwrap();
     assert_eq!(body_text(&message), "A\nB\nC");
 }
 
 #[test]
-fn minified_css_that_begins_a_comment_is_explained() {
+fn minified_css_parsed_as_a_template_comment_is_reported_with_advice() {
     let advice = "if it is CSS, write `{ #` with a space, or put the CSS between {% raw %} and {% endraw %}";
     let style = "<style>@media (max-width:600px){#main{width:100%}}</style>";
     let unclosed_html = format!("{{# header #}}\n{style}\n<p>Hi</p>\n");

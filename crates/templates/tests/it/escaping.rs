@@ -9,6 +9,7 @@ use proptest::prelude::*;
 
 use crate::{body_text, inline_inputs, raw_json, render, render_email, single_template, template_inputs};
 
+/// A person's name with characters that are special in HTML and JSON.
 const NAME: &str = r#"Tom & "O'Neil" <b>"#;
 
 fn greeting_template() -> belfry_templates::TemplateCatalog {
@@ -29,7 +30,7 @@ fn name_data(name: &str) -> String {
 }
 
 #[test]
-fn subject_and_text_are_raw() {
+fn subject_and_text_are_not_escaped() {
     let catalog = greeting_template();
     let email = render_email(&catalog, &template_inputs(&catalog, "t", None, &name_data(NAME)));
     assert_eq!(email.subject, format!("Hi {NAME}"));
@@ -45,7 +46,7 @@ fn html_is_escaped_once() {
 }
 
 #[test]
-fn sms_and_chat_are_raw() {
+fn sms_and_chat_are_not_escaped() {
     let catalog = greeting_template();
     let inputs = template_inputs(&catalog, "t", None, &name_data(NAME));
     for channel in [ChannelKind::Sms, ChannelKind::Chat] {
@@ -64,7 +65,9 @@ fn push_and_inbox_are_escaped_once_as_json() {
         let expected = match channel {
             ChannelKind::Apns => serde_json::json!({"aps": {"alert": alert}, "n": NAME}),
             ChannelKind::Fcm => serde_json::json!({"notification": alert, "data": {"n": NAME}}),
-            _ => serde_json::json!({"title": NAME, "body": format!("Hi {NAME}"), "data": {"n": NAME}}),
+            _ => {
+                serde_json::json!({"title": NAME, "body": format!("Hi {NAME}"), "data": {"n": NAME}})
+            }
         };
         assert_eq!(parsed, expected);
     }
@@ -79,7 +82,7 @@ fn webhook_data_is_passed_through_unchanged() {
 }
 
 #[test]
-fn push_bytes_are_utf8() {
+fn push_payloads_use_utf8_instead_of_unicode_escapes() {
     let catalog = greeting_template();
     let name = "مرحبا 你好 😀 naïve";
     let payload = body_text(
@@ -163,14 +166,14 @@ fn long_lines_leading_dots_and_mixed_line_endings_are_preserved() {
 #[test]
 fn header_injection_is_prevented() {
     let meta = "description = \"d\"\nchannels = [\"email\"]\nlocale = \"en\"\n[headers]\nX-Order = \"{{ order }}\"\n";
-    let catalog = crate::template_dir(&[("h/meta.toml", meta), ("h/subject.txt", "{{ order }}"), ("h/text.txt", "x")]);
-    let catalog = belfry_templates::TemplateCatalog::load(catalog.path()).unwrap();
+    let dir = crate::template_dir(&[("h/meta.toml", meta), ("h/subject.txt", "{{ order }}"), ("h/text.txt", "x")]);
+    let catalog = belfry_templates::TemplateCatalog::load(dir.path()).unwrap();
     let valid_email = render_email(&catalog, &template_inputs(&catalog, "h", None, r#"{"order": "A-1"}"#));
     assert_eq!(valid_email.headers, [("X-Order".to_owned(), "A-1".to_owned())]);
     let injection_inputs = template_inputs(&catalog, "h", None, r#"{"order": "A\r\nBcc: x@example.test"}"#);
-    let problem = render(&catalog, &injection_inputs, ChannelKind::Email).unwrap_err();
-    assert_eq!(problem.kind, RenderErrorKind::Failed);
-    assert!(!problem.to_string().contains("Bcc"));
+    let error = render(&catalog, &injection_inputs, ChannelKind::Email).unwrap_err();
+    assert_eq!(error.kind, RenderErrorKind::Failed);
+    assert!(!error.to_string().contains("Bcc"));
     let inline_message = InlineMessage {
         subject: Some("a\r\nBcc: x@example.test".into()),
         text: Some("t".into()),
@@ -197,8 +200,8 @@ fn the_link_filter_rejects_unsafe_urls() {
     let catalog = single_template(&[("sms.txt", "{{ url|link }}")]);
     for unsafe_url in ["javascript:alert(1)", "data:text/html,x", "/path", "https://x.example/ y", "vbscript:x", ""] {
         let inputs = template_inputs(&catalog, "t", None, &serde_json::json!({ "url": unsafe_url }).to_string());
-        let problem = render(&catalog, &inputs, ChannelKind::Sms).unwrap_err();
-        assert_eq!((problem.kind, problem.pointer.as_deref()), (RenderErrorKind::Failed, Some("/url")), "{unsafe_url}");
+        let error = render(&catalog, &inputs, ChannelKind::Sms).unwrap_err();
+        assert_eq!((error.kind, error.pointer.as_deref()), (RenderErrorKind::Failed, Some("/url")), "{unsafe_url}");
     }
     let inputs = template_inputs(&catalog, "t", None, r#"{"url": "https://x.example/?a=1&b=2"}"#);
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Sms).unwrap()), "https://x.example/?a=1&b=2");
@@ -208,8 +211,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
     fn arbitrary_names_are_escaped_correctly_in_every_part(name in "\\PC{1,40}") {
-        thread_local!(static CONTENT: belfry_templates::TemplateCatalog = greeting_template());
-        CONTENT.with(|catalog| {
+        thread_local!(static CATALOG: belfry_templates::TemplateCatalog = greeting_template());
+        CATALOG.with(|catalog| {
             let inputs = template_inputs(catalog, "t", None, &name_data(&name));
             let email = render_email(catalog, &inputs);
             let greeting = format!("Hi {name}");

@@ -51,7 +51,7 @@ fn every_channel_of_every_sample_renders() {
                     continue;
                 }
                 let first_render =
-                    render(&catalog, &inputs, *channel).unwrap_or_else(|problem| panic!("{name}: {problem}"));
+                    render(&catalog, &inputs, *channel).unwrap_or_else(|error| panic!("{name}: {error}"));
                 let second_render = render(&catalog, &inputs, *channel).unwrap();
                 assert_eq!(hash(&first_render), hash(&second_render));
                 hashes.insert(hash(&first_render));

@@ -21,13 +21,13 @@ fn summarize(findings: &[LintFinding]) -> Vec<(&str, usize, &str, LintLevel)> {
 }
 
 #[test]
-fn the_built_in_templates_are_clean() {
+fn the_built_in_templates_have_no_lint_warnings_or_errors() {
     let findings = lint_catalog(&TemplateCatalog::built_in().unwrap(), &classes());
     assert!(findings.iter().all(|finding| finding.level == LintLevel::Info), "{findings:#?}");
 }
 
 #[test]
-fn wording_and_keys_that_mislead_in_a_duplicate_are_flagged() {
+fn wording_and_keys_that_mislead_in_a_duplicate_message_are_flagged() {
     let findings = lint_files(&[
         ("t/meta.toml", "description = \"d\"\nchannels = [\"email\"]\nlocale = \"en\"\n"),
         ("t/subject.txt", "You have {{ new_count }} new messages\n"),
@@ -90,13 +90,13 @@ fn oversized_push_and_multipart_sms_are_reported() {
 }
 
 #[test]
-fn templates_that_do_not_compile_are_findings_too() {
+fn compile_errors_are_reported_as_findings() {
     let findings = lint_files(&[("t/meta.toml", META), ("t/text.txt", "{% if %}")]);
     assert_eq!(summarize(&findings), [("text.txt", 1, "compile", LintLevel::Error)]);
 }
 
 #[test]
-fn email_of_an_optional_class_needs_an_unsubscribe_link() {
+fn email_in_a_class_that_allows_unsubscribing_needs_an_unsubscribe_link() {
     let meta_for =
         |class: &str| format!("description = \"d\"\nchannels = [\"email\"]\nlocale = \"en\"\nclass = \"{class}\"\n");
     let lint_for = |class: &str, text: &str| {

@@ -58,7 +58,7 @@ fn a_wrong_style_or_zone_is_found_in_a_branch_that_is_not_rendered() {
     }
 }
 
-/// A newer Belfry must still send stored template versions, so their files are not validated again.
+/// A newer release must still render stored template versions, so their literals are not validated again.
 #[test]
 fn a_stored_version_with_an_invalid_literal_is_still_imported() {
     let valid_catalog = single_template(&[("sms.txt", "{% if x %}{{ at|date('long') }}{% endif %}!")]);
@@ -127,12 +127,12 @@ fn a_missing_variable_is_named_whichever_filter_uses_it() {
         for (name, pointer) in [("at", "/at"), ("order.at", "/order/at")] {
             let catalog = single_template(&[("sms.txt", &format!("Hi\n{{{{ {name}|{filter}|list }}}}"))]);
             let result = render(&catalog, &template_inputs(&catalog, "t", None, r#"{"order": {}}"#), ChannelKind::Sms);
-            let Err(problem) = result else { panic!("{filter} accepted an undefined value") };
-            let actual = (problem.kind, problem.line, problem.pointer.as_deref(), problem.message.as_str());
+            let Err(error) = result else { panic!("{filter} accepted an undefined value") };
+            let actual = (error.kind, error.line, error.pointer.as_deref(), error.message.as_str());
             let expected_message = format!("`{name}` is not in the data");
             let is_reported = actual == (RenderErrorKind::MissingVariable, 2, Some(pointer), expected_message.as_str());
             if is_reported != STRICT_FILTERS.contains(&filter) {
-                failures.push(format!("{filter}: {problem}, {:?}", problem.pointer));
+                failures.push(format!("{filter}: {error}, {:?}", error.pointer));
             }
         }
     }
@@ -151,9 +151,9 @@ fn filters_wrapped_with_the_missing_variable_check_behave_normally() {
     assert_eq!(crate::body_text(&message), "[[\"y\",2],[\"x\",1]]|  p\n  q|p\n q|1-2|p,q|2|321|31|&lt;");
     // The work of the wrapped filters is still bounded.
     let catalog = single_template(&[("sms.txt", "{{ t|indent(999999999) }}")]);
-    let problem = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
+    let error = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
     assert_eq!(
-        (problem.kind, problem.message.as_str()),
+        (error.kind, error.message.as_str()),
         (RenderErrorKind::TooLarge, "the template exceeds the work limit for one message")
     );
 }
@@ -162,7 +162,7 @@ fn filters_wrapped_with_the_missing_variable_check_behave_normally() {
 fn data_that_looks_like_a_variable_name_does_not_leak_into_errors() {
     let catalog = single_template(&[("sms.txt", "{{ a - b }} {{ c|int }}")]);
     let json = r#"{"a": "secret` is undefined", "b": "`word` is undefined", "c": "`hidden` is undefined"}"#;
-    let problem =
+    let error =
         render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err().to_string();
-    assert!(!["secret", "word", "hidden"].iter().any(|word| problem.contains(word)), "{problem}");
+    assert!(!["secret", "word", "hidden"].iter().any(|word| error.contains(word)), "{error}");
 }

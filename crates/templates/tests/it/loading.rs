@@ -6,13 +6,13 @@ use belfry_templates::{RenderErrorKind, TemplateCatalog, TemplateError};
 
 use crate::{META, body_text, full_recipient, render, render_email, single_template, template_dir, template_inputs};
 
-fn load_problems(files: &[(&str, &str)]) -> Vec<TemplateError> {
+fn expect_load_errors(files: &[(&str, &str)]) -> Vec<TemplateError> {
     TemplateCatalog::load(template_dir(files).path()).err().expect("loading should fail")
 }
 
 #[test]
 fn all_errors_are_reported_together_with_file_and_line() {
-    let errors = load_problems(&[
+    let errors = expect_load_errors(&[
         ("a/meta.toml", META),
         ("a/text.txt", "one\ntwo {{ x y }}\nthree"),
         ("a/html.html", "<p>\n\n{% if x %}</p>"),
@@ -61,8 +61,8 @@ fn unexpected_files_are_rejected_by_name() {
         ("A/text.txt", "a template name must consist of"),
         ("notes.txt", "a template must be a folder"),
     ] {
-        let errors = load_problems(&[("a/meta.toml", META), (path, "x")]);
-        assert!(errors.iter().any(|problem| problem.message.contains(expected)), "{path}: {errors:?}");
+        let errors = expect_load_errors(&[("a/meta.toml", META), (path, "x")]);
+        assert!(errors.iter().any(|error| error.message.contains(expected)), "{path}: {errors:?}");
     }
     let missing_dir = tempfile::tempdir().unwrap().path().join("none");
     assert!(TemplateCatalog::load(&missing_dir).is_err());
@@ -109,7 +109,7 @@ fn nondeterministic_and_debugging_functions_are_unavailable() {
         ("{{ 1 is loud }}", "unknown test `loud`"),
     ] {
         let text = format!("one\n{{% if true %}}\n{expression}{{% endif %}}");
-        let errors = load_problems(&[("t/meta.toml", META), ("t/sms.txt", &text)]);
+        let errors = expect_load_errors(&[("t/meta.toml", META), ("t/sms.txt", &text)]);
         assert_eq!(errors[0].to_string(), format!("t/sms.txt:3: {expected}"));
         assert_eq!(errors.len(), 1, "{errors:?}");
     }
@@ -119,8 +119,8 @@ fn nondeterministic_and_debugging_functions_are_unavailable() {
 fn an_error_in_a_literal_has_no_json_pointer() {
     for text in ["{{ 1|link }}", "{{ 'a'|number }}", "{{ -1|link }}"] {
         let catalog = single_template(&[("sms.txt", text)]);
-        let problem = render(&catalog, &template_inputs(&catalog, "t", None, "{}"), ChannelKind::Sms).unwrap_err();
-        assert_eq!((problem.kind, problem.pointer), (RenderErrorKind::Failed, None), "{text}");
+        let error = render(&catalog, &template_inputs(&catalog, "t", None, "{}"), ChannelKind::Sms).unwrap_err();
+        assert_eq!((error.kind, error.pointer), (RenderErrorKind::Failed, None), "{text}");
     }
 }
 
@@ -139,8 +139,8 @@ fn work_and_size_are_bounded() {
         ("{{ x }}", &format!(r#"{{"x": "{}"}}"#, "y".repeat(1_601))),
     ] {
         let catalog = single_template(&[("sms.txt", template)]);
-        let problem = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
-        assert!(matches!(problem.kind, RenderErrorKind::TooLarge | RenderErrorKind::Failed), "{problem}");
+        let error = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
+        assert!(matches!(error.kind, RenderErrorKind::TooLarge | RenderErrorKind::Failed), "{error}");
     }
     let catalog = single_template(&[
         ("push.json", "{\"title\": \"\", \"body\": \"{{ x }}\"}"),
@@ -201,7 +201,7 @@ fn the_closest_available_locale_is_used() {
 }
 
 #[test]
-fn missing_templates_parts_and_slots_are_reported() {
+fn missing_templates_parts_and_addresses_are_reported() {
     let catalog = single_template(&[("text.txt", "x"), ("subject.txt", "x")]);
     let inputs = template_inputs(&catalog, "t", None, "{}");
     assert_eq!(catalog.freeze("u", None).unwrap_err().kind, RenderErrorKind::UnknownTemplate);
@@ -223,8 +223,8 @@ fn missing_templates_parts_and_slots_are_reported() {
         (ChannelKind::Fcm, "push"),
         (ChannelKind::Webhook, "webhook"),
     ] {
-        let problem = render(&catalog, &empty_inputs, channel).unwrap_err();
-        assert_eq!((problem.kind, problem.message.contains(field)), (RenderErrorKind::NoContentForChannel, true));
+        let error = render(&catalog, &empty_inputs, channel).unwrap_err();
+        assert_eq!((error.kind, error.message.contains(field)), (RenderErrorKind::NoContentForChannel, true));
     }
 }
 
@@ -243,7 +243,8 @@ fn an_empty_header_is_omitted() {
         render_email(&catalog, &template_inputs(&catalog, "t", None, r#"{"promo": "yes"}"#)).headers,
         [language_header, promo_header]
     );
-    let duplicate_errors = load_problems(&[("t/meta.toml", &format!("{META}[headers]\nX-A = \"1\"\nx-a = \"2\"\n"))]);
+    let duplicate_errors =
+        expect_load_errors(&[("t/meta.toml", &format!("{META}[headers]\nX-A = \"1\"\nx-a = \"2\"\n"))]);
     assert!(duplicate_errors[0].message.contains("appears more than once"), "{duplicate_errors:?}");
 }
 
@@ -266,8 +267,8 @@ fn null_lists_and_objects_cannot_be_printed() {
         [("{{ x }}", r#"{"x": null}"#), ("{{ x }}", r#"{"x": [1]}"#), ("{{ x }}", r#"{"x": {"a": 1}}"#)]
     {
         let catalog = single_template(&[("sms.txt", template)]);
-        let problem = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
-        assert_eq!((problem.kind, problem.pointer.as_deref()), (RenderErrorKind::Failed, Some("/x")));
+        let error = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
+        assert_eq!((error.kind, error.pointer.as_deref()), (RenderErrorKind::Failed, Some("/x")));
     }
     let catalog = single_template(&[("sms.txt", "{{ yes }} {{ x|default('-', true) }}")]);
     let inputs = template_inputs(&catalog, "t", None, r#"{"yes": true, "x": null}"#);

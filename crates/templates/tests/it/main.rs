@@ -58,6 +58,7 @@ pub fn raw_json(json: &str) -> Box<RawValue> {
     RawValue::from_string(json.to_owned()).unwrap()
 }
 
+/// Builds inputs that send the current version of `template` to [`full_recipient`], with `json` as the data.
 pub fn template_inputs(catalog: &TemplateCatalog, template: &str, locale: Option<&str>, json: &str) -> RenderInputs {
     let template = catalog.freeze(template, locale).unwrap();
     RenderInputs {
@@ -85,6 +86,7 @@ pub fn inline_inputs(inline: InlineMessage) -> RenderInputs {
     }
 }
 
+/// Returns the slot (the name under which the inputs list an address) of [`full_recipient`]'s address on a channel.
 pub const fn default_slot(channel: ChannelKind) -> &'static str {
     match channel {
         ChannelKind::Email => "to",
@@ -122,6 +124,7 @@ pub fn body_text(message: &RenderedContent) -> &str {
     }
 }
 
+/// An English `meta.toml` that lists every channel except webhook.
 pub const META: &str =
     "description = \"A test's\"\nchannels = [\"email\", \"sms\", \"push\", \"chat\", \"inbox\"]\nlocale = \"en\"\n";
 
@@ -142,13 +145,13 @@ pub fn write_files(dir: &Path, files: &[(&str, &str)]) {
 
 /// Loads a folder with these files and returns its errors, as they are printed.
 pub fn load_errors(files: &[(&str, &str)]) -> Vec<String> {
-    let problems = TemplateCatalog::load(template_dir(files).path()).err().unwrap_or_default();
-    problems.iter().map(ToString::to_string).collect()
+    let errors = TemplateCatalog::load(template_dir(files).path()).err().unwrap_or_default();
+    errors.iter().map(ToString::to_string).collect()
 }
 
 /// Loads a folder with these files and returns its warnings, as they are printed.
 pub fn load_warnings(files: &[(&str, &str)]) -> Vec<String> {
-    let catalog = TemplateCatalog::load(template_dir(files).path()).unwrap_or_else(|problems| panic!("{problems:?}"));
+    let catalog = TemplateCatalog::load(template_dir(files).path()).unwrap_or_else(|errors| panic!("{errors:?}"));
     catalog.warnings().map(ToString::to_string).collect()
 }
 
@@ -157,5 +160,5 @@ pub fn single_template(files: &[(&str, &str)]) -> TemplateCatalog {
     let mut all_files = vec![("t/meta.toml".to_owned(), META)];
     all_files.extend(files.iter().map(|(path, text)| (format!("t/{path}"), *text)));
     let all_files: Vec<(&str, &str)> = all_files.iter().map(|(path, text)| (path.as_str(), *text)).collect();
-    TemplateCatalog::load(template_dir(&all_files).path()).unwrap_or_else(|problems| panic!("{problems:?}"))
+    TemplateCatalog::load(template_dir(&all_files).path()).unwrap_or_else(|errors| panic!("{errors:?}"))
 }

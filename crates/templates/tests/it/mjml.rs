@@ -48,14 +48,14 @@ fn render_errors_name_the_mjml_file_and_line() {
     let catalog = mjml_template();
     let render_error =
         |json: &str| render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Email).unwrap_err();
-    let problem = render_error(r#"{"brand": "b", "word": "w", "link": "https://x.example", "items": [{"name": "n"}]}"#);
-    assert_eq!(problem.to_string(), "t/html.mjml:10: `item.price` is not in the data");
-    assert_eq!(problem.pointer.as_deref(), Some("/items"));
-    let problem = render_error(r#"{"brand": "b", "word": "w", "link": "script:x", "items": []}"#);
-    assert!(problem.to_string().starts_with("t/html.mjml:12: must be a link"), "{problem}");
-    let problem = render_error(r#"{"word": "w", "link": "https://x.example", "items": []}"#);
-    assert_eq!(problem.to_string(), "_shared/head.mjml:3: `brand` is not in the data");
-    assert_eq!(problem.kind, RenderErrorKind::MissingVariable);
+    let error = render_error(r#"{"brand": "b", "word": "w", "link": "https://x.example", "items": [{"name": "n"}]}"#);
+    assert_eq!(error.to_string(), "t/html.mjml:10: `item.price` is not in the data");
+    assert_eq!(error.pointer.as_deref(), Some("/items"));
+    let error = render_error(r#"{"brand": "b", "word": "w", "link": "script:x", "items": []}"#);
+    assert!(error.to_string().starts_with("t/html.mjml:12: must be a link"), "{error}");
+    let error = render_error(r#"{"word": "w", "link": "https://x.example", "items": []}"#);
+    assert_eq!(error.to_string(), "_shared/head.mjml:3: `brand` is not in the data");
+    assert_eq!(error.kind, RenderErrorKind::MissingVariable);
 }
 
 #[test]
@@ -93,8 +93,8 @@ fn a_version_stores_the_compiled_mjml() {
     let importing_catalog = single_template(&[("text.txt", "x")]);
     assert_eq!(importing_catalog.import(&exported).unwrap(), version);
     assert_eq!(hash(&render(&importing_catalog, &inputs, ChannelKind::Email).unwrap()), original_hash);
-    let problem = render(&importing_catalog, &with_json(&inputs, "{}"), ChannelKind::Email).unwrap_err();
-    assert_eq!(problem.to_string(), "_shared/head.mjml:3: `brand` is not in the data");
+    let error = render(&importing_catalog, &with_template_data(&inputs, "{}"), ChannelKind::Email).unwrap_err();
+    assert_eq!(error.to_string(), "_shared/head.mjml:3: `brand` is not in the data");
     let inlined = single_template(&[("html.html", "<style>p { top: 0 }</style><p>x")]);
     let not_inlined = template_dir(&[
         ("t/meta.toml", &format!("{META}inline_css = false\n")),
@@ -104,7 +104,10 @@ fn a_version_stores_the_compiled_mjml() {
     assert_ne!(inlined.freeze("t", None).unwrap().version, not_inlined.freeze("t", None).unwrap().version);
 }
 
-fn with_json(inputs: &belfry_templates::inputs::RenderInputs, json: &str) -> belfry_templates::inputs::RenderInputs {
+fn with_template_data(
+    inputs: &belfry_templates::inputs::RenderInputs,
+    json: &str,
+) -> belfry_templates::inputs::RenderInputs {
     use belfry_templates::inputs::ContentSource;
     let ContentSource::Template { template, .. } = &inputs.source else { panic!() };
     let source = ContentSource::template(template.clone(), crate::raw_json(json));

@@ -57,8 +57,8 @@ fn invalid_json_and_duplicate_keys_are_rejected() {
         assert!(serde_json::value::RawValue::from_string(invalid_json.to_owned()).is_err(), "{invalid_json}");
     }
     for invalid_json in [r#"{"n": 1, "n": 2}"#, r#"{"n": {"a": 1, "a": 2}}"#, "[1]", "1", r#"{"belfry": 1, "n": 1}"#] {
-        let problem = render_sms("{{ n }}", invalid_json).unwrap_err();
-        assert_eq!(problem.kind, RenderErrorKind::Failed, "{invalid_json}");
+        let error = render_sms("{{ n }}", invalid_json).unwrap_err();
+        assert_eq!(error.kind, RenderErrorKind::Failed, "{invalid_json}");
     }
 }
 
@@ -93,9 +93,9 @@ fn comparing_an_unconverted_decimal_is_rejected() {
         "{{ price + n }}",
         "{{ [price, n]|sum }}",
     ] {
-        let problem = render_sms(template, json).unwrap_err();
-        assert_eq!(problem.kind, RenderErrorKind::Failed, "{template}");
-        assert!(problem.message.contains("number") && !problem.message.contains("19.9 "), "{template}: {problem}");
+        let error = render_sms(template, json).unwrap_err();
+        assert_eq!(error.kind, RenderErrorKind::Failed, "{template}");
+        assert!(error.message.contains("number") && !error.message.contains("19.9 "), "{template}: {error}");
     }
     assert_eq!(render_sms("{% if price|number > 20 %}big{% else %}small{% endif %}", json).unwrap(), "small");
 }

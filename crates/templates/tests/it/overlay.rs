@@ -6,10 +6,10 @@ use belfry_templates::{TemplateCatalog, TemplateOrigin};
 
 use crate::{META, render_email, template_dir, template_inputs};
 
-const CODE_DATA: &str = r#"{"code": "482913", "valid_until": "14:35 UTC"}"#;
+const LOGIN_CODE_DATA: &str = r#"{"code": "482913", "valid_until": "14:35 UTC"}"#;
 
 fn load_overlay(files: &[(&str, &str)]) -> TemplateCatalog {
-    TemplateCatalog::load_with_built_in(template_dir(files).path()).unwrap_or_else(|problems| panic!("{problems:?}"))
+    TemplateCatalog::load_with_built_in(template_dir(files).path()).unwrap_or_else(|errors| panic!("{errors:?}"))
 }
 
 fn version_of(catalog: &TemplateCatalog, name: &str) -> String {
@@ -17,7 +17,7 @@ fn version_of(catalog: &TemplateCatalog, name: &str) -> String {
 }
 
 fn render_login_code_html(catalog: &TemplateCatalog) -> String {
-    render_email(catalog, &template_inputs(catalog, "login_code", None, CODE_DATA)).html.unwrap()
+    render_email(catalog, &template_inputs(catalog, "login_code", None, LOGIN_CODE_DATA)).html.unwrap()
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_folder_with_its_own_meta_file_replaces_a_built_in_template_entirely() {
 fn a_folder_without_a_meta_file_overrides_single_files() {
     let catalog = load_overlay(&[("login_code/subject.txt", "Mine"), ("login_code/fr/subject.txt", "Votre code")]);
     for (locale, subject) in [("en", "Mine"), ("fr", "Votre code"), ("de", "482913 ist Ihr Anmeldecode")] {
-        let email = render_email(&catalog, &template_inputs(&catalog, "login_code", Some(locale), CODE_DATA));
+        let email = render_email(&catalog, &template_inputs(&catalog, "login_code", Some(locale), LOGIN_CODE_DATA));
         assert_eq!(email.subject, subject);
         assert!(email.html.unwrap().contains("482913"), "{locale}");
     }
@@ -97,8 +97,8 @@ fn an_unrelated_file_with_a_built_in_name_does_not_break_the_built_in_templates(
     ] {
         let catalog = load_overlay(&[("t/meta.toml", META), ("t/text.txt", "x"), (path, text)]);
         assert_eq!(render_login_code_html(&catalog), expected);
-        let problem = catalog.layout_problem("login_code").unwrap();
-        assert!(problem.contains(reason), "{problem}");
+        let layout_error = catalog.layout_problem("login_code").unwrap();
+        assert!(layout_error.contains(reason), "{layout_error}");
         assert_eq!(catalog.warnings().next(), None);
     }
     let findings = lint(template_dir(&[("_shared/kit.html", "")]).path(), &UnsubscribeByClass::new());

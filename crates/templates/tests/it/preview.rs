@@ -8,7 +8,7 @@ use belfry_templates::preview::{PreviewError, PreviewOptions, preview};
 
 use crate::{META, template_dir};
 
-fn with_locale(locale: &str) -> PreviewOptions {
+fn options_with_locale(locale: &str) -> PreviewOptions {
     PreviewOptions { locale: Some(locale.to_owned()), ..PreviewOptions::default() }
 }
 
@@ -17,7 +17,7 @@ fn a_preview_shows_and_writes_every_part() {
     let catalog = TemplateCatalog::built_in().unwrap();
     let output_dir = tempfile::tempdir().unwrap();
     let dir = output_dir.path().join("made/here");
-    let result = preview(&catalog, "order_shipped", &with_locale("de-AT"), Some(&dir)).unwrap();
+    let result = preview(&catalog, "order_shipped", &options_with_locale("de-AT"), Some(&dir)).unwrap();
     assert!(result.problems.is_empty());
     for part in [
         "order_shipped, de, version tpl_",
@@ -94,7 +94,7 @@ fn only_stale_preview_files_are_removed() {
     preview(&catalog, "t", &PreviewOptions::default(), Some(output_dir.path())).unwrap();
     assert_eq!(file_names(), ["html.html", "notes.txt", "subject.txt", "text.txt"]);
     // The German email has no HTML.
-    let result = preview(&catalog, "t", &with_locale("de"), Some(output_dir.path())).unwrap();
+    let result = preview(&catalog, "t", &options_with_locale("de"), Some(output_dir.path())).unwrap();
     assert_eq!(
         (file_names(), result.files.len()),
         (vec!["notes.txt".into(), "subject.txt".into(), "text.txt".into()], 2)
@@ -132,8 +132,8 @@ fn a_preview_accepts_a_time_zone_and_custom_data() {
     // Custom data can be used when the template has no sample.
     assert!(preview_output("u", &custom_data_options).contains("\nBo\n"));
     for (options, expected) in [
-        (with_locale("xx-bad!"), "the locale must be a language tag such as en or pt-BR"),
-        (with_locale("german"), "the locale must be a language tag such as en or pt-BR"),
+        (options_with_locale("xx-bad!"), "the locale must be a language tag such as en or pt-BR"),
+        (options_with_locale("german"), "the locale must be a language tag such as en or pt-BR"),
         (
             PreviewOptions { time_zone: Some("Mars".into()), ..PreviewOptions::default() },
             "the time zone must be an IANA time zone",
@@ -145,7 +145,7 @@ fn a_preview_accepts_a_time_zone_and_custom_data() {
         assert_eq!(diff(&catalog, &catalog, None, &options).unwrap_err().to_string(), error);
     }
     // A locale without any files falls back to the template's default locale.
-    assert!(preview_output("t", &with_locale("xx")).starts_with("t, en, version"));
+    assert!(preview_output("t", &options_with_locale("xx")).starts_with("t, en, version"));
     let changes = diff(&catalog, &catalog, Some("t"), &berlin_options).unwrap();
     assert!(changes.list.is_empty() && !changes.truncated);
 }

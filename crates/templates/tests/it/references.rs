@@ -7,7 +7,7 @@ use belfry_templates::lint::{LintLevel, UnsubscribeByClass, lint};
 use crate::{META, body_text, load_warnings, render, template_dir, template_inputs};
 
 #[test]
-fn a_missing_target_fails_only_the_messages_that_reach_it() {
+fn a_missing_include_fails_only_the_messages_that_execute_it() {
     let sms = "Hi{% if vip %}{% include 'gone.txt' %}{% endif %}";
     let dir = template_dir(&[("t/meta.toml", META), ("t/sms.txt", sms)]);
     let catalog = TemplateCatalog::load(dir.path()).unwrap();

@@ -8,7 +8,7 @@ use crate::{META, body_text, render, render_email, single_template, template_dir
 fn render_sms(catalog: &TemplateCatalog, locale: Option<&str>, zone: Option<&str>, json: &str) -> String {
     let mut inputs = template_inputs(catalog, "t", locale, json);
     inputs.time_zone = zone.map(str::to_owned);
-    body_text(&render(catalog, &inputs, ChannelKind::Sms).unwrap_or_else(|problem| panic!("{problem}"))).to_owned()
+    body_text(&render(catalog, &inputs, ChannelKind::Sms).unwrap_or_else(|error| panic!("{error}"))).to_owned()
 }
 
 #[test]
@@ -69,10 +69,10 @@ fn an_invalid_time_or_number_is_an_error_with_a_json_pointer() {
         ("{{ a.at|decimal(a.places) }}", r#"{"a": {"at": 1, "places": 21}}"#, "between 0 and 20"),
     ] {
         let catalog = single_template(&[("sms.txt", &format!("\n{template}"))]);
-        let problem = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
-        assert!(problem.message.contains(expected), "{problem}");
-        assert_eq!((problem.line, problem.pointer.as_deref()), (2, Some("/a/at")), "{problem}");
-        assert!(!problem.to_string().contains("01.12.2026"));
+        let error = render(&catalog, &template_inputs(&catalog, "t", None, json), ChannelKind::Sms).unwrap_err();
+        assert!(error.message.contains(expected), "{error}");
+        assert_eq!((error.line, error.pointer.as_deref()), (2, Some("/a/at")), "{error}");
+        assert!(!error.to_string().contains("01.12.2026"));
     }
 }
 
@@ -127,6 +127,6 @@ fn locale_fallbacks_follow_the_meta_file() {
         let errors = TemplateCatalog::load(template_dir(&[("t/meta.toml", &meta), ("t/text.txt", "x")]).path())
             .err()
             .expect("loading should fail");
-        assert!(errors.iter().any(|problem| problem.to_string().starts_with(expected)), "{expected}: {errors:?}");
+        assert!(errors.iter().any(|error| error.to_string().starts_with(expected)), "{expected}: {errors:?}");
     }
 }

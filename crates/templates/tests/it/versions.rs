@@ -51,7 +51,7 @@ fn an_old_version_renders_after_its_files_are_gone() {
 /// Loading from disk trims blanks after tags. That must not change a queued message, which renders from a stored
 /// version.
 #[test]
-fn a_stored_version_renders_as_it_was_stored() {
+fn a_stored_version_keeps_whitespace_after_tags() {
     let sms = "A\n{% if true %} \nB\n{% endif %} \nC";
     let files = serde_json::json!({"name": "t", "files": {"meta.toml": META, "sms.txt": sms}}).to_string();
     let catalog = single_template(&[("sms.txt", "now")]);
@@ -62,7 +62,7 @@ fn a_stored_version_renders_as_it_was_stored() {
 }
 
 #[test]
-fn old_versions_are_bounded() {
+fn the_cache_of_old_versions_is_bounded() {
     let catalog = single_template(&[("text.txt", "now")]);
     let versions: Vec<String> = (0..70)
         .map(|n| {

@@ -55,6 +55,7 @@ impl ApnsAction {
         Self::Respond { status, body: format!(r#"{{"reason":"{reason}"}}"#), retry_after: None }
     }
 
+    /// Builds the 410 response for a device token that is no longer valid.
     pub fn gone(reason: &str, timestamp: i64) -> Self {
         let body = format!(r#"{{"reason":"{reason}","timestamp":{timestamp}}}"#);
         Self::Respond { status: 410, body, retry_after: None }
@@ -146,7 +147,9 @@ struct ApnsSimState {
     now_secs: AtomicI64,
     log: watch::Sender<RequestLog>,
     accepted_count: AtomicUsize,
+    /// The scripted behaviour for each device token.
     token_actions: Mutex<HashMap<String, ApnsAction>>,
+    /// Scripted behaviours for the next pushes to any device. They take precedence over `token_actions`.
     next_actions: Mutex<VecDeque<ApnsAction>>,
     freeze_signal: watch::Sender<usize>,
     close_signal: watch::Sender<usize>,

@@ -17,6 +17,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::{ApnsAction, ApnsRequest, ApnsSimState, EarlyGoaway, TIMEOUT, validation};
 
+/// An HTTP status and Apple's reason code.
 type Rejection = (u16, &'static str);
 
 /// A cloneable handle to the TLS stream, so that raw frames can be written, bypassing the HTTP/2 library.
@@ -86,12 +87,12 @@ pub async fn run(stream: TlsStream<TcpStream>, state: &Arc<ApnsSimState>, connec
     loop {
         tokio::select! {
             incoming = http2.accept() => {
-                let Some(Ok((request, respond))) = incoming else { return };
+                let Some(Ok((request, responder))) = incoming else { return };
                 request_count += 1;
                 if Some(request_count) == state.options.goaway_every {
                     http2.graceful_shutdown();
                 }
-                handlers.spawn(handle_request(request, respond, state.clone(), connection.clone()));
+                handlers.spawn(handle_request(request, responder, state.clone(), connection.clone()));
             }
             Some(_) = handlers.join_next() => {}
             Ok(()) = freeze_signal.changed() => std::future::pending().await,
@@ -115,20 +116,20 @@ async fn send_early_goaway(
     let mut open_requests = Vec::new();
     let mut last_stream_id = 0;
     while open_requests.len() < goaway_config.requests_to_read {
-        let Some(Ok((request, respond))) = http2.accept().await else { return };
+        let Some(Ok((request, responder))) = http2.accept().await else { return };
         if open_requests.len() < goaway_config.requests_to_process {
-            last_stream_id = respond.stream_id().as_u32();
+            last_stream_id = responder.stream_id().as_u32();
         }
-        open_requests.push((request, respond));
+        open_requests.push((request, responder));
     }
     let mut unprocessed_requests = Vec::new();
     let mut readers = JoinSet::new();
     let responders: Vec<_> = open_requests
         .into_iter()
         .enumerate()
-        .map(|(index, (request, respond))| {
+        .map(|(index, (request, responder))| {
             readers.spawn(async move { (index, read_request(request).await) });
-            respond
+            responder
         })
         .collect();
     while !readers.is_empty() {
@@ -150,6 +151,7 @@ async fn send_early_goaway(
         }
     }
     drop((http2, responders, unprocessed_requests));
+    // HTTP/2 frame header: length 8, type 7 (GOAWAY), no flags, stream 0. The last stream id and error code follow.
     let mut goaway_frame = vec![0, 0, 8, 7, 0, 0, 0, 0, 0];
     goaway_frame.extend(last_stream_id.to_be_bytes());
     goaway_frame.extend(0_u32.to_be_bytes());
@@ -208,7 +210,7 @@ fn record_request(
 
 async fn handle_request(
     request: Request<RecvStream>,
-    respond: SendResponse<Bytes>,
+    responder: SendResponse<Bytes>,
     state: Arc<ApnsSimState>,
     connection: Arc<Connection>,
 ) {
@@ -216,7 +218,7 @@ async fn handle_request(
     let Some(push) = read_request(request).await else { return };
     if let Err((status, reason)) = validate(&push, &state, &connection) {
         record_request(&state, &push, connection.index, Some((status, reason)), false);
-        return send_response(respond, &push, status, Some(format!(r#"{{"reason":"{reason}"}}"#)), None);
+        return send_response(responder, &push, status, Some(format!(r#"{{"reason":"{reason}"}}"#)), None);
     }
     let token = push.token.clone().unwrap_or_default();
     let queued_action = state.next_actions.lock().unwrap().pop_front();
@@ -224,9 +226,9 @@ async fn handle_request(
     match action {
         None => {
             record_request(&state, &push, connection.index, None, true);
-            send_response(respond, &push, 200, None, None);
+            send_response(responder, &push, 200, None, None);
         }
-        Some(action) => perform_action(action, respond, &push, &state, &connection).await,
+        Some(action) => perform_action(action, responder, &push, &state, &connection).await,
     }
 }
 
@@ -247,14 +249,14 @@ fn validate(push: &IncomingPush, state: &ApnsSimState, connection: &Connection) 
 }
 
 fn send_response(
-    mut respond: SendResponse<Bytes>,
+    mut responder: SendResponse<Bytes>,
     push: &IncomingPush,
     status: u16,
     body: Option<String>,
     retry_after: Option<String>,
 ) {
     let response = response_head(push, status, retry_after);
-    let Ok(mut stream) = respond.send_response(response, body.is_none()) else { return };
+    let Ok(mut stream) = responder.send_response(response, body.is_none()) else { return };
     // A send error only means that the client has disconnected.
     if let Some(body) = body
         && stream.send_data(Bytes::from(body), true).is_err()
@@ -274,7 +276,7 @@ fn response_head(push: &IncomingPush, status: u16, retry_after: Option<String>) 
 
 async fn perform_action(
     action: ApnsAction,
-    mut respond: SendResponse<Bytes>,
+    mut responder: SendResponse<Bytes>,
     push: &IncomingPush,
     state: &ApnsSimState,
     connection: &Connection,
@@ -282,7 +284,7 @@ async fn perform_action(
     let is_accepted = match &action {
         ApnsAction::RefuseStream => {
             state.log.send_modify(|log| log.unprocessed_count += 1);
-            return respond.send_reset(Reason::REFUSED_STREAM);
+            return responder.send_reset(Reason::REFUSED_STREAM);
         }
         ApnsAction::Respond { status, .. } => *status == 200,
         _ => true,
@@ -291,28 +293,28 @@ async fn perform_action(
     match action {
         ApnsAction::RefuseStream => {}
         ApnsAction::Respond { status, body, retry_after } => {
-            send_response(respond, push, status, Some(body).filter(|body| !body.is_empty()), retry_after);
+            send_response(responder, push, status, Some(body).filter(|body| !body.is_empty()), retry_after);
         }
         ApnsAction::Hang => std::future::pending().await,
         ApnsAction::StalledBody(status) => {
-            let Ok(mut stream) = respond.send_response(response_head(push, status, None), false) else { return };
+            let Ok(mut stream) = responder.send_response(response_head(push, status, None), false) else { return };
             if stream.send_data(Bytes::from_static(br#"{"reason":"Unreg"#), false).is_ok() {
                 std::future::pending().await
             }
         }
-        ApnsAction::EndlessBody(status) => send_endless_body(respond, response_head(push, status, None)).await,
-        ApnsAction::Reset => respond.send_reset(Reason::INTERNAL_ERROR),
+        ApnsAction::EndlessBody(status) => send_endless_body(responder, response_head(push, status, None)).await,
+        ApnsAction::Reset => responder.send_reset(Reason::INTERNAL_ERROR),
         ApnsAction::Disconnect => connection.disconnect_signal.notify_one(),
         ApnsAction::RespondOnRelease => {
             state.release_signal.notified().await;
-            send_response(respond, push, 200, None, None);
+            send_response(responder, push, 200, None, None);
         }
     }
 }
 
 /// Streams a body until the client stops reading it.
-async fn send_endless_body(mut respond: SendResponse<Bytes>, head: Response<()>) {
-    let Ok(mut stream) = respond.send_response(head, false) else { return };
+async fn send_endless_body(mut responder: SendResponse<Bytes>, head: Response<()>) {
+    let Ok(mut stream) = responder.send_response(head, false) else { return };
     let padding = Bytes::from(vec![b' '; 4096]);
     loop {
         stream.reserve_capacity(padding.len());

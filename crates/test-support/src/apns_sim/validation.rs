@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use http::{HeaderMap, Method, Request};
 use serde_json::Value;
 
+/// An HTTP status and Apple's reason code.
 type Rejection = (u16, &'static str);
 
 const KNOWN_HEADERS: [&str; 10] = [
@@ -106,7 +107,7 @@ fn check_payload(body: &[u8], push_type: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// 8-4-4-4-12 lower-case hex digits.
+/// Whether `id` is a UUID: groups of 8, 4, 4, 4 and 12 lower-case hex digits.
 fn is_uuid(id: &str) -> bool {
     let lengths: Vec<usize> = id.split('-').map(str::len).collect();
     lengths == [8, 4, 4, 4, 12] && id.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))

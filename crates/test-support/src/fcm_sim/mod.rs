@@ -48,8 +48,8 @@ pub enum FcmAction {
 
 impl FcmAction {
     /// Builds an error in FCM's format: HTTP status, status name, optional FCM error code and extra details.
-    pub fn error(status: u16, name: &str, code: Option<&str>, extra_details: Vec<Value>) -> Self {
-        Self::error_with_headers(status, Vec::new(), name, code, extra_details)
+    pub fn error(status: u16, status_name: &str, code: Option<&str>, extra_details: Vec<Value>) -> Self {
+        Self::error_with_headers(status, Vec::new(), status_name, code, extra_details)
     }
 
     pub fn error_with_headers(
@@ -95,7 +95,7 @@ pub struct FcmLog {
 
 #[derive(Default)]
 struct State {
-    /// Expiry time of each access token.
+    /// Expiry time of each access token, in Unix seconds.
     access_tokens: HashMap<String, i64>,
     issued_token_count: u32,
     token_lifetime_secs: i64,
@@ -139,7 +139,7 @@ impl FcmSim {
     pub async fn start_with_alpn(alpn: &[&str]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (tls, ca) = transport::tls_acceptor(alpn);
+        let (tls, ca_pem) = transport::tls_acceptor(alpn);
         let service = Arc::new(FcmService {
             token_uri: format!("https://{address}/token"),
             now_secs: AtomicI64::new(START_TIME_SECS),
@@ -148,7 +148,7 @@ impl FcmSim {
             release_signal: Notify::new(),
         });
         let accept_task = tokio::spawn(transport::accept_connections(listener, tls, service.clone())).abort_handle();
-        Self { address, ca_pem: ca, service, accept_task, violations_allowed: false }
+        Self { address, ca_pem, service, accept_task, violations_allowed: false }
     }
 
     /// Disables the check for protocol violations on drop, for tests that cause them deliberately.

@@ -83,8 +83,8 @@ pub fn verify_token_request(form: &str, token_uri: &str, now: i64) -> Result<(),
     let signing_input = &assertion[..assertion.len() - signature.len() - 1];
     let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| invalid_grant("signature is not valid base64url"))?;
     let der = PrivatePkcs8KeyDer::from_pem_slice(PRIVATE_KEY_PEM.as_bytes()).unwrap();
-    let pair = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()).unwrap();
-    UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, pair.public())
+    let key_pair = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()).unwrap();
+    UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, key_pair.public())
         .verify(signing_input.as_bytes(), &signature)
         .map_err(|_| invalid_grant("signature"))?;
     let claims = decode_segment(claims).ok_or_else(|| invalid_grant("claims"))?;
@@ -93,14 +93,16 @@ pub fn verify_token_request(form: &str, token_uri: &str, now: i64) -> Result<(),
 
 fn check_claims(claims: &Value, token_uri: &str, now: i64) -> Result<(), &'static str> {
     let time_claim = |name: &'static str| claims[name].as_i64().ok_or(name);
-    let (iat, exp) = (time_claim("iat")?, time_claim("exp")?);
+    let (issued_at, expires_at) = (time_claim("iat")?, time_claim("exp")?);
     let scopes = claims["scope"].as_str().unwrap_or_default();
     match () {
         () if claims["iss"] != SERVICE_ACCOUNT_EMAIL => Err("iss"),
         () if claims["aud"] != token_uri && claims["aud"] != GOOGLE_AUDIENCE => Err("aud"),
         () if !scopes.split(' ').any(|scope| SCOPES.contains(&scope)) => Err("scope"),
-        () if exp - iat > 3600 || exp <= iat => Err("exp must be after iat, by at most an hour"),
-        () if iat > now + 60 || exp <= now => Err("iat is in the future or exp is in the past"),
+        () if expires_at - issued_at > 3600 || expires_at <= issued_at => {
+            Err("exp must be after iat, by at most an hour")
+        }
+        () if issued_at > now + 60 || expires_at <= now => Err("iat is in the future or exp is in the past"),
         () => Ok(()),
     }
 }

@@ -65,7 +65,7 @@ WebpushFcmOptions
   analyticsLabel:string link:string
 ";
 
-/// Returns the name and kind of each field of a type, or `None` if the type is unknown.
+/// Returns the name and type of each field of a type, or `None` if the type is unknown.
 pub fn fields(type_name: &str) -> Option<Vec<(&'static str, &'static str)>> {
     let mut lines = SCHEMA.lines().skip_while(|line| *line != type_name);
     lines.next()?;
@@ -82,26 +82,26 @@ pub fn types() -> impl Iterator<Item = &'static str> {
 pub fn parse_request(body: &[u8]) -> Result<Value, Vec<String>> {
     serde_json::from_slice::<NoDuplicateKeys>(body).map_err(|error| vec![error.to_string()])?;
     let request: Value = serde_json::from_slice(body).map_err(|error| vec![error.to_string()])?;
-    let mut errors = Vec::new();
-    check_value("@SendMessageRequest", &request, "", &mut errors);
-    if errors.is_empty() { Ok(request) } else { Err(errors) }
+    let mut invalid_paths = Vec::new();
+    check_value("@SendMessageRequest", &request, "", &mut invalid_paths);
+    if invalid_paths.is_empty() { Ok(request) } else { Err(invalid_paths) }
 }
 
-fn check_value(kind: &str, value: &Value, path: &str, errors: &mut Vec<String>) {
-    if let Some(name) = kind.strip_prefix('@') {
-        return check_object(name, value, path, errors);
+fn check_value(field_type: &str, value: &Value, path: &str, invalid_paths: &mut Vec<String>) {
+    if let Some(name) = field_type.strip_prefix('@') {
+        return check_object(name, value, path, invalid_paths);
     }
-    if let Some(element_kind) = kind.strip_prefix('{').and_then(|kind| kind.strip_suffix('}')) {
-        let Some(members) = value.as_object() else { return errors.push(path.to_owned()) };
+    if let Some(element_kind) = field_type.strip_prefix('{').and_then(|field_type| field_type.strip_suffix('}')) {
+        let Some(members) = value.as_object() else { return invalid_paths.push(path.to_owned()) };
         return members
             .iter()
-            .for_each(|(name, value)| check_value(element_kind, value, &format!("{path}[{name}]"), errors));
+            .for_each(|(name, value)| check_value(element_kind, value, &format!("{path}[{name}]"), invalid_paths));
     }
-    if let Some(element_kind) = kind.strip_prefix('[').and_then(|kind| kind.strip_suffix(']')) {
-        let Some(list) = value.as_array() else { return errors.push(path.to_owned()) };
-        return list.iter().for_each(|value| check_value(element_kind, value, &format!("{path}[]"), errors));
+    if let Some(element_kind) = field_type.strip_prefix('[').and_then(|field_type| field_type.strip_suffix(']')) {
+        let Some(list) = value.as_array() else { return invalid_paths.push(path.to_owned()) };
+        return list.iter().for_each(|value| check_value(element_kind, value, &format!("{path}[]"), invalid_paths));
     }
-    let is_valid = match kind {
+    let is_valid = match field_type {
         "any" => true,
         "boolean" => value.is_boolean(),
         "string" => value.is_string(),
@@ -115,20 +115,20 @@ fn check_value(kind: &str, value: &Value, path: &str, errors: &mut Vec<String>) 
         }
     };
     if !is_valid {
-        errors.push(path.to_owned());
+        invalid_paths.push(path.to_owned());
     }
 }
 
-fn check_object(name: &str, value: &Value, path: &str, errors: &mut Vec<String>) {
+fn check_object(name: &str, value: &Value, path: &str, invalid_paths: &mut Vec<String>) {
     let known_fields = fields(name).unwrap_or_else(|| panic!("unknown type {name}"));
-    let Some(members) = value.as_object() else { return errors.push(path.to_owned()) };
+    let Some(members) = value.as_object() else { return invalid_paths.push(path.to_owned()) };
     let mut seen_fields = HashSet::new();
     for (member, value) in members {
         let path = if path.is_empty() { member.clone() } else { format!("{path}.{member}") };
         let name = to_camel_case(member);
         match known_fields.iter().find(|(field, _)| *field == name) {
-            Some((_, kind)) if seen_fields.insert(name) => check_value(kind, value, &path, errors),
-            Some(_) | None => errors.push(path),
+            Some((_, field_type)) if seen_fields.insert(name) => check_value(field_type, value, &path, invalid_paths),
+            Some(_) | None => invalid_paths.push(path),
         }
     }
 }

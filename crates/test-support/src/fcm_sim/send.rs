@@ -60,8 +60,8 @@ impl FcmService {
             let headers = vec![("content-type", "application/json; charset=UTF-8".to_owned())];
             Some(Reply { status, headers, body: Body::Complete(error_body(status, name, None, details)) })
         };
-        let expires_at = http_request.header("authorization").strip_prefix("Bearer ");
-        let expires_at = expires_at.and_then(|token| self.state.lock().unwrap().access_tokens.get(token).copied());
+        let access_token = http_request.header("authorization").strip_prefix("Bearer ");
+        let expires_at = access_token.and_then(|token| self.state.lock().unwrap().access_tokens.get(token).copied());
         match (expires_at, project) {
             (Some(expires_at), PROJECT) if expires_at > self.now() => None,
             (Some(expires_at), "another-1") if expires_at > self.now() => {

@@ -56,7 +56,7 @@ pub fn tls_acceptor(alpn: &[&str]) -> (TlsAcceptor, String) {
     // The CA needs a distinct name: OpenSSL treats a certificate with the same name as its issuer as self-signed.
     params.distinguished_name.push(DnType::CommonName, "Simulator test CA");
     let key = KeyPair::generate().unwrap();
-    let ca = params.self_signed(&key).unwrap().pem();
+    let ca_pem = params.self_signed(&key).unwrap().pem();
     let issuer = Issuer::new(params, key);
     let key = KeyPair::generate().unwrap();
     let names = ["127.0.0.1".to_owned(), "localhost".to_owned()];
@@ -69,7 +69,7 @@ pub fn tls_acceptor(alpn: &[&str]) -> (TlsAcceptor, String) {
         .with_single_cert(vec![leaf.der().clone()], key)
         .unwrap();
     config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
-    (TlsAcceptor::from(Arc::new(config)), ca)
+    (TlsAcceptor::from(Arc::new(config)), ca_pem)
 }
 
 /// Accepts connections. Dropping the future closes all of them.
@@ -122,15 +122,15 @@ fn to_http_body(body: Body) -> UnsyncBoxBody<Bytes, Infallible> {
 async fn serve_http2(stream: Stream, simulator: Arc<FcmService>) {
     let Ok(mut connection) = h2::server::handshake(stream).await else { return };
     let mut streams = JoinSet::new();
-    while let Some(Ok((request, respond))) = connection.accept().await {
+    while let Some(Ok((request, responder))) = connection.accept().await {
         while streams.try_join_next().is_some() {}
-        streams.spawn(serve_stream(request, respond, simulator.clone()));
+        streams.spawn(serve_stream(request, responder, simulator.clone()));
     }
 }
 
 async fn serve_stream(
     request: Request<h2::RecvStream>,
-    mut respond: h2::server::SendResponse<Bytes>,
+    mut responder: h2::server::SendResponse<Bytes>,
     simulator: Arc<FcmService>,
 ) -> Option<()> {
     let (parts, mut stream) = request.into_parts();
@@ -141,7 +141,7 @@ async fn serve_stream(
         body.extend_from_slice(&chunk);
     }
     let reply = simulator.handle(&to_request(parts, body.into())).await;
-    let mut send_stream = respond.send_response(response_head(&reply), false).ok()?;
+    let mut send_stream = responder.send_response(response_head(&reply), false).ok()?;
     match reply.body {
         Body::Complete(text) => send_stream.send_data(Bytes::from(text), true).ok(),
         Body::Stalled => pending().await,

@@ -19,7 +19,7 @@ pub fn can_verify_dkim() -> bool {
     has_modules
 }
 
-/// Returns the values that the parser should find in `mail`.
+/// Returns the values that Python's parser should find in `mail`. `key` is the local part of its `Message-ID`.
 pub fn expected_fields(name: &str, key: Key, mail: &EmailMessage) -> Value {
     let mailboxes_json = |mailboxes: &[Mailbox]| -> Value {
         mailboxes.iter().map(|mailbox| json!([mailbox.name.clone().unwrap_or_default(), mailbox.email.0])).collect()

@@ -74,14 +74,17 @@ impl LeaseGate for FixedLeaseGate {
     }
 }
 
+/// Returns the context of a provider call whose lease is still valid.
 pub fn leased_call() -> CallContext {
     CallContext::new(Arc::new(FixedLeaseGate(true)))
 }
 
+/// Returns the context of a provider call whose lease has expired.
 pub fn expired_lease_call() -> CallContext {
     CallContext::new(Arc::new(FixedLeaseGate(false)))
 }
 
+/// Generates a key with `openssl`. Returns the private key as PEM and the public key as base64.
 pub fn generate_key_pair(openssl_args: &[&str]) -> (String, String) {
     let run_openssl = |arguments: &[&str], input: &str| {
         use std::io::Write as _;
