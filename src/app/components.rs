@@ -64,8 +64,8 @@ pub(super) struct AppComponents {
 }
 
 impl AppComponents {
-    /// Creates the first API key if needed. Only API nodes do so, because nobody would see a key created by another
-    /// node.
+    /// Creates the first API key if needed, and returns it. Only nodes with the `api` role do so: the key is shown only
+    /// once, and nobody would see it on a node without that role.
     pub(super) async fn ensure_first_key(&self, config: &Config) -> anyhow::Result<Option<String>> {
         if !self.roles.has(Role::Api) {
             return Ok(None);

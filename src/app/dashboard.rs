@@ -53,9 +53,9 @@ impl NodeServices for AppNodeServices {
     }
 
     fn environments(&self) -> Vec<String> {
-        let mut names = vec![LIVE_ENVIRONMENT.to_owned(), TEST_ENVIRONMENT.to_owned()];
-        names.extend(self.policy.borrow().environments.keys().cloned());
-        names
+        let mut environment_names = vec![LIVE_ENVIRONMENT.to_owned(), TEST_ENVIRONMENT.to_owned()];
+        environment_names.extend(self.policy.borrow().environments.keys().cloned());
+        environment_names
     }
 
     fn spawn_drill(&self, hop: Option<&str>) -> std::io::Result<DrillProcess> {

@@ -42,8 +42,9 @@ const SINK_REFRESH_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Signals from the server to its queue consumer and publisher tasks.
 pub(super) struct QueueSignals {
-    /// Set at shutdown. Each reader holds a receiver until it has acknowledged its last batch.
+    /// Set at shutdown. Each event source reader holds a receiver until it has acknowledged its last batch.
     pub stopping: watch::Sender<bool>,
+    /// The transport settings by name, replaced on every reload.
     pub transports: watch::Sender<BTreeMap<String, TransportConfig>>,
 }
 
@@ -227,6 +228,7 @@ pub async fn dry_run(
         policy: Arc::new(move || policy.clone()),
     };
     let intake = Arc::new(Intake::new(intake_deps, &[0; 32]).with_stored_templates(stored_templates));
+    // The intake holds only a weak reference to the workflow service, so keep the service alive here.
     let _workflow_service = WorkflowService::new(WorkflowDeps {
         intake: intake.clone(),
         definitions,

@@ -123,13 +123,15 @@ impl Frontend {
 
     /// Completes startup: switches to the full router and starts the SMTP listener.
     pub fn start_serving(&mut self, roles: Roles, deps: belfry_api::Deps, admin: &Arc<Admin>) {
-        if let Some(((listener, max_connections, grace), address)) = self.pending_smtp.take().zip(self.smtp_address) {
+        if let Some(((listener, max_connections, grace_period), address)) =
+            self.pending_smtp.take().zip(self.smtp_address)
+        {
             deps.telemetry.record(&TelemetryEvent::SmtpIn(SmtpEvent::Listening(address)));
             self.listener_tasks.spawn(belfry_api::integrations::smtp::serve(
                 listener,
                 Arc::new(belfry_api::state::Api::new(deps.clone())),
                 max_connections,
-                grace,
+                grace_period,
             ));
         }
         self.router.replace(if roles.has(Role::Api) {

@@ -34,7 +34,7 @@ impl Stores {
         let Some(options) = config.history.postgres_options().filter(|_| !self.is_in_memory()) else { return Ok(self) };
         let history = Arc::new(PostgresHistory::new(&options).context("history")?);
         let secret = self.installation.get_or_init_secret(generate_secret()).await?;
-        let store = CombinedStore::new(CombinedStoreDeps {
+        let combined_store = CombinedStore::new(CombinedStoreDeps {
             live: self.live_records.clone(),
             history,
             pairing: Pairing::new(self.documents.clone(), clock.clone(), &secret, config.history.adopt.clone())
@@ -45,18 +45,18 @@ impl Stores {
             telemetry,
         });
         let mut stores = self;
-        stores.deliveries = store.clone();
-        stores.retention = store.clone();
-        stores.support = store.clone();
-        stores.journal = store.clone();
-        stores.history = Some(store);
+        stores.deliveries = combined_store.clone();
+        stores.retention = combined_store.clone();
+        stores.support = combined_store.clone();
+        stores.journal = combined_store.clone();
+        stores.history = Some(combined_store);
         Ok(stores)
     }
 
     /// Returns the store that the archiver takes expired records from.
     pub(super) fn archive_source(&self) -> Arc<dyn RetentionStore> {
         match &self.history {
-            Some(store) => Arc::new(ArchiveView::new(store.clone())),
+            Some(combined_store) => Arc::new(ArchiveView::new(combined_store.clone())),
             None => self.retention.clone(),
         }
     }
@@ -64,9 +64,9 @@ impl Stores {
     /// Rebuilds the tombstones (deduplication entries) that a restored backup lacks. Waits for the history store if it
     /// is unavailable.
     pub(super) async fn rebuild_tombstones(&self, listener: &dyn StoreHealthListener) -> anyhow::Result<()> {
-        let Some(store) = &self.history else { return Ok(()) };
+        let Some(combined_store) = &self.history else { return Ok(()) };
         let on_wait = |reason: String| listener.report(StoreHealthEvent::WaitingForServers { reason });
-        store.rebuild_tombstones(on_wait).await.context("failed to rebuild tombstones from the history store")
+        combined_store.rebuild_tombstones(on_wait).await.context("failed to rebuild tombstones from the history store")
     }
 }
 
@@ -84,22 +84,25 @@ impl AppComponents {
     /// Starts the history store's monitor and, on a node with the `scheduler` role, the tasks that move records to it
     /// and delete expired ones.
     pub(super) fn start_history(&self, config: &Config) {
-        let Some(store) = &self.stores.history else { return self.check_history_usage(config.history.abandoned) };
-        self.tasks.spawn("history monitor", Box::pin(store.clone().monitor()));
+        let Some(combined_store) = &self.stores.history else {
+            return self.check_history_usage(config.history.abandoned);
+        };
+        self.tasks.spawn("history monitor", Box::pin(combined_store.clone().monitor()));
         if !self.roles.has(Role::Scheduler) {
             return;
         }
-        self.tasks.spawn("history expiry", Box::pin(store.clone().run_expiry(config.engine.purge_interval.0)));
+        self.tasks.spawn("history expiry", Box::pin(combined_store.clone().run_expiry(config.engine.purge_interval.0)));
         if config.history.move_records {
             let policy = self.policy_manager.effective.subscribe();
             let record_retention = move || policy.borrow().record_retention;
-            let mover = Mover::new(store.clone(), self.vault.clone(), config.history.move_after.0, record_retention);
+            let mover =
+                Mover::new(combined_store.clone(), self.vault.clone(), config.history.move_after.0, record_retention);
             self.tasks.spawn("history mover", Box::pin(mover.run()));
         }
     }
 
     /// Warns if records were moved to a history store that is not configured on this node. With `is_abandoned`
-    /// (`history.abandoned`), unpairs the live store from that history store and clears the warning's marker instead.
+    /// (`history.abandoned`), instead unpairs the two stores and deletes the `HistoryUsage` that causes the warning.
     fn check_history_usage(&self, is_abandoned: bool) {
         let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
         let (installation, documents) = (self.stores.installation.clone(), self.stores.documents.clone());

@@ -19,7 +19,7 @@ use super::components::AppComponents;
 use crate::config::Config;
 
 impl AppComponents {
-    pub(super) fn privacy_service(&self, intake: &Arc<Intake>, runs: Arc<dyn RunEraser>) -> Arc<PrivacyService> {
+    pub(super) fn privacy_service(&self, intake: &Arc<Intake>, run_eraser: Arc<dyn RunEraser>) -> Arc<PrivacyService> {
         let stores = &self.stores;
         let (retention, outbox) = (stores.retention.clone(), stores.outbox.clone());
         PrivacyService::new(
@@ -28,7 +28,7 @@ impl AppComponents {
             outbox,
             stores.schedules.clone(),
             stores.topics.clone(),
-            Some(runs),
+            Some(run_eraser),
         )
     }
 
@@ -48,7 +48,7 @@ impl AppComponents {
             };
             self.tasks.spawn("archiver", Box::pin(archiver.run()));
         }
-        let settings = &config.reconcile;
+        let reconcile_config = &config.reconcile;
         let reconciler = Reconciler {
             store: ReconcileStore {
                 deliveries: self.stores.deliveries.clone(),
@@ -57,10 +57,10 @@ impl AppComponents {
                 policy,
                 clock: self.clock.clone(),
             },
-            logs: ProviderLogs { files: settings.logs.clone(), time_zone: settings.time_zone.clone() },
-            interval: settings.interval.map(|interval| interval.0),
-            delay: settings.delay.0,
-            look_back: settings.look_back.0,
+            logs: ProviderLogs { files: reconcile_config.logs.clone(), time_zone: reconcile_config.time_zone.clone() },
+            interval: reconcile_config.interval.map(|interval| interval.0),
+            delay: reconcile_config.delay.0,
+            look_back: reconcile_config.look_back.0,
             node: self.node_name.clone(),
             telemetry: self.recorder.clone(),
         };
@@ -68,25 +68,25 @@ impl AppComponents {
     }
 
     fn archive_sink(&self, config: &Config) -> Option<(Box<dyn Connector<dyn EventSink>>, ArchiveFormat)> {
-        let settings = &config.archive;
-        if let Some(folder) = settings.path.clone() {
+        let archive_config = &config.archive;
+        if let Some(folder) = archive_config.path.clone() {
             let rotation = RotationPolicy {
                 folder,
                 node: self.node_name.clone(),
-                max_bytes: u64::from(settings.rotate_mib) << 20,
-                max_age: settings.rotate_after.0,
-                retention: settings.retention.map(|retention| retention.0),
+                max_bytes: u64::from(archive_config.rotate_mib) << 20,
+                max_age: archive_config.rotate_after.0,
+                retention: archive_config.retention.map(|retention| retention.0),
             };
             return Some((Box::new(FileSink::new(rotation, self.clock.clone())), ArchiveFormat::JsonLine));
         }
-        let destination = settings.to.clone().unwrap_or_default();
+        let destination = archive_config.to.clone().unwrap_or_default();
         let sink_connector = move |transport| SinkConnector {
             transport,
             destination: destination.clone(),
             clock: Arc::new(SystemClock),
         };
         Some((
-            Box::new(self.queue_signals.reloading_connector(settings.transport.clone()?, sink_connector)),
+            Box::new(self.queue_signals.reloading_connector(archive_config.transport.clone()?, sink_connector)),
             ArchiveFormat::CloudEvent,
         ))
     }

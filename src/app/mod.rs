@@ -136,7 +136,7 @@ pub async fn start_with_callback(
     let stores = Stores::open(&config, options.ephemeral, store_options).await?;
     let stores = stores.with_history(&config, options.after_restore, clock.clone(), recorder.clone()).await?;
     // Must run before this node can claim any delivery.
-    restore_hold::init_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
+    restore_hold::init_restore_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
     if options.after_restore {
         stores.rebuild_tombstones(startup_monitor.as_ref()).await?;
     }
@@ -182,8 +182,8 @@ pub async fn start_with_callback(
         tasks,
         recorder,
         stores,
-        policy_manager: policy,
-        template_catalog: catalog,
+        policy_manager,
+        template_catalog,
         workflow_definitions,
         api_rate_limit,
         queue_signals,
@@ -202,8 +202,8 @@ pub async fn start_with_callback(
         fan_out_worker,
         tasks,
         recorder,
-        policy_manager: policy,
-        template_catalog: catalog,
+        policy_manager,
+        template_catalog,
         workflow_definitions,
         api_rate_limit,
         queue_signals,
@@ -223,6 +223,7 @@ pub fn check_config(config: &Config) -> Result<Vec<ConfigWarning>, ConfigErrors>
     Ok([template_warnings(config, &catalog), workflow_warnings(&load_workflows(config, false)?, &catalog)].concat())
 }
 
+/// Returns the configured class, provider and cap names, for use as metric labels.
 fn label_names(config: &Config) -> LabelNames {
     LabelNames::new(config.classes.keys().map(String::as_str), config.provider_names())
         .with_caps(config.caps.keys().map(String::as_str))
@@ -370,7 +371,8 @@ impl RunningApp {
             // The listener tasks end on their own, and their results carry no information.
             while self.frontend.listener_tasks.join_next().await.is_some() {}
         });
-        // Wait for the event readers to acknowledge their batches; otherwise redelivery is delayed by `ack_wait`.
+        // Wait for the event readers to acknowledge their batches; otherwise the broker redelivers those
+        // events only after `ack_wait`.
         tokio::time::timeout(SETTLE_GRACE, self.queue_signals.stopping.closed()).await.ok();
         let aborted_count = self.engine.in_flight();
         self.tasks.shutdown().await;

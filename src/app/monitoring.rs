@@ -50,6 +50,7 @@ impl Monitoring {
         Ok(Self { alerts, recorder: recorder.clone(), tasks })
     }
 
+    /// Gives the alert task access to the store, once that is open.
     pub fn attach_store(&self, config: &Config, components: &AppComponents) {
         let (policy, pauses) = (components.policy_manager.effective.subscribe(), components.pauses.clone());
         self.alerts.store.get_or_init(|| AlertStores {
@@ -85,8 +86,8 @@ impl Monitoring {
 /// # Errors
 /// Returns each target address that its provider would reject, by configuration key.
 pub fn build_alert_plan(config: &Config) -> Result<AlertPlan, ConfigErrors> {
-    let (settings, mut targets, mut problems) = (&config.alerts, BTreeMap::new(), Vec::new());
-    for (name, target_config) in &settings.to {
+    let (alerts_config, mut targets, mut problems) = (&config.alerts, BTreeMap::new(), Vec::new());
+    for (name, target_config) in &alerts_config.to {
         match build_target(config, target_config) {
             Ok(target) => drop(targets.insert(name.clone(), target)),
             Err(message) => {
@@ -102,19 +103,19 @@ pub fn build_alert_plan(config: &Config) -> Result<AlertPlan, ConfigErrors> {
         return Err(ConfigErrors { problems });
     }
     let max_lane_ages = [
-        (Priority::High, settings.max_queue_age.high),
-        (Priority::Normal, settings.max_queue_age.normal),
-        (Priority::Low, settings.max_queue_age.low),
+        (Priority::High, alerts_config.max_queue_age.high),
+        (Priority::Normal, alerts_config.max_queue_age.normal),
+        (Priority::Low, alerts_config.max_queue_age.low),
     ];
     Ok(AlertPlan {
-        installation_name: settings.name.clone(),
-        check_interval: settings.interval.0,
-        fire_after: settings.after.0,
-        takeover_delay: settings.takeover_delay.0,
+        installation_name: alerts_config.name.clone(),
+        check_interval: alerts_config.interval.0,
+        fire_after: alerts_config.after.0,
+        takeover_delay: alerts_config.takeover_delay.0,
         max_lane_age: max_lane_ages.map(|(priority, age)| (priority, age.0)).into(),
-        max_unknown_age: settings.max_unknown_age.0,
-        muted_kinds: settings.mute.clone(),
-        runbook_url: settings.runbooks.clone(),
+        max_unknown_age: alerts_config.max_unknown_age.0,
+        muted_kinds: alerts_config.mute.clone(),
+        runbook_url: alerts_config.runbooks.clone(),
         targets,
     })
 }

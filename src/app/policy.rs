@@ -30,6 +30,7 @@ impl PolicyManager {
         Ok(Arc::new(Self { effective, configured_and_overrides: Mutex::new((configured_policy, overrides)), vault }))
     }
 
+    /// Replaces the configured policy after a reload. The current overrides still apply.
     pub(super) fn set_configured(&self, new_policy: Policy) {
         let mut inputs = self.configured_and_overrides.lock().unwrap_or_else(PoisonError::into_inner);
         self.effective.send_replace(Arc::new(inputs.1.apply_to(new_policy.clone())));

@@ -71,7 +71,7 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
     })
 }
 
-/// Returns how much work all nodes accepted per second, over the last 24 hours.
+/// Returns the notifications, triggers and runs per second that all nodes accepted over the last 24 hours.
 ///
 /// # Errors
 /// The store is unavailable.
@@ -96,8 +96,8 @@ pub async fn history_usage(config: &Config, stores: &Stores) -> Result<Option<Hi
 pub async fn check_pairing(config: &Config, stores: &Stores, identity: &HistoryIdentity) -> Result<(), StoreError> {
     let secret = stores.installation.get_or_init_secret(generate_secret()).await?;
     let pairing = Pairing::new(stores.documents.clone(), Arc::new(SystemClock), &secret, config.history.adopt.clone());
-    let paired = pairing.load().await?;
-    pairing.check(paired.as_ref(), identity)
+    let stored_pairing = pairing.load().await?;
+    pairing.check(stored_pairing.as_ref(), identity)
 }
 
 /// Checks a provider's connection as far as possible without sending anything. `Ok` describes what was found.

@@ -215,6 +215,7 @@ impl Templates {
         Ok(())
     }
 
+    /// Imports the template version that the notification is pinned to from the store into `catalog`.
     async fn load_frozen_template(
         &self,
         catalog: &TemplateCatalog,
@@ -264,7 +265,7 @@ impl ContentCheck for Templates {
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         let catalog = self.catalog();
-        let hashes: Vec<Result<String, RenderError>> = slots
+        let hash_results: Vec<Result<String, RenderError>> = slots
             .iter()
             .enumerate()
             .map(|(index, (channel, slot))| {
@@ -274,11 +275,11 @@ impl ContentCheck for Templates {
                 })
             })
             .collect();
-        if hashes.iter().all(Result::is_ok) {
-            return Ok(hashes.into_iter().flatten().collect());
+        if hash_results.iter().all(Result::is_ok) {
+            return Ok(hash_results.into_iter().flatten().collect());
         }
         let mut problems: Vec<FieldProblem> =
-            hashes.into_iter().filter_map(Result::err).map(|problem| to_field_problem(inputs, problem)).collect();
+            hash_results.into_iter().filter_map(Result::err).map(|problem| to_field_problem(inputs, problem)).collect();
         problems.dedup();
         Err(problems)
     }

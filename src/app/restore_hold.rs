@@ -37,15 +37,15 @@ impl Stores {
     }
 }
 
-/// Reports the hold in effect at startup. If `start_hold` is set, first starts a hold across the whole store unless one
-/// exists, waiting for the store if necessary.
-pub(super) async fn init_hold<R: TelemetrySink + StoreHealthListener>(
+/// Reports the hold in effect at startup. If `is_after_restore` is set, first starts a hold across the whole store
+/// unless one exists, waiting for the store if necessary.
+pub(super) async fn init_restore_hold<R: TelemetrySink + StoreHealthListener>(
     stores: &Stores,
     clock: &dyn Clock,
     monitor: &R,
-    start_hold: bool,
+    is_after_restore: bool,
 ) -> anyhow::Result<()> {
-    if !start_hold {
+    if !is_after_restore {
         // The hold still blocks deliveries even if it cannot be read and reported here.
         if let Ok(Some(restored_at)) = stores.holds.active_hold().await {
             monitor.record(&TelemetryEvent::HeldAfterRestore { at: restored_at, already_held: false });

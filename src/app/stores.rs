@@ -99,7 +99,7 @@ pub struct StoreNotInitializedError {
     pub prefix: String,
     /// Reasons why starting on these servers would cause problems.
     pub problems: Vec<String>,
-    /// Belfry's safety checks that these servers limit or prevent; see [`Stores::limitations`].
+    /// The safety checks that Belfry cannot fully perform on these servers; see [`Stores::limitations`].
     pub limitations: Vec<String>,
 }
 
@@ -200,11 +200,11 @@ impl Stores {
             let clocks = Clocks { node: options.clock.clone(), store: StoreClock::Server };
             let store =
                 RedisStore::new(client, key_names, clocks, options.health_listener.clone(), SystemRng.next_u64());
-            let is_ready = match options.initialize {
+            let init_result = match options.initialize {
                 true => store.prepare().await.map(|()| true),
                 false => store.is_initialized().await,
             };
-            match is_ready {
+            match init_result {
                 Ok(true) => {
                     // Only a server starts the monitor, which rewrites lost installation data. A caller that only
                     // inspects the store must not write to it.
@@ -272,8 +272,8 @@ impl Stores {
         Ok(())
     }
 
-    /// Registers the node under this name, if the store is shared. `is_worker` says whether it also takes a share of
-    /// the deliveries.
+    /// Registers the node under this name, if the store is shared. `is_worker` says whether the node also claims
+    /// deliveries.
     pub async fn join_cluster(&self, node_name: &str, is_worker: bool) {
         if let StoreBackend::Redis(store) = &self.backend {
             store.join(node_name, is_worker).await;
@@ -351,14 +351,14 @@ impl Stores {
 /// its servers; errors that only an operator can fix fail at once.
 async fn connect(settings: RedisClientSettings, options: &StoreOptions) -> anyhow::Result<RedisClient> {
     loop {
-        let failure = match RedisClient::connect(settings.clone()).await {
+        let connect_error = match RedisClient::connect(settings.clone()).await {
             Ok(client) => return Ok(client),
-            Err(failure) => failure,
+            Err(connect_error) => connect_error,
         };
-        if !failure.transient || !options.wait_for_servers {
-            return Err(to_open_error(failure));
+        if !connect_error.transient || !options.wait_for_servers {
+            return Err(to_open_error(connect_error));
         }
-        wait_before_retry(&failure.error, options).await;
+        wait_before_retry(&connect_error.error, options).await;
     }
 }
 
@@ -367,8 +367,8 @@ async fn wait_before_retry(error: &StoreError, options: &StoreOptions) {
     options.clock.sleep_until(options.clock.monotonic() + RETRY_DELAY).await;
 }
 
-fn to_open_error(failure: RedisConnectError) -> anyhow::Error {
-    let RedisConnectError { error, transient: is_transient } = failure;
+fn to_open_error(connect_error: RedisConnectError) -> anyhow::Error {
+    let RedisConnectError { error, transient: is_transient } = connect_error;
     if is_transient { StoreUnreachableError(error.to_string()).into() } else { error.into() }
 }
 

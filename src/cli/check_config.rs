@@ -81,7 +81,8 @@ fn settings_json(config: &Config, warnings: &[ConfigWarning]) -> serde_json::Val
     })
 }
 
-/// Keys and values appear under their legacy names, because scripts that parse this JSON depend on them.
+/// Converts a setting to JSON. Keys and values appear under their legacy names, because scripts that parse this
+/// JSON depend on them.
 fn setting_json(setting: &EffectiveSetting) -> serde_json::Value {
     let value = setting.value.to_json();
     let legacy_text = value.as_str().and_then(|text| legacy_value(&setting.key, text));

@@ -203,8 +203,8 @@ impl Client {
         self.call(Method::GET, path, None, None).await
     }
 
-    /// Makes an idempotent call and retries it while the server responds with `Retry-After`. Used for calls in a long
-    /// series, which a rate limit would otherwise cut short.
+    /// Makes an idempotent call and retries it while the server responds with `Retry-After`. Used by commands that make
+    /// many calls, which a rate limit would otherwise interrupt.
     ///
     /// # Errors
     /// The server is unavailable.
@@ -252,6 +252,7 @@ impl Client {
         self.call(Method::POST, path, idempotency_key, Some(body)).await
     }
 
+    /// Sends a request and reads its response. Switches to `fallback_url` if the connection to `base_url` fails.
     async fn call(
         &self,
         method: Method,

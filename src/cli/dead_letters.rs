@@ -136,12 +136,13 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
         )
     };
     let rows: Vec<_> = dead_letters.iter().map(to_row).collect();
-    let more_hint = if has_more { "There are more results; increase --limit to see them.\n" } else { "" };
+    let more_results_hint = if has_more { "There are more results; increase --limit to see them.\n" } else { "" };
     match context.output.format {
         Format::Json => print_json(&json!({"data": dead_letters, "has_more": has_more})),
         Format::Table if rows.is_empty() && !has_more => print("No dead letters.\n"),
         Format::Table => print(
-            &(format_wrapping_table(&context.output, &["id", "since", "source/channel", "reason"], &rows) + more_hint),
+            &(format_wrapping_table(&context.output, &["id", "since", "source/channel", "reason"], &rows)
+                + more_results_hint),
         ),
     }?;
     if context.output.format == Format::Table && has_failed_runs(client).await {

@@ -109,6 +109,7 @@ fn format_delivery(output: &OutputStyle, delivery: &DeliveryView, created_at: Ti
     );
     text.push_str(&format!("  {}\n", delivery.reason));
     for (index, entry) in delivery.timeline.iter().enumerate() {
+        // The provider in use at this entry: the one that the next failover left, or else the current one.
         let provider = delivery.timeline[index..]
             .iter()
             .find_map(|later_entry| later_entry.from.as_ref())

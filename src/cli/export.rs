@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_in_place_of_the_partial_file_is_not_followed() {
+    fn a_symlink_at_the_temporary_path_is_not_followed() {
         let dir = tempfile::tempdir().unwrap();
         let unrelated_file = dir.path().join("unrelated");
         std::fs::write(&unrelated_file, "unchanged").unwrap();

@@ -55,7 +55,7 @@ pub fn wait_for_count<N: PartialOrd + Debug>(
     });
 }
 
-/// Lets real time pass, for cases where elapsed time is itself the condition, such as another process's lease.
+/// Sleeps in real time. For tests that must wait for time itself, such as for another process's lease to expire.
 pub fn wait_elapsed(duration: Duration) {
     thread::sleep(duration);
 }
@@ -67,7 +67,7 @@ fn poll<T, P: PartialEq>(
     mut probe: impl FnMut() -> Result<T, P>,
     mut pause: impl FnMut(Duration) -> Duration,
 ) -> Result<T, P> {
-    let (mut elapsed, mut changed_at, mut previous_progress) = (Duration::ZERO, Duration::ZERO, None);
+    let (mut elapsed, mut last_progress_at, mut previous_progress) = (Duration::ZERO, Duration::ZERO, None);
     loop {
         let progress = match probe() {
             Ok(value) => return Ok(value),
@@ -75,8 +75,8 @@ fn poll<T, P: PartialEq>(
         };
         // `elapsed` was read before the probe, so a wait only fails on a probe that began after the timeout.
         if previous_progress.as_ref() != Some(&progress) {
-            changed_at = elapsed;
-        } else if elapsed - changed_at >= stall_timeout {
+            last_progress_at = elapsed;
+        } else if elapsed - last_progress_at >= stall_timeout {
             return Err(progress);
         }
         previous_progress = Some(progress);

@@ -41,6 +41,7 @@ pub struct Page<T> {
     pub next_cursor: Option<Cursor>,
 }
 
+/// Identifies an ordered list of records in the store, which serves as a secondary index.
 #[derive(Clone, Copy)]
 pub(crate) struct List {
     pub key: Key,

@@ -15,7 +15,7 @@ use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressur
 use crate::WorkflowService;
 use crate::records::Result;
 
-/// Number of runs in a large trigger's first step. Small, because the trigger's lanes are not known until it ends.
+/// Number of runs in a large trigger's first step. Small, because only that step reveals the trigger's lanes.
 const FIRST_STEP_RUNS: u16 = 8;
 /// How long bulk work waits for capacity in a full lane. After that, the work is retried when its lease expires.
 const MAX_CAPACITY_WAIT: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ const PAUSE_FACTOR: u32 = 4;
 /// Bounds the pause, which guarantees progress and keeps a poll within its lease.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 /// Approximate time from accepting an urgent message to handing it to its provider. A step that falls due in this
-/// interval waits for its end, but only once.
+/// interval waits until the interval ends. Further urgent messages do not extend that wait.
 const URGENT_SEND_TIME: Duration = Duration::from_millis(2);
 
 /// Throttles bulk work for `period` after each urgent message.
@@ -68,7 +68,7 @@ struct DutyCycle {
 }
 
 impl DutyCycle {
-    fn last_step_time(&self) -> Duration {
+    fn last_step_duration(&self) -> Duration {
         self.last_step_ended_at.saturating_sub(self.last_step_started_at)
     }
 
@@ -77,7 +77,7 @@ impl DutyCycle {
         if !throttle.is_active(clock.monotonic()) {
             return;
         }
-        clock.sleep_until(self.last_step_ended_at + (self.last_step_time() * PAUSE_FACTOR).min(MAX_PAUSE)).await;
+        clock.sleep_until(self.last_step_ended_at + (self.last_step_duration() * PAUSE_FACTOR).min(MAX_PAUSE)).await;
         if let Some(accepted_at) =
             throttle.urgent.last_accepted_at().filter(|at| clock.monotonic() < *at + URGENT_SEND_TIME)
         {
@@ -120,19 +120,19 @@ impl Pacer {
     }
 
     /// Waits until a step of the trigger's runs may start. Returns its maximum size, or `None` if its lanes stay full.
-    pub async fn start_runs(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
+    pub async fn start_run_step(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
         let Some(capacity) = self.wait_for_capacity(service, trigger).await? else { return Ok(None) };
         Ok(Some(capacity.min(self.start_step(service).await)))
     }
 
     /// Ends a step of the trigger's runs, which added deliveries to these lanes.
-    pub fn end_runs(&mut self, service: &WorkflowService, trigger: TriggerId, new_deliveries: Vec<Lane>) {
+    pub fn end_run_step(&mut self, service: &WorkflowService, trigger: TriggerId, new_delivery_lanes: Vec<Lane>) {
         self.end_step(service);
         if self.lanes.len() >= MAX_PACED_TRIGGERS && !self.lanes.contains_key(&trigger) {
             self.lanes.clear();
         }
         let lanes = self.lanes.entry(trigger).or_default();
-        for lane in new_deliveries {
+        for lane in new_delivery_lanes {
             self.backpressure.record_added(&lane);
             lanes.insert(lane);
         }
@@ -142,15 +142,15 @@ impl Pacer {
         let Some(lanes) = self.lanes.get(&trigger) else { return Ok(Some(FIRST_STEP_RUNS)) };
         let (clock, deliveries) = (&*service.records.clock, &*service.deps.intake.deps().deliveries);
         let deadline = clock.monotonic() + MAX_CAPACITY_WAIT;
-        while let Err(until) = self.backpressure.available_capacity(clock, deliveries, lanes).await? {
-            if until > deadline {
+        while let Err(retry_at) = self.backpressure.available_capacity(clock, deliveries, lanes).await? {
+            if retry_at > deadline {
                 return Ok(None);
             }
-            clock.sleep_until(until).await;
+            clock.sleep_until(retry_at).await;
         }
         // A step may use the capacity that becomes available while it runs. Otherwise the steps that follow each
         // measurement of lane depths would be too small to process several audience pages concurrently.
-        let expected_end = clock.monotonic() + self.duty_cycle.last_step_time();
+        let expected_end = clock.monotonic() + self.duty_cycle.last_step_duration();
         Ok(Some(u16::try_from(self.backpressure.capacity_at(expected_end, lanes)).unwrap_or(u16::MAX)))
     }
 }
@@ -166,10 +166,11 @@ mod tests {
     const MILLISECOND: Duration = Duration::from_millis(1);
     const PERIOD: Duration = Duration::from_secs(10);
 
-    /// A clock that jumps to the end of every sleep. If `flood` is set, an urgent message arrives at that moment.
+    /// A clock that jumps to the end of every sleep. If `flooded_traffic` is set, an urgent message arrives at
+    /// that moment.
     struct JumpingClock {
         now: Mutex<MonotonicTime>,
-        flood: Option<Arc<UrgentTraffic>>,
+        flooded_traffic: Option<Arc<UrgentTraffic>>,
     }
 
     #[async_trait::async_trait]
@@ -185,7 +186,7 @@ mod tests {
         async fn sleep_until(&self, until: MonotonicTime) {
             let now = self.monotonic().max(until);
             *self.now.lock().unwrap() = now;
-            if let Some(urgent) = &self.flood {
+            if let Some(urgent) = &self.flooded_traffic {
                 urgent.record(now);
             }
         }
@@ -193,7 +194,7 @@ mod tests {
 
     /// Returns the pause after a step that started at time zero and took `step_time`.
     async fn pause_after(step_time: Duration, urgent: &Arc<UrgentTraffic>, is_flooded: bool) -> Duration {
-        let clock = JumpingClock { now: Mutex::new(step_time), flood: is_flooded.then(|| urgent.clone()) };
+        let clock = JumpingClock { now: Mutex::new(step_time), flooded_traffic: is_flooded.then(|| urgent.clone()) };
         DutyCycle { last_step_started_at: Duration::ZERO, last_step_ended_at: step_time }
             .pause(&clock, Throttle { urgent, period: PERIOD })
             .await;

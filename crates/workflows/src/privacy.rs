@@ -93,9 +93,9 @@ impl WorkflowService {
                 let TriggerState { phase: Phase::FanOut(audience), cancelled_runs, .. } = &mut record.value else {
                     continue;
                 };
-                let named_count = audience.recipients.len();
+                let recipient_count_before = audience.recipients.len();
                 audience.recipients.retain(|recipient| recipient != person);
-                let was_listed = audience.excluded.remove(person) || audience.recipients.len() < named_count;
+                let was_listed = audience.excluded.remove(person) || audience.recipients.len() < recipient_count_before;
                 let may_be_subscriber =
                     !audience.topics.is_empty() && cancelled_runs.len() < MAX_CANCELLED_RECIPIENTS / 2;
                 let is_newly_cancelled = (was_listed || may_be_subscriber)
@@ -157,7 +157,7 @@ impl WorkflowService {
 #[async_trait]
 impl RunEraser for WorkflowService {
     async fn erase_runs(&self, owner: &Owner, recipient: &str, retention: &dyn RetentionStore) -> Result<bool> {
-        // Triggers go first, so that none of them creates a run afterwards.
+        // Erase the person from triggers first, so that none of them creates a run afterwards.
         let list = List::triggers_of_person(owner, recipient);
         let triggers = self.records.list(list, None, MAX_PAGE_SIZE).await?;
         let mut changes = Vec::new();

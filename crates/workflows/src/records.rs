@@ -46,6 +46,7 @@ impl<T: JsonRecord> Record for T {
 #[derive(Default)]
 pub(crate) struct Index {
     pub lists: BTreeSet<ListMembership>,
+    /// (counter group, counter name) pairs. The record adds one to each.
     pub counters: Vec<(Key, String)>,
 }
 
@@ -56,6 +57,7 @@ pub(crate) struct Tracked<T> {
     pub value: T,
     /// The value as last read or written. `None` for a record that has never been written.
     pub saved: Option<T>,
+    /// The version stamp of the stored record. Empty if it has never been written.
     pub stamp: Vec<u8>,
 }
 
@@ -74,21 +76,22 @@ pub(crate) struct Change {
 
 impl Change {
     pub fn delete<T>(&mut self, record: &Tracked<T>, index: impl Fn(&T) -> Index) {
-        let old = record.saved.as_ref().map(index).unwrap_or_default();
-        self.push(record, Vec::new(), None, old, Index::default());
+        let old_index = record.saved.as_ref().map(index).unwrap_or_default();
+        self.push(record, Vec::new(), None, old_index, Index::default());
     }
 
-    fn push<T>(&mut self, record: &Tracked<T>, body: Vec<u8>, due: Option<Due>, old: Index, new: Index) {
+    /// Adds a write, with the list and counter changes between the two indexes. An empty `body` deletes the record.
+    fn push<T>(&mut self, record: &Tracked<T>, body: Vec<u8>, due: Option<Due>, old_index: Index, new_index: Index) {
         self.transaction.writes.push(RecordWrite {
             key: record.key,
             expected_stamp: record.stamp.clone(),
             body,
             due,
-            leave_lists: old.lists.difference(&new.lists).copied().collect(),
-            join_lists: new.lists.difference(&old.lists).copied().collect(),
+            leave_lists: old_index.lists.difference(&new_index.lists).copied().collect(),
+            join_lists: new_index.lists.difference(&old_index.lists).copied().collect(),
         });
         let mut deltas: BTreeMap<(Key, String), i64> = BTreeMap::new();
-        for (counters, delta) in [(old.counters, -1), (new.counters, 1)] {
+        for (counters, delta) in [(old_index.counters, -1), (new_index.counters, 1)] {
             for counter in counters {
                 *deltas.entry(counter).or_default() += delta;
             }
@@ -121,8 +124,8 @@ impl Records {
     ) {
         let body = self.vault.seal_record(record.key, &record.value.encode());
         let stamp = version_stamp(&body).to_vec();
-        let old = record.saved.as_ref().map(&index).unwrap_or_default();
-        change.push(record, body, due, old, index(&record.value));
+        let old_index = record.saved.as_ref().map(&index).unwrap_or_default();
+        change.push(record, body, due, old_index, index(&record.value));
         (record.saved, record.stamp) = (Some(record.value.clone()), stamp);
     }
 
@@ -171,6 +174,7 @@ impl Records {
         Ok(!results.contains(&CommitResult::Conflict))
     }
 
+    /// Decrypts and decodes a stored record.
     pub fn open<T: Record>(&self, key: Key, body: &[u8]) -> Result<Tracked<T>> {
         let value = T::decode(&self.vault.open_record(key, body)?)
             .ok_or_else(|| StoreError::Corrupt(format!("workflow record {key} cannot be decoded")))?;

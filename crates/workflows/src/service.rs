@@ -44,12 +44,12 @@ pub struct WorkflowService {
 impl WorkflowService {
     #[must_use]
     pub fn new(deps: WorkflowDeps) -> Arc<Self> {
-        let shared = deps.intake.deps();
+        let intake_deps = deps.intake.deps();
         let records = Records {
             store: deps.workflows.clone(),
-            vault: shared.vault.clone(),
-            clock: shared.clock.clone(),
-            telemetry: shared.telemetry.clone(),
+            vault: intake_deps.vault.clone(),
+            clock: intake_deps.clock.clone(),
+            telemetry: intake_deps.telemetry.clone(),
             urgent_work: Notify::new(),
             bulk_work: Notify::new(),
         };

@@ -44,20 +44,20 @@ const MAX_CONCURRENT_BATCHES: usize = 16;
 /// over until its lease expired.
 pub async fn run(service: Arc<WorkflowService>, stopping: watch::Receiver<bool>) {
     let is_stopping = || *stopping.borrow();
-    let urgent = async {
+    let urgent_loop = async {
         while !is_stopping() {
             let delay = run_guarded_poll(&service, poll_urgent(&service)).await;
-            wait(&service, &service.records.urgent_work, stopping.clone(), delay).await;
+            wait_for_next_poll(&service, &service.records.urgent_work, stopping.clone(), delay).await;
         }
     };
-    let bulk = async {
+    let bulk_loop = async {
         let mut pacer = Pacer::default();
         while !is_stopping() {
             let delay = run_guarded_poll(&service, poll_bulk(&service, &mut pacer)).await;
-            wait(&service, &service.records.bulk_work, stopping.clone(), delay).await;
+            wait_for_next_poll(&service, &service.records.bulk_work, stopping.clone(), delay).await;
         }
     };
-    futures::future::join(urgent, bulk).await;
+    futures::future::join(urgent_loop, bulk_loop).await;
 }
 
 /// Does all the work that is due, and returns when none is left.
@@ -87,14 +87,19 @@ async fn run_guarded_poll(service: &WorkflowService, poll: impl Future<Output = 
 }
 
 /// Waits for `delay`, for new work, or for a shutdown, which an idle worker must not hold up.
-async fn wait(service: &WorkflowService, signal: &Notify, mut stopping: watch::Receiver<bool>, delay: Duration) {
+async fn wait_for_next_poll(
+    service: &WorkflowService,
+    work_signal: &Notify,
+    mut stopping: watch::Receiver<bool>,
+    delay: Duration,
+) {
     if delay.is_zero() {
         return tokio::task::yield_now().await;
     }
     let clock = &service.records.clock;
     tokio::select! {
         biased;
-        () = signal.notified() => {}
+        () = work_signal.notified() => {}
         Ok(_) = stopping.wait_for(|is_stopping| *is_stopping) => {}
         () = clock.sleep_until(clock.monotonic() + delay) => {}
     }
@@ -102,7 +107,7 @@ async fn wait(service: &WorkflowService, signal: &Notify, mut stopping: watch::R
 
 /// The due records that one poll has leased.
 #[derive(Default)]
-struct Work {
+struct LeasedWork {
     triggers: Vec<Tracked<TriggerState>>,
     runs: Vec<Tracked<Run>>,
     batches: Vec<Tracked<Batch>>,
@@ -112,14 +117,18 @@ struct Work {
     delay: Duration,
 }
 
-async fn take_work(service: &WorkflowService, trigger_queue: WorkQueue, run_queue: WorkQueue) -> Result<Work> {
+async fn lease_due_work(
+    service: &WorkflowService,
+    trigger_queue: WorkQueue,
+    run_queue: WorkQueue,
+) -> Result<LeasedWork> {
     let (records, now) = (&service.records, service.now());
     let requests = vec![
         TakeDueRequest { queue: trigger_queue, limit: MAX_TRIGGERS_PER_POLL },
         TakeDueRequest { queue: run_queue, limit: MAX_RUNS_PER_STEP },
     ];
     let due = records.store.take_due_records(requests, now, now.plus(WORK_LEASE)).await?;
-    let mut work = Work::default();
+    let mut work = LeasedWork::default();
     if due.records.is_empty() {
         // Always sleep a little, so that a stopped clock cannot make the loop spin.
         let until_due = due.next_due.map_or(POLL_INTERVAL, |at| at.since(now));
@@ -162,8 +171,8 @@ async fn resume_runs(service: &WorkflowService, runs: Vec<Tracked<Run>>, restore
 }
 
 async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
-    let Work { triggers, runs, batches, restored_at, delay } =
-        take_work(service, WorkQueue::Triggers, WorkQueue::Runs).await?;
+    let LeasedWork { triggers, runs, batches, restored_at, delay } =
+        lease_due_work(service, WorkQueue::Triggers, WorkQueue::Runs).await?;
     let fan_outs: Vec<_> =
         triggers.into_iter().map(|trigger| service.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
     let mut lanes = join_all(fan_outs).await;
@@ -176,8 +185,8 @@ async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
 }
 
 async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Duration> {
-    let Work { triggers, runs, mut batches, restored_at, delay } =
-        take_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
+    let LeasedWork { triggers, runs, mut batches, restored_at, delay } =
+        lease_due_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
     let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
     maintain_triggers(service, pacer, maintenance_triggers).await;
@@ -190,10 +199,10 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     let runs_per_fan_out = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
-        if let Some(limit) = pacer.start_runs(service, id).await? {
+        if let Some(limit) = pacer.start_run_step(service, id).await? {
             let lanes =
                 service.fan_out(trigger, limit.min(runs_per_fan_out.max(MAX_SMALL_AUDIENCE)), restored_at).await;
-            pacer.end_runs(service, id, lanes);
+            pacer.end_run_step(service, id, lanes);
         }
     }
     let mut runs_by_trigger: BTreeMap<TriggerId, Vec<Tracked<Run>>> = BTreeMap::new();
@@ -202,9 +211,9 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     }
     for (id, mut runs) in runs_by_trigger {
         while !runs.is_empty() {
-            let Some(limit) = pacer.start_runs(service, id).await? else { break };
+            let Some(limit) = pacer.start_run_step(service, id).await? else { break };
             let step_runs: Vec<_> = runs.drain(..runs.len().min(limit.min(MAX_RUNS_PER_STEP).into())).collect();
-            pacer.end_runs(service, id, resume_runs(service, step_runs, restored_at).await);
+            pacer.end_run_step(service, id, resume_runs(service, step_runs, restored_at).await);
         }
     }
     Ok(delay)

@@ -113,7 +113,7 @@ fn format_if_nonzero(count: u64, label: &str) -> Option<String> {
     (count > 0).then(|| format!("{count} {label}"))
 }
 
-fn join_parts(parts: impl IntoIterator<Item = Option<String>>) -> String {
+fn join_with_commas(parts: impl IntoIterator<Item = Option<String>>) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
@@ -146,13 +146,13 @@ impl PreviewResponse {
     }
 
     pub fn to_text(&self) -> String {
-        let delayed_text = join_parts([
+        let delayed_text = join_with_commas([
             format_if_nonzero(self.quiet, "would wait for quiet hours to end"),
             format_if_nonzero(self.capped, "would be deferred or dropped by a frequency cap"),
             format_if_nonzero(self.scheduled, "would be scheduled for a later time"),
         ]);
         let delayed_text = if delayed_text.is_empty() { delayed_text } else { format!(" (of these {delayed_text})") };
-        let not_sent_text = join_parts([
+        let not_sent_text = join_with_commas([
             format_if_nonzero(self.suppressed, "suppressed or opted out"),
             format_if_nonzero(self.no_address, "without an address"),
             format_if_nonzero(self.refused, "rejected"),
@@ -192,7 +192,7 @@ impl UploadResponse {
 
 pub fn format_broadcast(broadcast: &BroadcastResponse) -> String {
     let reason_text =
-        broadcast.why.as_ref().map(|reason| format!(" ({})", describe_reason(reason))).unwrap_or_default();
+        broadcast.why.as_ref().map(|reason| format!(" ({})", describe_state_reason(reason))).unwrap_or_default();
     let uploading_note = if broadcast.uploading { ", an audience is being uploaded" } else { "" };
     let estimated_end_text = broadcast
         .estimated_end
@@ -200,7 +200,7 @@ pub fn format_broadcast(broadcast: &BroadcastResponse) -> String {
         .map(|end_time| format!(", estimated to finish at {end_time}"))
         .unwrap_or_default();
     let counts = &broadcast.progress;
-    let breakdown = join_parts([
+    let breakdown = join_with_commas([
         format_if_nonzero(counts.accepted, "accepted"),
         format_if_nonzero(counts.scheduled, "of them scheduled for later"),
         format_if_nonzero(counts.suppressed, "of them suppressed"),
@@ -216,7 +216,7 @@ pub fn format_broadcast(broadcast: &BroadcastResponse) -> String {
     text
 }
 
-fn describe_reason(reason: &str) -> &str {
+fn describe_state_reason(reason: &str) -> &str {
     match reason {
         "asked" => "requested manually",
         "canary" => "the canary rows have been accepted: check their results, then resume",

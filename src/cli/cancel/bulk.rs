@@ -30,6 +30,7 @@ struct CancellationPage {
     corrected_run: CorrectedRunAdvice,
 }
 
+/// The server's advice on sending a corrected version of the cancelled notifications.
 #[derive(Deserialize)]
 struct CorrectedRunAdvice {
     code: String,
@@ -54,8 +55,7 @@ struct BulkCanceller<'a> {
     interrupt_signal: Option<Signal>,
 }
 
-/// Progress of a bulk cancellation. `corrected_run_advice` is the server's advice on sending a corrected version of the
-/// cancelled notifications.
+/// Progress of a bulk cancellation.
 #[derive(Default)]
 struct CancelProgress {
     totals: CancelTotals,
@@ -75,7 +75,7 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     let mut canceller = BulkCanceller { client: &client, filter, reason, dry_run: true, interrupt_signal: None };
     let mut expected_count = None;
     if !args.dry_run && !args.yes && stdin().is_terminal() && stderr().is_terminal() {
-        let dry_run_result = canceller.cancel_all(args.cursor.clone(), None).await?;
+        let dry_run_result = canceller.cancel_all_pages(args.cursor.clone(), None).await?;
         eprint!("{}Cancel? [y/N] ", dry_run_result.totals.to_text(true));
         if !read_confirmation()? {
             let pause_note = if pause.is_some() { "; the pause is still in effect" } else { "" };
@@ -85,7 +85,7 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     }
     canceller.dry_run = args.dry_run;
     canceller.interrupt_signal = Some(signal(SignalKind::interrupt())?);
-    let result = canceller.cancel_all(args.cursor.clone(), expected_count).await?;
+    let result = canceller.cancel_all_pages(args.cursor.clone(), expected_count).await?;
     let exported_row_count = match export_writer {
         Some(export_writer) => Some(canceller.export_deliveries(export_writer).await.map_err(|error| {
             let message = format!(
@@ -145,33 +145,33 @@ impl BulkCanceller<'_> {
     ///
     /// # Errors
     /// The message says how far the cancellation got and how to continue.
-    async fn cancel_all(
+    async fn cancel_all_pages(
         &mut self,
         start_cursor: Option<String>,
         expected_count: Option<usize>,
     ) -> Result<CancelProgress, CommandError> {
-        let mut result = CancelProgress { cursor: start_cursor, ..CancelProgress::default() };
-        let mut progress = Progress::new(PROGRESS_UNIT, expected_count);
+        let mut cancel_progress = CancelProgress { cursor: start_cursor, ..CancelProgress::default() };
+        let mut progress_bar = Progress::new(PROGRESS_UNIT, expected_count);
         loop {
-            let page = self.cancel_page(result.cursor.as_deref()).await;
+            let page = self.cancel_page(cancel_progress.cursor.as_deref()).await;
             let page = page.and_then(|response| response.parse::<CancellationPage>("a cancellation"));
             let page = match page {
                 Ok(page) => page,
                 Err(error) => {
-                    progress.finish();
-                    return Err(self.with_resume_hint(&result, error));
+                    progress_bar.finish();
+                    return Err(self.with_resume_hint(&cancel_progress, error));
                 }
             };
-            result.totals.add_page(&page.tally);
-            result.corrected_run_advice = Some(page.corrected_run);
-            result.cursor = page.next_cursor;
-            let Some(cursor) = &result.cursor else { break };
+            cancel_progress.totals.add_page(&page.tally);
+            cancel_progress.corrected_run_advice = Some(page.corrected_run);
+            cancel_progress.cursor = page.next_cursor;
+            let Some(cursor) = &cancel_progress.cursor else { break };
             let resume_hint =
                 if self.dry_run { None } else { Some(format!("; resume from here with --cursor {cursor}")) };
-            progress.update(result.totals.notifications, resume_hint.as_deref());
+            progress_bar.update(cancel_progress.totals.notifications, resume_hint.as_deref());
         }
-        progress.finish();
-        Ok(result)
+        progress_bar.finish();
+        Ok(cancel_progress)
     }
 
     async fn cancel_page(&mut self, cursor: Option<&str>) -> Result<ApiResponse, CommandError> {
@@ -199,14 +199,14 @@ impl BulkCanceller<'_> {
         }
     }
 
-    fn with_resume_hint(&self, result: &CancelProgress, error: CommandError) -> CommandError {
+    fn with_resume_hint(&self, cancel_progress: &CancelProgress, error: CommandError) -> CommandError {
         // A dry run changes nothing, so resuming from its cursor would skip all earlier pages.
-        let has_progress = !self.dry_run && result.totals.notifications > 0;
-        let Some(cursor) = result.cursor.as_ref().filter(|_| has_progress) else { return error };
+        let has_progress = !self.dry_run && cancel_progress.totals.notifications > 0;
+        let Some(cursor) = cancel_progress.cursor.as_ref().filter(|_| has_progress) else { return error };
         let message = format!(
             "{error}\nProgress so far: {}Run the same command again to finish; add --cursor {cursor} to resume \
              from this point.",
-            result.totals.to_text(self.dry_run)
+            cancel_progress.totals.to_text(self.dry_run)
         );
         CommandError { message, ..error }
     }
@@ -248,7 +248,7 @@ impl BulkCanceller<'_> {
     }
 }
 
-/// Pauses the narrowest target among the filters.
+/// Pauses the group, workflow, template or class that the filters name. If they name several, pauses the narrowest.
 async fn create_pause(
     client: &Client,
     args: &CancelArgs,

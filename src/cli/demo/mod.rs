@@ -112,6 +112,7 @@ async fn run_scenarios(
 
 /// The outcome of one intent after all scenarios.
 pub struct IntentOutcome {
+    /// The number of messages in the outbox for the intent's address.
     pub message_count: usize,
     pub duplicate_count: u64,
     pub state: String,
@@ -164,6 +165,7 @@ impl DemoTable {
         std::io::stdout().flush().map_err(|error| CommandError::new(Exit::Failed, error.to_string()))
     }
 
+    /// Prints the totals, and returns whether every duplicate was detected and every intent was sent exactly once.
     fn print_summary(&self, intents: &[DemoIntent], outcomes: &[IntentOutcome]) -> anyhow::Result<bool> {
         let all_duplicates_detected =
             self.results.iter().flat_map(|(_, cells)| cells).all(|counts| counts.detected == counts.sent);

@@ -23,7 +23,7 @@ pub struct DemoClient {
     pub api_key: String,
 }
 
-/// Number of duplicates sent, and of those answered with a replay of the first response.
+/// How many duplicate requests were sent, and how many of them the server answered by replaying the first response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DuplicateCounts {
     pub sent: usize,

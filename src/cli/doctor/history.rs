@@ -15,8 +15,7 @@ const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing ins
      Correct history.url or the [store] section. If the store was lost, see docs/history.md#replace-a-lost-store";
 
 /// Connects to the history database and creates missing tables, as a node does at startup, but does not record it as
-/// this store's database (pairing).
-/// Returns `None` if history is off.
+/// this store's database (pairing). Returns `None` if history is off.
 pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
     let probe_result = match PostgresHistory::new(&config.history.postgres_options()?) {
         Ok(history) => history.probe().await.map_err(|error| error.to_string()),

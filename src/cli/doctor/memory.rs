@@ -10,8 +10,8 @@ use super::{CheckResult, CheckVerdict};
 use crate::app::{Stores, probe};
 use crate::config::{Config, PolicyParts};
 
-const BYTES_WITH_CONTENT: f64 = 1_700.0;
-const BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
+const RECORD_BYTES_WITH_CONTENT: f64 = 1_700.0;
+const RECORD_BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
 /// Size of a trigger, excluding its runs.
@@ -23,7 +23,7 @@ const MAX_MEMORY_FRACTION: f64 = 0.8;
 
 /// The notification rate and retention periods of one class.
 struct ClassLoad {
-    per_second: f64,
+    notifications_per_second: f64,
     content_retention: Duration,
     dedup_window: Duration,
 }
@@ -41,7 +41,7 @@ impl WorkflowLoad {
         self.triggers_per_second * BYTES_PER_TRIGGER + self.runs_per_second * BYTES_PER_RUN
     }
 
-    fn steady_bytes(&self) -> f64 {
+    fn steady_state_bytes(&self) -> f64 {
         self.bytes_per_second() * self.lifetime.as_secs_f64()
     }
 
@@ -50,15 +50,17 @@ impl WorkflowLoad {
     }
 }
 
-struct Projection {
-    loads: Vec<ClassLoad>,
+struct MemoryProjection {
+    class_loads: Vec<ClassLoad>,
     workflows: WorkflowLoad,
     record_retention: Duration,
+    /// How long a finished record stays in Redis before it moves to the history store.
     move_after: Duration,
     has_history: bool,
 }
 
-/// Returns `None` for SQLite, and if Redis does not report its memory.
+/// Compares Redis's current and projected memory use with its limit. Returns `None` for SQLite, and if Redis does not
+/// report its memory.
 pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<CheckResult> {
     let servers = stores.redis_memory().await?;
     let rates = match probe::recent_rates(config, stores).await {
@@ -67,21 +69,25 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
     };
     let PolicyParts { classes, record_retention, .. } = config.policy_parts();
     // A class that is no longer configured receives no more notifications.
-    let loads = classes.values().filter_map(|class| {
-        let per_second = *rates.notifications.get(&class.name)?;
-        Some(ClassLoad { per_second, content_retention: class.content_retention, dedup_window: class.dedup_window })
+    let class_loads = classes.values().filter_map(|class| {
+        let notifications_per_second = *rates.notifications.get(&class.name)?;
+        Some(ClassLoad {
+            notifications_per_second,
+            content_retention: class.content_retention,
+            dedup_window: class.dedup_window,
+        })
     });
-    let loads: Vec<ClassLoad> = loads.collect();
+    let class_loads: Vec<ClassLoad> = class_loads.collect();
     // Trigger rates are not broken down by class, so assume the longest deduplication window in use for all.
-    let longest_window_in_use = loads.iter().map(|load| load.dedup_window).max();
+    let longest_window_in_use = class_loads.iter().map(|load| load.dedup_window).max();
     let lifetime = longest_window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
     let workflows = WorkflowLoad {
         triggers_per_second: rates.workflow_triggers,
         runs_per_second: rates.workflow_runs,
         lifetime: lifetime.unwrap_or_default(),
     };
-    let projection = Projection {
-        loads,
+    let projection = MemoryProjection {
+        class_loads,
         workflows,
         record_retention,
         move_after: config.history.move_after.0,
@@ -90,34 +96,34 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
     Some(projection.assess(&servers))
 }
 
-impl Projection {
-    fn per_second(&self) -> f64 {
-        self.loads.iter().map(|load| load.per_second).sum()
+impl MemoryProjection {
+    fn notifications_per_second(&self) -> f64 {
+        self.class_loads.iter().map(|load| load.notifications_per_second).sum()
     }
 
     /// Returns the steady-state memory use, if each record stays in Redis for `record_lifetime`.
-    fn steady_bytes(&self, record_lifetime: Duration, tombstone_bytes: f64) -> f64 {
+    fn steady_state_bytes(&self, record_lifetime: Duration, tombstone_bytes: f64) -> f64 {
         let class_bytes = |load: &ClassLoad| {
             let time_with_content = load.content_retention.min(record_lifetime);
             let time_as_tombstone = load.dedup_window.max(self.record_retention).saturating_sub(record_lifetime);
-            let byte_seconds = time_with_content.as_secs_f64() * BYTES_WITH_CONTENT
-                + record_lifetime.saturating_sub(time_with_content).as_secs_f64() * BYTES_WITHOUT_CONTENT
+            let byte_seconds = time_with_content.as_secs_f64() * RECORD_BYTES_WITH_CONTENT
+                + record_lifetime.saturating_sub(time_with_content).as_secs_f64() * RECORD_BYTES_WITHOUT_CONTENT
                 + time_as_tombstone.as_secs_f64() * tombstone_bytes;
-            load.per_second * byte_seconds
+            load.notifications_per_second * byte_seconds
         };
-        self.loads.iter().map(class_bytes).sum::<f64>() + self.workflows.steady_bytes()
+        self.class_loads.iter().map(class_bytes).sum::<f64>() + self.workflows.steady_state_bytes()
     }
 
     fn bytes_without_history(&self) -> f64 {
-        self.steady_bytes(self.record_retention, BYTES_PER_TOMBSTONE)
+        self.steady_state_bytes(self.record_retention, BYTES_PER_TOMBSTONE)
     }
 
     fn bytes_with_history(&self) -> f64 {
-        self.steady_bytes(self.move_after.min(self.record_retention), BYTES_PER_MOVED_RECORD)
+        self.steady_state_bytes(self.move_after.min(self.record_retention), BYTES_PER_MOVED_RECORD)
     }
 
     fn describe_required_memory(&self) -> String {
-        if self.loads.is_empty() && self.workflows.is_idle() {
+        if self.class_loads.is_empty() && self.workflows.is_idle() {
             return "No notifications were accepted in the last 24 hours.".into();
         }
         let [with_history, without_history] =
@@ -127,18 +133,18 @@ impl Projection {
             false => format!("{without_history} ({with_history} with [history])"),
         };
         // `abs` avoids printing "-0": an empty sum of floats is negative zero.
-        let notifications = self.per_second().abs() * 86_400.0;
+        let daily_count = self.notifications_per_second().abs() * 86_400.0;
         if self.workflows.is_idle() {
             return format!(
-                "At the recent rate of {notifications:.0} notifications a day, they need about {required_size}."
+                "At the recent rate of {daily_count:.0} notifications a day, they need about {required_size}."
             );
         }
         format!(
-            "At the recent rate of {notifications:.0} notifications, {:.0} workflow triggers and {:.0} runs a day, \
+            "At the recent rate of {daily_count:.0} notifications, {:.0} workflow triggers and {:.0} runs a day, \
              they need about {required_size}. Of that, {} is for the triggers and runs, which do not move to history.",
             self.workflows.triggers_per_second * 86_400.0,
             self.workflows.runs_per_second * 86_400.0,
-            format_size(self.workflows.steady_bytes() as u64)
+            format_size(self.workflows.steady_state_bytes() as u64)
         )
     }
 
@@ -153,12 +159,13 @@ impl Projection {
             format!("Redis uses {} of {}. {}", format_size(used), format_size(limit), self.describe_required_memory());
         // The estimate assumes that no record expires before memory is full.
         let time_to_fill = |bytes_per_notification: f64| {
-            let bytes_per_second = bytes_per_notification * self.per_second() + self.workflows.bytes_per_second();
-            format_time(limit.saturating_sub(used) as f64 / bytes_per_second)
+            let bytes_per_second =
+                bytes_per_notification * self.notifications_per_second() + self.workflows.bytes_per_second();
+            format_approximate_duration(limit.saturating_sub(used) as f64 / bytes_per_second)
         };
         let (required_bytes, bytes_per_notification, advice) = match self.has_history {
             true => (self.bytes_with_history(), BYTES_PER_MOVED_RECORD, "Add memory"),
-            false => (self.bytes_without_history(), BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
+            false => (self.bytes_without_history(), RECORD_BYTES_WITH_CONTENT, "Add memory, turn on [history]"),
         };
         // In a cluster, one full primary is enough for requests to fail.
         let is_nearly_full = |server: &ServerMemory| {
@@ -170,7 +177,8 @@ impl Projection {
             format!("Memory may run out in {}", time_to_fill(bytes_per_notification))
         } else {
             if self.has_history && self.bytes_without_history() > limit as f64 {
-                message += &format!(" A Postgres outage would fill Redis in {}.", time_to_fill(BYTES_WITH_CONTENT));
+                message +=
+                    &format!(" A Postgres outage would fill Redis in {}.", time_to_fill(RECORD_BYTES_WITH_CONTENT));
             }
             return CheckResult::new("memory", CheckVerdict::Good, message);
         };
@@ -182,7 +190,7 @@ impl Projection {
 }
 
 /// Formats an estimate, such as `about 5 hours`.
-fn format_time(seconds: f64) -> String {
+fn format_approximate_duration(seconds: f64) -> String {
     let units = [(86_400.0, "days"), (3_600.0, "hours"), (60.0, "minutes")];
     match units.into_iter().find(|(unit_seconds, _)| seconds >= 2.0 * unit_seconds) {
         Some((unit_seconds, unit)) => format!("about {:.0} {unit}", seconds / unit_seconds),
@@ -198,9 +206,13 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     /// Returns the projection for the default retention periods.
-    fn projection_at_rate(per_second: f64, has_history: bool) -> Projection {
-        Projection {
-            loads: vec![ClassLoad { per_second, content_retention: 3 * DAY, dedup_window: 15 * DAY }],
+    fn projection_at_rate(notifications_per_second: f64, has_history: bool) -> MemoryProjection {
+        MemoryProjection {
+            class_loads: vec![ClassLoad {
+                notifications_per_second,
+                content_retention: 3 * DAY,
+                dedup_window: 15 * DAY,
+            }],
             workflows: WorkflowLoad::default(),
             record_retention: 15 * DAY,
             move_after: Duration::from_secs(60),
@@ -222,8 +234,12 @@ mod tests {
         let gigabytes = |bytes: f64| format!("{:.1}", bytes / 1e9);
         assert_eq!(gigabytes(projection_at_rate(10.0, false).bytes_without_history()), "15.8");
         assert_eq!(gigabytes(projection_at_rate(10.0, true).bytes_with_history()), "0.8");
-        let short_retention = Projection {
-            loads: vec![ClassLoad { per_second: 3_000.0, content_retention: Duration::ZERO, dedup_window: 3 * DAY }],
+        let short_retention = MemoryProjection {
+            class_loads: vec![ClassLoad {
+                notifications_per_second: 3_000.0,
+                content_retention: Duration::ZERO,
+                dedup_window: 3 * DAY,
+            }],
             record_retention: Duration::from_secs(3_600),
             ..projection_at_rate(0.0, false)
         };
@@ -251,7 +267,7 @@ mod tests {
     #[test]
     fn triggers_and_runs_need_memory_even_with_history() {
         let workflows = WorkflowLoad { triggers_per_second: 10.0, runs_per_second: 10.0, lifetime: 15 * DAY };
-        let result = Projection { workflows, ..projection_at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
+        let result = MemoryProjection { workflows, ..projection_at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
         assert_result(&result, CheckVerdict::Finding, "864000 workflow triggers and 864000 runs a day");
         assert_result(&result, CheckVerdict::Finding, "23.6 GiB with history");
         assert_result(&result, CheckVerdict::Finding, "22.9 GiB is for the triggers and runs");
@@ -260,7 +276,7 @@ mod tests {
 
     #[test]
     fn one_nearly_full_primary_is_a_finding_even_without_traffic() {
-        let idle = Projection { loads: Vec::new(), ..projection_at_rate(0.0, true) };
+        let idle = MemoryProjection { class_loads: Vec::new(), ..projection_at_rate(0.0, true) };
         assert_result(&idle.assess(&[server(10, 100), server(10, 100)]), CheckVerdict::Good, "No notifications");
         assert_result(&idle.assess(&[server(10, 100), server(90, 100)]), CheckVerdict::Finding, "more than 80%");
     }

@@ -80,12 +80,12 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
             store::check_store(&config, open_result, &mut checks).await;
         }
         Err(OpenStoreError::InUse) => {
-            checks.push(server::check_store_owner(&config).await);
+            checks.push(server::check_server_locking_store(&config).await);
             let message = format!("{} is locked by the running server, as expected", sqlite_path(&config));
             checks.push(CheckResult::new("store", CheckVerdict::Good, message));
         }
         open_result => {
-            checks.push(server::check_without_server(&config).await);
+            checks.push(server::check_listen_address_without_server(&config).await);
             store::check_store(&config, open_result, &mut checks).await;
         }
     }

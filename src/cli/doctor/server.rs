@@ -19,7 +19,7 @@ async fn request_readiness(config: &Config) -> Result<(Client, ApiResponse), Com
 }
 
 /// Checks the server that has locked the SQLite store.
-pub(super) async fn check_store_owner(config: &Config) -> CheckResult {
+pub(super) async fn check_server_locking_store(config: &Config) -> CheckResult {
     match request_readiness(config).await {
         Ok((_, response)) if has_restore_hold(&response) => {
             CheckResult::new("server", CheckVerdict::Finding, RESTORE_HOLD_MESSAGE)
@@ -102,7 +102,7 @@ fn has_restore_hold(response: &ApiResponse) -> bool {
 
 /// Checks the listen address when no server has this store open: another program, or a server on a different store, may
 /// be using it.
-pub(super) async fn check_without_server(config: &Config) -> CheckResult {
+pub(super) async fn check_listen_address_without_server(config: &Config) -> CheckResult {
     if LocalDir::from_config(config).read_server_url().is_some()
         && let Ok((client, response)) = request_readiness(config).await
         && let Some(readiness) = parse_readiness(&response)

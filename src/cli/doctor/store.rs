@@ -1,4 +1,4 @@
-//! Checks the store itself, when it can be opened alongside any running server.
+//! Checks the store's health, or reports why the store could not be opened.
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
@@ -15,7 +15,7 @@ pub(super) async fn check_store(
         Ok(stores) => stores,
         Err(open_error) => {
             if let OpenStoreError::NotInitialized(StoreNotInitializedError { limitations, .. }) = &open_error {
-                checks.extend(limitations.iter().cloned().map(limitation_result));
+                checks.extend(limitations.iter().cloned().map(redis_limitation_note));
             }
             return checks.push(open_error_result(config, open_error));
         }
@@ -42,8 +42,8 @@ pub(super) async fn check_store(
             CheckResult::new("store", CheckVerdict::Finding, findings.join("\n"))
         }
     });
-    let limitations = stores.limitations().await;
-    checks.extend(limitations.into_iter().map(limitation_result));
+    let redis_limitations = stores.limitations().await;
+    checks.extend(redis_limitations.into_iter().map(redis_limitation_note));
     checks.extend(
         stores.warnings().await.into_iter().map(|warning| CheckResult::new("persistence", CheckVerdict::Note, warning)),
     );
@@ -65,7 +65,7 @@ pub(super) async fn check_store(
     stores.close().await;
 }
 
-fn limitation_result(limitation: String) -> CheckResult {
+fn redis_limitation_note(limitation: String) -> CheckResult {
     CheckResult::new("redis", CheckVerdict::Note, limitation)
 }
 

@@ -19,7 +19,7 @@ use crate::app::render::Templates;
 use crate::app::{StoreOptions, Stores};
 use crate::config::{Config, StoreKind};
 
-/// Number of Redis store shards. A small number keeps runs fast, and guards behave the same with any number.
+/// Number of Redis store shards. A small number keeps runs fast, and the number does not affect the drill's results.
 const SHARDS: u16 = 2;
 
 /// A directory that is removed on drop, even if the drill fails.

@@ -98,7 +98,7 @@ pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<E
         result = &mut scenarios_future => result,
     };
     if is_stopping.load(Ordering::SeqCst) && args.redis.is_some() {
-        // The writes of a cancelled scenario could reach the user's Redis after the cleanup, so let it finish.
+        // Let the current scenario finish: if it were cancelled, its writes could reach the user's Redis after cleanup.
         tokio::time::timeout(STOP_TIMEOUT, &mut scenarios_future).await.ok();
     }
     drop(scenarios_future);
@@ -185,8 +185,8 @@ fn guards_without_effect(reports: &[ScenarioReport]) -> impl Iterator<Item = Gua
 
 fn report_json(reports: &[ScenarioReport], seed: u64, store_name: &str, elapsed: Duration) -> Value {
     let guard_json = |guard: Guard| {
-        let is_needed = reports.iter().any(|report| report.guard == guard && report.fails_only_without_guard());
-        json!({ "guard": guard.name(), "off": guard.disabled_behaviour(), "shows_damage": is_needed })
+        let has_effect = reports.iter().any(|report| report.guard == guard && report.fails_only_without_guard());
+        json!({ "guard": guard.name(), "off": guard.disabled_behaviour(), "shows_damage": has_effect })
     };
     json!({
     "ok": reports.iter().all(ScenarioReport::guarantees_held),

@@ -23,7 +23,7 @@ pub struct SentinelGroup {
 
 impl SentinelGroup {
     /// Starts a primary with the given numbers of replicas and sentinels. The quorum is a majority of the sentinels.
-    pub fn start(replica_count: usize, sentinels: usize) -> Self {
+    pub fn start(replica_count: usize, sentinel_count: usize) -> Self {
         let primary = RedisServer::start_default();
         let mut servers = vec![primary];
         for _ in 0..replica_count {
@@ -35,9 +35,9 @@ impl SentinelGroup {
             let info: String = servers[0].query(&["INFO", "replication"]);
             (info.matches("state=online").count() == replica_count).then_some(())
         });
-        let quorum = sentinels / 2 + 1;
+        let quorum = sentinel_count / 2 + 1;
         let sentinels: Vec<RedisServer> =
-            (0..sentinels).map(|_| RedisServer::start(sentinel_options(servers[0].port(), quorum))).collect();
+            (0..sentinel_count).map(|_| RedisServer::start(sentinel_options(servers[0].port(), quorum))).collect();
         let group = Self { servers, sentinels };
         let other_sentinel_count = group.sentinels.len() - 1;
         wait_until("the sentinels discover all replicas and each other", REDIS_TIMEOUT, || {
@@ -72,13 +72,13 @@ impl SentinelGroup {
     }
 }
 
-fn sentinel_options(port: u16, quorum: usize) -> RedisOptions {
+fn sentinel_options(primary_port: u16, quorum: usize) -> RedisOptions {
     RedisOptions {
         program: "redis-sentinel".into(),
         config_lines: vec![
             "bind 127.0.0.1".into(),
             "protected-mode no".into(),
-            format!("sentinel monitor {MASTER_NAME} 127.0.0.1 {port} {quorum}"),
+            format!("sentinel monitor {MASTER_NAME} 127.0.0.1 {primary_port} {quorum}"),
             format!("sentinel down-after-milliseconds {MASTER_NAME} {DOWN_AFTER_MS}"),
             format!("sentinel failover-timeout {MASTER_NAME} 3000"),
         ],

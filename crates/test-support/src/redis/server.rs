@@ -20,6 +20,8 @@ pub const REDIS_TIMEOUT: Duration = Duration::from_secs(20);
 /// Several attempts are needed because another process may take the chosen port before the server binds it.
 const MAX_START_ATTEMPTS: usize = 5;
 
+/// Starts the server and prints its pid. When stdin yields a line or closes, kills the server and deletes its folder,
+/// unless that line is `keep`.
 const WATCHDOG_SCRIPT: &str = "\
 folder=$1; shift
 \"$@\" >>\"$folder/log\" 2>&1 </dev/null &

@@ -235,6 +235,7 @@ struct SmtpStubState {
     script: Mutex<SmtpScript>,
     log: watch::Sender<SmtpLog>,
     release_signal: Notify,
+    /// When set, idle sessions send this line and close their connection.
     close_notice: watch::Sender<Option<String>>,
 }
 

@@ -22,6 +22,7 @@ struct Session<'a> {
     byte_limit: Option<usize>,
     is_encrypted: bool,
     login: Option<String>,
+    /// The address and the parameters of the accepted MAIL command.
     from: Option<(String, String)>,
     to: Vec<String>,
 }
@@ -200,12 +201,12 @@ impl Session<'_> {
             is_encrypted: self.is_encrypted,
             login: self.login.clone(),
         };
-        let mut id = 0;
+        let mut queue_id = 0;
         self.state.log.send_modify(|log| {
             log.messages.push(email);
-            id = log.messages.len();
+            queue_id = log.messages.len();
         });
-        self.reply(SmtpStage::Dot, ".", &format!("250 2.0.0 Ok: queued as STUB{id}")).await
+        self.reply(SmtpStage::Dot, ".", &format!("250 2.0.0 Ok: queued as STUB{queue_id}")).await
     }
 
     fn next_action(&self, stage: SmtpStage, line: &str) -> Option<SmtpAction> {

@@ -37,13 +37,13 @@ pub(super) fn validate_and_decrypt(
     body: &[u8],
     browser: Option<&Browser>,
     origin: &str,
-    now: i64,
+    now_ms: i64,
 ) -> CheckResult<String> {
     if head.method != http::Method::POST {
         return reject("method", 405, "");
     }
     let Some(browser) = browser else { return reject("subscription", 404, "") };
-    check_authorization(&head.headers, browser, origin, now)?;
+    check_authorization(&head.headers, browser, origin, now_ms)?;
     check_delivery_headers(&head.headers)?;
     if body.len() > 4096 {
         return reject("size", 413, "");
@@ -62,7 +62,7 @@ fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     values.next().is_none().then_some(value)
 }
 
-fn check_authorization(headers: &HeaderMap, browser: &Browser, origin: &str, now: i64) -> CheckResult<()> {
+fn check_authorization(headers: &HeaderMap, browser: &Browser, origin: &str, now_ms: i64) -> CheckResult<()> {
     let Some(header) = single_header(headers, "authorization") else { return reject("authorization", 401, "") };
     let parts = header.strip_prefix("vapid t=").and_then(|rest| rest.split_once(", k="));
     let Some((token, key)) = parts else { return reject("scheme", 403, r#"{"reason":"BadAuthorizationHeader"}"#) };
@@ -74,7 +74,7 @@ fn check_authorization(headers: &HeaderMap, browser: &Browser, origin: &str, now
         return reject("aud", 403, "aud claim in the token MUST include the origin of the push resource URL\n");
     }
     let Some(exp) = claims["exp"].as_i64() else { return reject("exp", 403, "exp claim is missing\n") };
-    let remaining_secs = exp - now.div_euclid(1000);
+    let remaining_secs = exp - now_ms.div_euclid(1000);
     if remaining_secs <= 0 {
         return reject("expired", 403, "token has expired\n");
     }

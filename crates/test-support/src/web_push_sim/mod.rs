@@ -92,7 +92,7 @@ struct ServiceState {
     browsers: BTreeMap<String, Arc<Browser>>,
     script: VecDeque<WebPushAction>,
     accepted_pushes: Vec<AcceptedWebPush>,
-    /// Why each rejected request was rejected, as the simulator's own labels.
+    /// Why each rejected request was rejected, as a short label such as `ttl` or `signature`.
     rejections: Vec<&'static str>,
     connection_count: usize,
     request_count: usize,
@@ -175,14 +175,14 @@ impl Drop for PushService {
 }
 
 impl PushService {
-    pub async fn start(protocol: AlpnProtocol, now: i64) -> Self {
+    pub async fn start(protocol: AlpnProtocol, now_ms: i64) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let origin = format!("https://127.0.0.1:{}", listener.local_addr().unwrap().port());
-        let (ca, acceptor) = transport::build_tls_acceptor(protocol);
+        let (ca_pem, acceptor) = transport::build_tls_acceptor(protocol);
         let service =
-            Arc::new(Service { origin, state: Mutex::new(ServiceState { now_ms: now, ..ServiceState::default() }) });
-        let task = tokio::spawn(transport::serve(listener, acceptor, service.clone())).abort_handle();
-        Self { service, ca_pem: ca, accept_task: task }
+            Arc::new(Service { origin, state: Mutex::new(ServiceState { now_ms, ..ServiceState::default() }) });
+        let accept_task = tokio::spawn(transport::serve(listener, acceptor, service.clone())).abort_handle();
+        Self { service, ca_pem, accept_task }
     }
 
     /// Creates a browser and returns its subscription in the format of `PushSubscription.toJSON()`.
@@ -211,8 +211,8 @@ impl PushService {
     }
 
     /// Sets the service's clock, in Unix milliseconds.
-    pub fn set_now(&self, now: i64) {
-        self.service.lock_state().now_ms = now;
+    pub fn set_now(&self, now_ms: i64) {
+        self.service.lock_state().now_ms = now_ms;
     }
 
     pub fn accepted_pushes(&self) -> Vec<AcceptedWebPush> {

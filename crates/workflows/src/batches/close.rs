@@ -1,5 +1,6 @@
-//! Closes a batch. One transaction deletes the batch, ends its items and creates the run that continues it, so the
-//! items are frozen before anything is accepted, and each is in exactly one batch.
+//! Closes a batch. One transaction deletes the batch, ends its items (the runs that joined it) and creates the run that
+//! executes the steps after the batch step. The items are therefore fixed before any notification is accepted, and each
+//! is in exactly one batch.
 
 use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, decide_item};
 use belfry_domain::{Key, UnixMs};
@@ -16,7 +17,7 @@ impl WorkflowService {
             let mut items = self.attach_triggers(self.records.get_all(keys).await?).await?;
             let batched_status = RunStatus::Batched { batch: record.value.id };
             items.retain(|item| item.state().status == batched_status);
-            self.load_facts_of_all(&mut items).await?;
+            self.load_condition_inputs_of_all(&mut items).await?;
             if self.records.commit_all(vec![self.plan_close(&record, items, restored_at)]).await? {
                 return Ok(());
             }
@@ -28,6 +29,7 @@ impl WorkflowService {
         Err(contention_error())
     }
 
+    /// Builds the transaction that closes the batch. If no item is kept, it creates no continuation run.
     fn plan_close(&self, record: &Tracked<Batch>, items: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Change {
         let (batch, now) = (&record.value, self.now());
         let (mut change, mut included_items) = (Change::default(), Vec::new());

@@ -15,15 +15,15 @@ use crate::runs::record::{ActiveRun, Run};
 impl WorkflowService {
     /// Adds one run per group to the group's batch. Returns the runs that must try again.
     pub(crate) async fn join_batches(&self, joins: Vec<(ActiveRun, JoinBatch)>) -> Result<Vec<ActiveRun>> {
-        let (mut groups, mut keys, mut first_joins, mut retries) =
+        let (mut seen_groups, mut keys, mut first_joins, mut runs_to_retry) =
             (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
         for (run, join) in joins {
             let key = join.group.in_partition_of(run.record.key);
-            if groups.insert(key) {
+            if seen_groups.insert(key) {
                 keys.push(key);
                 first_joins.push((run, join, key));
             } else {
-                retries.push(run);
+                runs_to_retry.push(run);
             }
         }
         let open_batches = self.records.get_each::<Batch>(keys).await;
@@ -44,19 +44,22 @@ impl WorkflowService {
         let results = self.records.commit(changes).await?;
         for (run, result) in runs.into_iter().zip(results) {
             match result {
-                CommitResult::Conflict if self.is_unchanged(&run).await? => retries.push(run),
+                CommitResult::Conflict if self.is_unchanged(&run).await? => runs_to_retry.push(run),
                 CommitResult::Conflict => self.record_late_sends(run).await?,
                 CommitResult::Done | CommitResult::Unavailable => {}
             }
         }
-        Ok(retries)
+        Ok(runs_to_retry)
     }
 
+    /// Whether the stored run is still the version that this worker last read or wrote.
     async fn is_unchanged(&self, run: &ActiveRun) -> Result<bool> {
         let body = self.records.store.get_records(vec![run.record.key]).await.pop().transpose()?.unwrap_or_default();
         Ok(version_stamp(&body) == run.record.stamp.as_slice())
     }
 
+    /// Builds the transaction that adds `run` to its group's batch, opening a new batch if there is none or it is
+    /// overdue. A full or overdue batch moves from the group's key to its own id, where it waits to be closed.
     async fn plan_join(
         &self,
         mut run: ActiveRun,
@@ -103,9 +106,9 @@ impl WorkflowService {
     async fn remove_ended_items(&self, batch: &mut Batch, joining_run: Key) -> Result<()> {
         let keys: Vec<Key> = batch.items.iter().map(|(run, _)| run.0).collect();
         let runs = self.records.get_all::<Run>(keys).await?;
-        let waiting = runs.iter().filter(|run| run.value.state.status == RunStatus::Batched { batch: batch.id });
-        let waiting: BTreeSet<Key> = waiting.map(|run| run.key).chain([joining_run]).collect();
-        batch.items.retain(|(run, _)| waiting.contains(&run.0));
+        let waiting_runs = runs.iter().filter(|run| run.value.state.status == RunStatus::Batched { batch: batch.id });
+        let waiting_runs: BTreeSet<Key> = waiting_runs.map(|run| run.key).chain([joining_run]).collect();
+        batch.items.retain(|(run, _)| waiting_runs.contains(&run.0));
         Ok(())
     }
 }

@@ -28,7 +28,7 @@ impl WorkflowFolder {
     /// # Errors
     /// Every validation error, each with its file's path.
     pub fn load(dir: &Path, classes: &[&str]) -> Result<Self, Vec<String>> {
-        let paths = match list_files(dir) {
+        let paths = match list_toml_files(dir) {
             Ok(paths) => paths,
             Err(error)
                 if dir == Path::new(DEFAULT_FOLDER)
@@ -60,7 +60,7 @@ impl WorkflowFolder {
         let is_definition = |document: Value| {
             document.get("steps").is_some() && document["class"].as_str().is_some_and(|class| classes.contains(&class))
         };
-        let paths = list_files(dir).unwrap_or_default();
+        let paths = list_toml_files(dir).unwrap_or_default();
         let mut files = paths.iter().filter(|path| path.is_file());
         if files.any(|path| read_document(path, MAX_DEFINITION_BYTES).is_ok_and(is_definition)) {
             return Self::load(dir, classes);
@@ -90,7 +90,7 @@ impl WorkflowFolder {
     }
 }
 
-fn list_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
+fn list_toml_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<Vec<_>>>()?;
     // Skip hidden files, such as editors' lock files.
     let is_hidden = |path: &Path| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));

@@ -175,11 +175,11 @@ impl Definitions {
             self.folder().workflows().map(|workflow| (workflow.name.clone(), from_folder(workflow))).collect();
         let mut after = None;
         loop {
-            let (page, next) = self.stored.list_page(owner, after, PAGE_SIZE).await?;
+            let (page, next_cursor) = self.stored.list_page(owner, after, PAGE_SIZE).await?;
             for stored in page {
                 by_name.insert(stored.name.clone(), stored.into_current()?);
             }
-            after = next;
+            after = next_cursor;
             if after.is_none() {
                 return Ok(by_name.into_values().collect());
             }
@@ -196,11 +196,11 @@ impl Definitions {
         }
         self.store_version(owner, &workflow).await?;
         let change = LastChange { at: self.clock.now(), by: saved_by.to_owned() };
-        let current =
+        let to_current_workflow =
             |change: &LastChange| CurrentWorkflow { workflow: workflow.clone(), last_change: Some(change.clone()) };
         let replace = |stored: &mut Option<StoredWorkflow>| {
             if let Some(unchanged) = stored.as_ref().filter(|stored| stored.version == workflow.version) {
-                return SaveResult::Unchanged(current(&unchanged.last_change));
+                return SaveResult::Unchanged(to_current_workflow(&unchanged.last_change));
             }
             let previous = stored.replace(StoredWorkflow {
                 name: workflow.name.clone(),
@@ -209,9 +209,9 @@ impl Definitions {
                 last_change: change.clone(),
             });
             if previous.is_some() {
-                SaveResult::Replaced(current(&change))
+                SaveResult::Replaced(to_current_workflow(&change))
             } else {
-                SaveResult::Created(current(&change))
+                SaveResult::Created(to_current_workflow(&change))
             }
         };
         let result = self.stored.update(owner, &workflow.name, replace).await;
@@ -250,10 +250,10 @@ impl Definitions {
 
     async fn store_version(&self, owner: &Owner, workflow: &Arc<Workflow>) -> Result<()> {
         let key = version_key(owner, &workflow.name, workflow.version);
-        let store = |stored: &mut Option<StoredVersion>| {
+        let write_version = |stored: &mut Option<StoredVersion>| {
             *stored = Some(StoredVersion { definition: workflow.definition.clone() });
         };
-        self.vault.update(key.into(), store).await?;
+        self.vault.update(key.into(), write_version).await?;
         self.cache_version(key, workflow.clone());
         Ok(())
     }

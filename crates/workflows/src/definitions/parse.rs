@@ -93,18 +93,24 @@ fn to_problems(errors: &[DefinitionError]) -> Vec<FieldProblem> {
 /// Returns a problem for each class that the workflow names and that is not one of `classes`.
 #[must_use]
 pub fn check_classes(workflow: &Workflow, classes: &[&str]) -> Vec<FieldProblem> {
-    let problem = |class: &str| {
+    let class_problem = |class: &str| {
         (!classes.contains(&class)).then(|| match closest_match(class, classes.iter().copied()) {
             Some(closest) => format!("unknown class; did you mean `{closest}`?"),
             None => format!("unknown class; available classes: {}", classes.join(", ")),
         })
     };
     let definition = &workflow.definition;
-    let in_steps = definition.steps.iter().enumerate().filter_map(|(index, step)| {
-        Some(DefinitionError::in_step(index, &step.name, "send/class", problem(step.send.as_ref()?.class.as_deref()?)?))
+    let step_errors = definition.steps.iter().enumerate().filter_map(|(index, step)| {
+        Some(DefinitionError::in_step(
+            index,
+            &step.name,
+            "send/class",
+            class_problem(step.send.as_ref()?.class.as_deref()?)?,
+        ))
     });
-    let outside_steps = problem(&definition.class).map(|problem| DefinitionError::outside_steps("class", problem));
-    to_problems(&outside_steps.into_iter().chain(in_steps).collect::<Vec<_>>())
+    let default_class_error =
+        class_problem(&definition.class).map(|problem| DefinitionError::outside_steps("class", problem));
+    to_problems(&default_class_error.into_iter().chain(step_errors).collect::<Vec<_>>())
 }
 
 /// Returns a problem for each `send` step for which `template_problem` returns a message.
@@ -127,17 +133,17 @@ pub fn missing_content_problem(
     class_channels: &[ChannelKind],
     templates: &dyn ContentCheck,
 ) -> Option<String> {
-    let lacks_all = |channels: &[ChannelKind]| {
+    let lacks_content_for_all = |channels: &[ChannelKind]| {
         !channels.is_empty()
             && channels.iter().all(|channel| templates.template_lacks_channel(&send.template, *channel))
     };
     if send.channels.is_empty() {
-        return lacks_all(class_channels)
+        return lacks_content_for_all(class_channels)
             .then(|| "has no content for any channel of the class; name its channel in `send.channels`".to_owned());
     }
     let is_missing = |name: &&String| match name.parse::<ChannelKind>() {
-        Ok(channel) => lacks_all(&[channel]),
-        Err(_) => lacks_all(&ChannelKind::PUSH),
+        Ok(channel) => lacks_content_for_all(&[channel]),
+        Err(_) => lacks_content_for_all(&ChannelKind::PUSH),
     };
     send.channels.iter().find(is_missing).map(|name| format!("has no content for {name}"))
 }

@@ -41,37 +41,38 @@ fn two_nodes(folder: WorkflowFolder) -> (Definitions, Definitions, Arc<ShiftedCl
 
 #[tokio::test(start_paused = true)]
 async fn old_versions_stay_readable_after_a_change_and_a_delete() {
-    let (first, second, clock) = two_nodes(WorkflowFolder::default());
+    let (first_node, second_node, clock) = two_nodes(WorkflowFolder::default());
     let (acme, old, new) = (owner("acme"), workflow("w", "old"), workflow("w", "new"));
-    assert!(matches!(first.save(&acme, old.clone(), "key").await.unwrap(), SaveResult::Created(_)));
-    assert!(matches!(first.save(&acme, old.clone(), "key").await.unwrap(), SaveResult::Unchanged(_)));
-    assert_eq!(*second.for_trigger(&acme, "w").await.unwrap().unwrap(), old);
+    assert!(matches!(first_node.save(&acme, old.clone(), "key").await.unwrap(), SaveResult::Created(_)));
+    assert!(matches!(first_node.save(&acme, old.clone(), "key").await.unwrap(), SaveResult::Unchanged(_)));
+    assert_eq!(*second_node.for_trigger(&acme, "w").await.unwrap().unwrap(), old);
 
-    assert!(matches!(first.save(&acme, new.clone(), "key").await.unwrap(), SaveResult::Replaced(_)));
-    assert_eq!(*first.for_trigger(&acme, "w").await.unwrap().unwrap(), new);
-    assert_eq!(first.delete(&acme, "w").await.unwrap(), DeleteResult::Deleted);
+    assert!(matches!(first_node.save(&acme, new.clone(), "key").await.unwrap(), SaveResult::Replaced(_)));
+    assert_eq!(*first_node.for_trigger(&acme, "w").await.unwrap().unwrap(), new);
+    assert_eq!(first_node.delete(&acme, "w").await.unwrap(), DeleteResult::Deleted);
     clock.advance(MAX_STALENESS);
 
-    assert!(second.for_trigger(&acme, "w").await.unwrap().is_none());
-    assert_eq!(*second.version(&acme, "w", new.version).await.unwrap().unwrap(), new);
-    assert!(second.version(&owner("other"), "w", new.version).await.unwrap().is_none());
+    assert!(second_node.for_trigger(&acme, "w").await.unwrap().is_none());
+    assert_eq!(*second_node.version(&acme, "w", new.version).await.unwrap().unwrap(), new);
+    assert!(second_node.version(&owner("other"), "w", new.version).await.unwrap().is_none());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_folder_workflow_is_stored_before_a_trigger_uses_it_and_can_be_overridden() {
-    let (first, second, _) = two_nodes(folder_with(&[("comment.toml", COMMENT_TOML), ("notes.txt", "x")]).unwrap());
+    let (first_node, second_node, _) =
+        two_nodes(folder_with(&[("comment.toml", COMMENT_TOML), ("notes.txt", "x")]).unwrap());
     let acme = owner("acme");
-    let from_folder = first.for_trigger(&acme, "comment").await.unwrap().unwrap();
-    assert_eq!(second.version(&acme, "comment", from_folder.version).await.unwrap(), Some(from_folder.clone()));
-    assert_eq!(first.delete(&acme, "comment").await.unwrap(), DeleteResult::InFolder);
+    let from_folder = first_node.for_trigger(&acme, "comment").await.unwrap().unwrap();
+    assert_eq!(second_node.version(&acme, "comment", from_folder.version).await.unwrap(), Some(from_folder.clone()));
+    assert_eq!(first_node.delete(&acme, "comment").await.unwrap(), DeleteResult::InFolder);
 
-    first.save(&acme, workflow("comment", "own"), "key").await.unwrap();
-    assert_ne!(first.for_trigger(&acme, "comment").await.unwrap().unwrap().version, from_folder.version);
-    assert_eq!(first.list(&acme).await.unwrap().len(), 1);
-    assert_eq!(first.for_trigger(&owner("other"), "comment").await.unwrap(), Some(from_folder));
+    first_node.save(&acme, workflow("comment", "own"), "key").await.unwrap();
+    assert_ne!(first_node.for_trigger(&acme, "comment").await.unwrap().unwrap().version, from_folder.version);
+    assert_eq!(first_node.list(&acme).await.unwrap().len(), 1);
+    assert_eq!(first_node.for_trigger(&owner("other"), "comment").await.unwrap(), Some(from_folder));
 
-    first.set_folder(WorkflowFolder::default());
-    assert!(first.for_trigger(&owner("other"), "comment").await.unwrap().is_none());
+    first_node.set_folder(WorkflowFolder::default());
+    assert!(first_node.for_trigger(&owner("other"), "comment").await.unwrap().is_none());
 }
 
 #[tokio::test(start_paused = true)]

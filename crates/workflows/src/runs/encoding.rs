@@ -7,7 +7,7 @@ use super::record::Run;
 use crate::records::Record;
 
 /// The format version, which is the first byte of a stored run.
-const FORMAT: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 const BULK_FLAG: u8 = 1;
 const DISCARDED_FLAG: u8 = 2;
 /// The recipient's id is a UUID, stored as 16 bytes instead of 36.
@@ -23,7 +23,7 @@ impl Record for Run {
         let recipient_length = u8::try_from(recipient.len()).expect("a recipient id has at most 255 bytes");
         let item_count = u16::try_from(self.items.len()).expect("a batch's `max_items` is a u16");
         let mut bytes = Vec::with_capacity(128);
-        bytes.extend([FORMAT, flags, recipient_length]);
+        bytes.extend([FORMAT_VERSION, flags, recipient_length]);
         bytes.extend(item_count.to_be_bytes());
         bytes.extend(self.updated_at.0.to_be_bytes());
         bytes.extend(recipient);
@@ -36,7 +36,7 @@ impl Record for Run {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (&[format, flags, recipient_length], rest) = bytes.split_first_chunk::<3>()?;
-        if format != FORMAT {
+        if format != FORMAT_VERSION {
             return None;
         }
         let (item_count, rest) = rest.split_first_chunk::<2>()?;
@@ -106,8 +106,10 @@ mod tests {
         };
         let packed_length = stored_length("00f1b2c3-9d4e-4f60-8a7b-0123456789ab");
         assert_eq!(packed_length, stored_length("sixteen-letters!"));
-        for other in ["00F1B2C3-9D4E-4F60-8A7B-0123456789AB", "00f1b2c39-d4e-4f60-8a7b-0123456789ab", &"a".repeat(36)] {
-            assert_eq!(stored_length(other), packed_length + 20, "{other}");
+        for non_canonical_id in
+            ["00F1B2C3-9D4E-4F60-8A7B-0123456789AB", "00f1b2c39-d4e-4f60-8a7b-0123456789ab", &"a".repeat(36)]
+        {
+            assert_eq!(stored_length(non_canonical_id), packed_length + 20, "{non_canonical_id}");
         }
     }
 }

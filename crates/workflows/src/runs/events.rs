@@ -22,6 +22,7 @@ use crate::lists::{List, MAX_PAGE_SIZE};
 use crate::records::{Change, Index, JsonRecord, Result, Tracked};
 
 const EVENT_TYPE: &str = "belfry.run.ended";
+/// Counts the events that a sink has yet to confirm.
 const LAG_COUNTER: &str = "waiting";
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -97,8 +98,8 @@ impl WorkflowService {
         for (sink, _) in self.run_event_sinks.get().into_iter().flatten().filter(|(_, owner)| is_owner(owner)) {
             // A redriven run ends a second time, so the key includes the run's previous version stamp to give each end
             // its own event.
-            let parts: [&[u8]; 4] = [b"run event", sink.as_bytes(), run.record.key.as_bytes(), &run.record.stamp];
-            let key = derive_key(KeyKind::Document, &parts).in_partition_of(run.record.key);
+            let key_parts: [&[u8]; 4] = [b"run event", sink.as_bytes(), run.record.key.as_bytes(), &run.record.stamp];
+            let key = derive_key(KeyKind::Document, &key_parts).in_partition_of(run.record.key);
             let event = RunEvent {
                 sink: sink.clone(),
                 source: format!("/belfry/{}/{}", state.tenant, state.environment),
@@ -117,6 +118,8 @@ impl WorkflowService {
         }
     }
 
+    /// Returns a page of the sink's oldest unconfirmed events, and their total number as `lag`. The page is empty if
+    /// another node holds the publisher lease.
     pub(crate) async fn oldest_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch> {
         let list = List::run_events(sink);
         let page = self.records.list(list, None, MAX_PAGE_SIZE).await?;
@@ -145,9 +148,9 @@ impl WorkflowService {
             Some(stored) => {
                 // Use the absolute time difference: a node whose clock is ahead writes a lease time in the future.
                 let age = lease.taken_at.since(stored.value.taken_at).max(stored.value.taken_at.since(lease.taken_at));
-                let is_own = stored.value.node == node;
-                if age < if is_own { JOURNAL_LEASE / 2 } else { JOURNAL_LEASE } {
-                    return Ok(is_own);
+                let is_held_by_this_node = stored.value.node == node;
+                if age < if is_held_by_this_node { JOURNAL_LEASE / 2 } else { JOURNAL_LEASE } {
+                    return Ok(is_held_by_this_node);
                 }
                 Tracked { value: lease, ..stored }
             }

@@ -25,8 +25,8 @@ impl WorkflowService {
     /// Adds the latest progress of the run's notifications to its state, without writing it.
     pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<()> {
         let (owner, workflow) = (run.trigger.state.owner(), run.trigger.workflow.clone());
-        let steps: Vec<u8> = run.state().unseen_sends().collect();
-        for index in steps {
+        let unseen_send_steps: Vec<u8> = run.state().unseen_sends().collect();
+        for index in unseen_send_steps {
             let Some(step) = workflow.step(index) else { continue };
             let id = run.id().notification_id(&step.name);
             let progress = match self.deps.intake.deps().deliveries.read(&owner, id).await? {
@@ -35,7 +35,7 @@ impl WorkflowService {
                     let ended_at = record.deliveries.iter().map(|delivery| delivery.ended_at.unwrap_or(now)).max();
                     let progress = SendProgress::from_deliveries(&record.deliveries);
                     if progress.seen_at.is_none() {
-                        self.check_progress_before_expiry(run, ended_at.unwrap_or(now));
+                        self.schedule_progress_check(run, ended_at.unwrap_or(now));
                     }
                     progress
                 }
@@ -48,7 +48,7 @@ impl WorkflowService {
 
     /// Schedules a progress check shortly before a notification's record can expire. `ended_at` is the time at which
     /// the notification ended, or the earliest at which it can end.
-    pub(super) fn check_progress_before_expiry(&self, run: &mut ActiveRun, ended_at: UnixMs) {
+    pub(super) fn schedule_progress_check(&self, run: &mut ActiveRun, ended_at: UnixMs) {
         let retention = (self.deps.intake.deps().policy)().record_retention;
         let check_at = ended_at.plus(retention).minus((retention / 4).min(MAX_EXPIRY_MARGIN));
         if check_at > self.now() {
@@ -56,6 +56,7 @@ impl WorkflowService {
         }
     }
 
+    /// Derives a notification's progress from the inbox or its tombstone, for when its record has expired.
     async fn progress_without_record(
         &self,
         owner: &Owner,
@@ -74,7 +75,7 @@ impl WorkflowService {
             return Ok(SendProgress::from_fact(SendFact::Seen, seen_at));
         }
         let tombstone = self.deps.intake.deps().deliveries.get_tombstone(id).await?;
-        let fact = match tombstone.map(|tombstone| tombstone.state) {
+        let milestone = match tombstone.map(|tombstone| tombstone.state) {
             Some(StateName::Accepted) => SendFact::Sent,
             Some(StateName::Delivered) => SendFact::Delivered,
             // A tombstone has the state of the least successful delivery, so a failure in it is ignored if the run
@@ -87,10 +88,12 @@ impl WorkflowService {
             _ => return Ok(SendProgress::default()),
         };
         let accepted_at = run.state().steps().find(|(index, _)| *index == step).map(|(_, record)| record.at);
-        let known_at = run.state().progress(step).and_then(|stored_progress| stored_progress.time_of(fact));
-        Ok(SendProgress::from_fact(fact, known_at.or(accepted_at).unwrap_or(now)))
+        let stored_timestamp =
+            run.state().progress(step).and_then(|stored_progress| stored_progress.time_of(milestone));
+        Ok(SendProgress::from_fact(milestone, stored_timestamp.or(accepted_at).unwrap_or(now)))
     }
 
+    /// Whether the notification has a record or a tombstone. If it has a record, waits until that is durable.
     pub(super) async fn notification_exists(&self, owner: &Owner, id: NotificationId) -> Result<bool> {
         let deliveries = &self.deps.intake.deps().deliveries;
         if deliveries.read(owner, id).await?.is_some() {

@@ -14,7 +14,7 @@ use crate::lists::{List, newest_first};
 use crate::records::{Change, Index, Result, Tracked};
 use crate::triggers::record::{Trigger, Triggers};
 
-/// Per-trigger counter of the unfinished runs that continue a batch containing one of the trigger's runs. A trigger
+/// Per-trigger counter of unfinished continuation runs whose batch contained one of the trigger's runs. A trigger
 /// also has one counter per run state, and [`NO_ADDRESS_COUNTER`].
 pub(crate) const OPEN_BATCH_RUNS_COUNTER: &str = "open_batch_runs";
 /// Counts the runs whose recipient had no address for one of the `send` steps.
@@ -28,6 +28,8 @@ pub(crate) fn count_open_runs(counters: &BTreeMap<String, i64>) -> u64 {
     u64::try_from(names.filter_map(|name| counters.get(name)).sum::<i64>()).unwrap_or(0)
 }
 
+/// One recipient's execution of a workflow. When a batch closes, a continuation run is created, which "continues the
+/// batch": it executes the steps after the batch step once, for all of the batch's items.
 #[derive(Clone)]
 pub(crate) struct Run {
     /// For a run that continues a batch, the trigger of its last item.
@@ -94,7 +96,7 @@ impl Run {
     }
 
     /// Returns the part of the index that does not depend on the trigger's record.
-    pub fn trigger_index(&self) -> Index {
+    pub fn trigger_independent_index(&self) -> Index {
         let mut counters = Vec::new();
         if self.items.is_empty() {
             counters.push((self.trigger.0, self.state_name().to_owned()));
@@ -109,11 +111,11 @@ impl Run {
     }
 
     fn index(&self, trigger: &Trigger, recipient_list: Key) -> Index {
-        let mut index = self.trigger_index();
+        let mut index = self.trigger_independent_index();
         index.lists.insert(newest_first(recipient_list, self.state.started_at));
         let failed_at = self.ended_at().filter(|_| self.is_dead_letter());
         index.lists.extend(failed_at.map(|at| newest_first(List::failed_runs(&trigger.state.owner()).key, at)));
-        let group = trigger.step_counters;
+        let counter_group = trigger.step_counters;
         let current_step = match self.state.status {
             RunStatus::Sleeping { .. } | RunStatus::Batched { .. } => {
                 self.state.current_step().map(|step| (step, "waiting"))
@@ -122,20 +124,22 @@ impl Run {
         };
         let outcomes = self.state.steps().map(|(step, record)| (step, record.outcome.name()));
         for (step, outcome) in outcomes.chain(current_step) {
-            index.counters.extend(trigger.workflow.step(step).map(|step| (group, format!("{outcome}/{}", step.name))));
+            index
+                .counters
+                .extend(trigger.workflow.step(step).map(|step| (counter_group, format!("{outcome}/{}", step.name))));
         }
         index
     }
 }
 
-/// A run with everything that its steps read.
+/// A run loaded together with the triggers and the recipient profile that its steps read.
 #[derive(Clone)]
 pub(crate) struct ActiveRun {
     pub record: Tracked<Run>,
     pub trigger: Arc<Trigger>,
     /// The triggers of [`Run::items`].
     pub items: Vec<Arc<Trigger>>,
-    /// Loaded only if the workflow reads it.
+    /// The recipient's profile. Loaded only if the workflow reads it.
     pub profile: Option<Profile>,
     /// When to copy the progress of the run's notifications, because one of their records is about to expire.
     pub progress_check_at: Option<UnixMs>,
@@ -151,9 +155,9 @@ impl ActiveRun {
 
     /// Returns `None` if the run's trigger does not exist.
     fn from_loaded(record: Tracked<Run>, triggers: &Triggers) -> Result<Option<Self>> {
-        let find = |id: &TriggerId| triggers.get(id).cloned().unwrap_or(Ok(None));
-        let Some(trigger) = find(&record.value.trigger)? else { return Ok(None) };
-        let items = record.value.items.iter().filter_map(|id| find(id).transpose()).collect::<Result<_>>()?;
+        let find_trigger = |id: &TriggerId| triggers.get(id).cloned().unwrap_or(Ok(None));
+        let Some(trigger) = find_trigger(&record.value.trigger)? else { return Ok(None) };
+        let items = record.value.items.iter().filter_map(|id| find_trigger(id).transpose()).collect::<Result<_>>()?;
         Ok(Some(Self { items, ..Self::new(record, trigger) }))
     }
 
@@ -180,12 +184,14 @@ impl ActiveRun {
         self.sources().iter().all(|trigger| trigger.is_cancelled_for(self.recipient()))
     }
 
+    /// Returns the change that deletes the run and removes it from its lists and counters.
     pub fn deletion(&self) -> Change {
         let mut change = Change::default();
         change.delete(&self.record, |run| run.index(&self.trigger, self.recipient_list));
         change
     }
 
+    /// Returns the queue and the time at which a worker must next process the run, if any.
     fn due(&self, runnable_due_at: UnixMs) -> Option<Due> {
         let run = &self.record.value;
         let at = match run.state.status {
@@ -244,7 +250,7 @@ impl WorkflowService {
                 let problem = format!("{} was deleted because its trigger is missing", RunId(record.key));
                 self.records.report(belfry_core::ports::StoreError::Corrupt(problem));
                 let mut change = Change::default();
-                change.delete(&record, Run::trigger_index);
+                change.delete(&record, Run::trigger_independent_index);
                 deletions.push(change);
                 continue;
             }

@@ -1,6 +1,6 @@
-//! Advances runs, many at a time so that store calls are batched. A step has its effect first, and the run is written
-//! second by compare-and-set. After a crash, or on a second worker, the step is repeated under the same ids and has no
-//! further effect.
+//! Advances runs, many at a time so that store calls are batched. A step first performs its side effect, and then the
+//! run is written by compare-and-set. After a crash, or on a second worker, the step is repeated under the same ids and
+//! has no further effect.
 
 use belfry_core::ports::workflows::{CommitResult, Due};
 use belfry_domain::workflow::{
@@ -73,7 +73,7 @@ impl WorkflowService {
                 Err(error) => self.records.report(error),
             }
         }
-        let mut runs = self.confirm_batch_runs(runs).await;
+        let mut runs = self.ensure_batch_runs_durable(runs).await;
         let mut lanes = Vec::new();
         for _ in 0..MAX_ROUNDS {
             if runs.is_empty() {
@@ -91,38 +91,39 @@ impl WorkflowService {
     /// unchanged. Omits those whose write fails. A worker can lease such a run before it is durable. If a store
     /// failover then undid the closing of the batch, the batch could close again with other items. Those would never be
     /// sent, because a notification with the same id would already exist.
-    async fn confirm_batch_runs(&self, runs: Vec<ActiveRun>) -> Vec<ActiveRun> {
-        let (mut ready, mut unconfirmed, mut changes) = (Vec::with_capacity(runs.len()), Vec::new(), Vec::new());
+    async fn ensure_batch_runs_durable(&self, runs: Vec<ActiveRun>) -> Vec<ActiveRun> {
+        let (mut ready_runs, mut unconfirmed_runs, mut changes) =
+            (Vec::with_capacity(runs.len()), Vec::new(), Vec::new());
         for mut run in runs {
             if run.record.value.items.is_empty() || !run.state().records.is_empty() || run.state().end().is_some() {
-                ready.push(run);
+                ready_runs.push(run);
                 continue;
             }
             let due = Due { queue: run_queue(run.record.value.is_bulk), at: self.now().plus(WORK_LEASE) };
             let mut change = Change::default();
             self.records.put(&mut change, &mut run.record, Some(due), |_| Index::default());
             changes.push(change);
-            unconfirmed.push(run);
+            unconfirmed_runs.push(run);
         }
         let results = self.records.commit(changes).await.unwrap_or_else(|error| {
             self.records.report(error);
             Vec::new()
         });
-        let confirmed = unconfirmed.into_iter().zip(results).filter(|(_, result)| *result == CommitResult::Done);
-        ready.extend(confirmed.map(|(run, _)| run));
-        ready
+        let confirmed = unconfirmed_runs.into_iter().zip(results).filter(|(_, result)| *result == CommitResult::Done);
+        ready_runs.extend(confirmed.map(|(run, _)| run));
+        ready_runs
     }
 
     /// Loads the data that the runs' conditions read (recipient profiles and notification progress), concurrently.
-    pub(crate) async fn load_facts_of_all(&self, runs: &mut [ActiveRun]) -> Result<()> {
+    pub(crate) async fn load_condition_inputs_of_all(&self, runs: &mut [ActiveRun]) -> Result<()> {
         let mut loads = Vec::with_capacity(runs.len());
         for run in runs {
-            loads.push(self.load_facts(run));
+            loads.push(self.load_condition_inputs(run));
         }
         try_join_all(loads).await.map(drop)
     }
 
-    async fn load_facts(&self, run: &mut ActiveRun) -> Result<()> {
+    async fn load_condition_inputs(&self, run: &mut ActiveRun) -> Result<()> {
         if run.trigger.workflow.reads_recipient() {
             let owner = run.trigger.state.owner();
             let recipient = self.deps.intake.deps().recipients.get_recipient(&owner, run.recipient()).await?;
@@ -141,7 +142,7 @@ impl WorkflowService {
             run.record.value.is_discarded = true;
             return Ok(run);
         }
-        self.load_facts(&mut run).await?;
+        self.load_condition_inputs(&mut run).await?;
         if run.is_cancelled() {
             self.recover_sends(&mut run).await?;
             run.record.value.state.cancel(self.now());
@@ -155,20 +156,20 @@ impl WorkflowService {
     /// Records in a cancelled run the notifications that a worker accepted but did not record before it crashed.
     async fn recover_sends(&self, run: &mut ActiveRun) -> Result<()> {
         let (workflow, now) = (run.trigger.workflow.clone(), self.now());
-        let (mut state, mut has_recovered) = (run.state().clone(), false);
+        let (mut state, mut is_last_send_recovered) = (run.state().clone(), false);
         loop {
             match run.decide(&workflow, &mut state, now) {
                 NextAction::Throttle(_) => state.apply(ActionResult::Reserved, now),
                 NextAction::Send(send) => {
                     if self.notification_exists(&run.trigger.state.owner(), send.id).await? {
                         state.apply(ActionResult::Accepted, now);
-                        (run.record.value.state, has_recovered) = (state.clone(), true);
+                        (run.record.value.state, is_last_send_recovered) = (state.clone(), true);
                     } else {
                         state.apply(ActionResult::NoAddress, now);
-                        has_recovered = false;
+                        is_last_send_recovered = false;
                     }
                 }
-                NextAction::End(RunEnd::Completed) if has_recovered => {
+                NextAction::End(RunEnd::Completed) if is_last_send_recovered => {
                     run.record.value.state = state;
                     return Ok(());
                 }
@@ -181,16 +182,17 @@ impl WorkflowService {
     /// in a `send` step, adds the step to the stored run, which would otherwise show that nothing was sent.
     pub(crate) async fn record_late_sends(&self, mut run: ActiveRun) -> Result<()> {
         let steps = std::mem::take(&mut run.record.value.state.records);
-        let Some(last_send) = steps.iter().rposition(|step| matches!(step.outcome, StepOutcome::Accepted(_))) else {
+        let Some(last_send_index) = steps.iter().rposition(|step| matches!(step.outcome, StepOutcome::Accepted(_)))
+        else {
             return Ok(());
         };
         let Some(stored) = self.records.get::<Run>(run.record.key).await? else { return Ok(()) };
-        let known_count = stored.value.state.records.len();
-        if stored.value.state.end() != Some(RunEnd::Cancelled) || known_count > last_send {
+        let stored_step_count = stored.value.state.records.len();
+        if stored.value.state.end() != Some(RunEnd::Cancelled) || stored_step_count > last_send_index {
             return Ok(());
         }
         run.record = stored;
-        run.record.value.state.records.extend_from_slice(&steps[known_count..=last_send]);
+        run.record.value.state.records.extend_from_slice(&steps[stored_step_count..=last_send_index]);
         let mut change = Change::default();
         self.put_run(&mut change, &mut run, self.now());
         self.records.commit_all(vec![change]).await.map(drop)

@@ -76,13 +76,13 @@ impl StepRequest<'_> {
             validate(&node)
         };
         let all_channels: Vec<&String> = self.send.channels.iter().collect();
-        let result = validate_for(&all_channels);
+        let validation_result = validate_for(&all_channels);
         let unaddressable_indexes: Vec<usize> =
-            (problems_of(&result).iter().filter(|problem| is_missing_address(problem)))
+            (problems_of(&validation_result).iter().filter(|problem| is_missing_address(problem)))
                 .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
                 .collect();
         if unaddressable_indexes.is_empty() || unaddressable_indexes.len() == all_channels.len() {
-            return result;
+            return validation_result;
         }
         let usable_channels =
             all_channels.into_iter().enumerate().filter(|(index, _)| !unaddressable_indexes.contains(index));
@@ -145,36 +145,36 @@ impl WorkflowService {
         let Some(caller) = sends.first().map(|send| send.run.trigger.caller()) else { return Ok(Default::default()) };
         let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
         let recipients = self.deps.intake.load_stored_recipients(&caller, recipient_ids).await?;
-        let names: BTreeSet<&str> =
+        let template_names: BTreeSet<&str> =
             sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
-        let names: BTreeSet<String> = names.into_iter().map(str::to_owned).collect();
-        let templates = self.load_templates(&caller, names).await?.with_render_cache();
-        let (mut candidates, mut planned, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+        let template_names: BTreeSet<String> = template_names.into_iter().map(str::to_owned).collect();
+        let templates = self.load_templates(&caller, template_names).await?.with_render_cache();
+        let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         for (index, send) in sends.into_iter().enumerate() {
-            // Yield regularly: planning takes as long as serving many whole requests, and sockets may not be polled
-            // until this task yields.
+            // Yield regularly: preparing all these sends takes as long as serving many API requests, and sockets may
+            // not be polled until this task yields.
             if (index + 1) % SENDS_BETWEEN_YIELDS == 0 {
                 tokio::task::yield_now().await;
             }
             let Some(candidate) = self.prepare_send(&caller, &recipients, &templates, &send) else { continue };
             if candidate.problems().is_empty() {
-                planned.push((send, candidate.lanes()));
+                valid_sends.push((send, candidate.lanes()));
                 candidates.push(candidate);
             } else {
-                refusals.push(self.settle_refusal(send, candidate.problems().to_vec()));
+                refusals.push(self.handle_refusal(send, candidate.problems().to_vec()));
             }
         }
         let (mut runs, mut lanes) = (Vec::new(), Vec::new());
         for ((send, send_lanes), outcome) in
-            planned.into_iter().zip(self.deps.intake.accept(&caller, candidates).await?)
+            valid_sends.into_iter().zip(self.deps.intake.accept(&caller, candidates).await?)
         {
             match outcome {
-                AcceptOutcome::Refused(refusal) => refusals.push(self.settle_refusal(send, refusal.errors)),
+                AcceptOutcome::Refused(refusal) => refusals.push(self.handle_refusal(send, refusal.errors)),
                 AcceptOutcome::Created(_) => {
                     lanes.extend(send_lanes);
                     runs.push(self.record_result(send.run, ActionResult::Accepted));
                 }
-                AcceptOutcome::Mismatch { .. } => runs.push(self.settle_mismatch(send).await?),
+                AcceptOutcome::Mismatch { .. } => runs.push(self.handle_id_conflict(send).await?),
                 AcceptOutcome::Replayed(_) | AcceptOutcome::Remembered(_) => {
                     runs.push(self.record_result(send.run, ActionResult::Accepted));
                 }
@@ -187,11 +187,16 @@ impl WorkflowService {
     }
 
     /// Loads the caller's published versions of these templates. A step with inline content has the empty name.
-    pub(crate) async fn load_templates(&self, caller: &Caller, mut names: BTreeSet<String>) -> Result<LoadedTemplates> {
-        names.remove("");
-        self.deps.intake.load_templates(&caller.owner(), names).await
+    pub(crate) async fn load_templates(
+        &self,
+        caller: &Caller,
+        mut template_names: BTreeSet<String>,
+    ) -> Result<LoadedTemplates> {
+        template_names.remove("");
+        self.deps.intake.load_templates(&caller.owner(), template_names).await
     }
 
+    /// Builds and validates the step's notification request. Returns `None` if the step is not a `send` step.
     fn prepare_send(
         &self,
         caller: &Caller,
@@ -221,7 +226,7 @@ impl WorkflowService {
     /// Records the result of a step whose notification id is already taken by a different request. Usually this step
     /// made that request earlier, when the recipient had other addresses, so the step counts as accepted. If an expired
     /// trigger with the same idempotency key made it, this step has sent nothing and fails.
-    async fn settle_mismatch(&self, send: PendingSend) -> Result<ActiveRun> {
+    async fn handle_id_conflict(&self, send: PendingSend) -> Result<ActiveRun> {
         let (owner, trigger) = (send.run.trigger.state.owner(), &send.run.trigger.state);
         // An expired trigger's notifications are at least one deduplication window older than this trigger. Use half a
         // window as the cutoff, to allow for clock skew.
@@ -234,7 +239,7 @@ impl WorkflowService {
     }
 
     /// Records why a step has no notification. Returns `None` if the step is to be retried.
-    async fn settle_refusal(&self, send: PendingSend, problems: Vec<FieldProblem>) -> Result<Option<ActiveRun>> {
+    async fn handle_refusal(&self, send: PendingSend, problems: Vec<FieldProblem>) -> Result<Option<ActiveRun>> {
         // A request that is invalid now may have been valid, and accepted, before a crash.
         if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
@@ -251,7 +256,7 @@ impl WorkflowService {
         let now = self.now();
         run.record.value.state.apply(result, now);
         if result == ActionResult::Accepted && run.trigger.workflow.reads_progress() {
-            self.check_progress_before_expiry(&mut run, now);
+            self.schedule_progress_check(&mut run, now);
         }
         run
     }

@@ -139,17 +139,19 @@ impl Scenario {
             }
         }
         let mut events = Vec::new();
-        for (number, fields) in (1_usize..).zip(file.events) {
-            let prefix_event_number = |problem: &str| format!("event {number}: {problem}");
+        for (entry_number, fields) in (1_usize..).zip(file.events) {
+            let prefix_event_number = |problem: &str| format!("event {entry_number}: {problem}");
             let at = parse_at(fields.at.as_deref(), start).map_err(prefix_event_number)?;
-            events.push((at, number, fields.into_event().map_err(prefix_event_number)?));
+            events.push((at, entry_number, fields.into_event().map_err(prefix_event_number)?));
         }
-        events.sort_by_key(|(at, number, _)| (*at, *number));
-        let with_time = |(number, message): (usize, ExpectedMessage)| match parse_at(message.at.as_deref(), start) {
-            Ok(at) => Ok((at, message)),
-            Err(problem) => Err(format!("expectation {number}: {problem}")),
-        };
-        let expected = file.expect.map(|messages| (1..).zip(messages).map(with_time).collect::<Result<Vec<_>, _>>());
+        events.sort_by_key(|(at, entry_number, _)| (*at, *entry_number));
+        let parse_expectation =
+            |(entry_number, message): (usize, ExpectedMessage)| match parse_at(message.at.as_deref(), start) {
+                Ok(at) => Ok((at, message)),
+                Err(problem) => Err(format!("expectation {entry_number}: {problem}")),
+            };
+        let expected =
+            file.expect.map(|messages| (1..).zip(messages).map(parse_expectation).collect::<Result<Vec<_>, _>>());
         Ok(Self { start, recipients: file.recipients, topics: file.topics, events, expected: expected.transpose()? })
     }
 }
@@ -169,6 +171,7 @@ impl EventFields {
     }
 }
 
+/// Parses an `at` field: a duration since `start`, or an absolute time. Defaults to `start`.
 fn parse_at(text: Option<&str>, start: UnixMs) -> Result<UnixMs, &'static str> {
     let Some(text) = text else { return Ok(start) };
     let after_start = text.parse::<ConfigDuration>().ok().map(|duration| start.plus(duration.0));

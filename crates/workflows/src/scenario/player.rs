@@ -34,10 +34,10 @@ pub fn play(workflow: &Workflow, scenario: &Scenario) -> Result<Report, String> 
         throttles: HashMap::new(),
         report: Report::default(),
     };
-    for (at, number, event) in &scenario.events {
+    for (at, event_number, event) in &scenario.events {
         player.run_timers_until(*at);
         player.now = *at;
-        player.apply(event, *number).map_err(|problem| format!("event {number}: {problem}"))?;
+        player.apply(event, *event_number).map_err(|problem| format!("event {event_number}: {problem}"))?;
     }
     player.run_timers_until(UnixMs(i64::MAX));
     let mut report = player.into_report();
@@ -89,10 +89,10 @@ struct Player<'a> {
 }
 
 impl<'a> Player<'a> {
-    fn apply(&mut self, event: &'a Event, number: usize) -> Result<(), String> {
+    fn apply(&mut self, event: &'a Event, event_number: usize) -> Result<(), String> {
         match event {
             Event::Trigger(trigger) => {
-                self.trigger(trigger, trigger.key.clone().unwrap_or_else(|| format!("event-{number}")))
+                self.trigger(trigger, trigger.key.clone().unwrap_or_else(|| format!("event-{event_number}")))
             }
             Event::Receipt(fact, receipt) => self.receipt(*fact, receipt),
             Event::Cancel(cancel) => {
@@ -122,7 +122,9 @@ impl<'a> Player<'a> {
             return Ok(());
         }
         let data = json!(trigger.data).to_string();
-        if let Err(error) = check_trigger(self.workflow, &RunEvaluator::new(&variables(trigger, &data)), self.now) {
+        if let Err(error) =
+            check_trigger(self.workflow, &RunEvaluator::new(&trigger_variables(trigger, &data)), self.now)
+        {
             self.report.problems.push(format!("trigger {key} is refused: {error}"));
             return Ok(());
         }
@@ -154,28 +156,30 @@ impl<'a> Player<'a> {
         Ok(())
     }
 
+    /// Marks the messages that the receipt selects as seen, delivered or failed.
     fn receipt(&mut self, fact: SendFact, Receipt { recipient, step, trigger }: &Receipt) -> Result<(), String> {
-        let index = (0_u8..).zip(&self.workflow.steps).find(|(_, other)| other.name == *step).map(|(index, _)| index);
-        let index = index.ok_or_else(|| format!("the workflow has no step `{step}`"))?;
+        let step_index =
+            (0_u8..).zip(&self.workflow.steps).find(|(_, other)| other.name == *step).map(|(step_index, _)| step_index);
+        let step_index = step_index.ok_or_else(|| format!("the workflow has no step `{step}`"))?;
         let mut was_sent = false;
         for run in &mut self.runs {
             if run.recipient == *recipient && (trigger.is_none() || run.trigger_key == *trigger) {
-                was_sent |= run.state.progress(index).is_some();
-                run.state.record_progress(index, SendProgress::from_fact(fact, self.now));
+                was_sent |= run.state.progress(step_index).is_some();
+                run.state.record_progress(step_index, SendProgress::from_fact(fact, self.now));
             }
         }
         if was_sent { Ok(()) } else { Err(format!("step `{step}` has sent no such message to {recipient} by then")) }
     }
 
     fn cancel(&mut self, Cancel { cancel_key, recipients }: &Cancel) {
-        let mut count = 0_usize;
+        let mut cancelled_count = 0_usize;
         for run in &mut self.runs {
             let is_covered = run.items.is_none()
                 && run.trigger.cancel_key.as_ref() == Some(cancel_key)
                 && recipients.as_ref().is_none_or(|recipients| recipients.contains(&run.recipient));
-            count += usize::from(is_covered && run.state.cancel(self.now));
+            cancelled_count += usize::from(is_covered && run.state.cancel(self.now));
         }
-        if count == 0 {
+        if cancelled_count == 0 {
             self.report.notes.push(format!("the cancellation of {cancel_key} found no waiting run"));
         }
     }
@@ -196,19 +200,19 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn advance(&mut self, index: usize) {
+    fn advance(&mut self, run_index: usize) {
         let (workflow, now) = (self.workflow, self.now);
         loop {
-            let mut state = self.runs[index].state.clone();
-            let action = self.with_facts(index, |facts| next_action(workflow, &mut state, facts, now));
-            self.runs[index].state = state;
+            let mut state = self.runs[run_index].state.clone();
+            let action = self.with_facts(run_index, |facts| next_action(workflow, &mut state, facts, now));
+            self.runs[run_index].state = state;
             match action {
                 NextAction::Save => {}
-                NextAction::Send(send) => self.send(index, send),
-                NextAction::Throttle(throttle) => self.throttle(index, throttle),
-                NextAction::JoinBatch(join) => self.join_batch(index, join),
+                NextAction::Send(send) => self.send(run_index, send),
+                NextAction::Throttle(throttle) => self.throttle(run_index, throttle),
+                NextAction::JoinBatch(join) => self.join_batch(run_index, join),
                 NextAction::Sleep { until } => {
-                    self.timers.insert((until, Timer::Advance(index)));
+                    self.timers.insert((until, Timer::Advance(run_index)));
                     return;
                 }
                 NextAction::AwaitBatch(_) | NextAction::End(_) => return,
@@ -216,15 +220,18 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn with_facts<T>(&self, index: usize, decide: impl FnOnce(&RunFacts<'_>) -> T) -> T {
-        let run = &self.runs[index];
+    fn with_facts<T>(&self, run_index: usize, decide: impl FnOnce(&RunFacts<'_>) -> T) -> T {
+        let run = &self.runs[run_index];
         let Recipient { locale, time_zone, attributes } = self.recipient(&run.recipient);
         let recipient =
             json!({"id": run.recipient, "locale": locale, "time_zone": time_zone, "attributes": attributes});
         let (data, recipient) = (json!(run.trigger.data).to_string(), recipient.to_string());
         let items = run.items.as_ref().map(|items| json!(items).to_string());
-        let variables =
-            RunVariables { recipient: Some(&recipient), items: items.as_deref(), ..variables(run.trigger, &data) };
+        let variables = RunVariables {
+            recipient: Some(&recipient),
+            items: items.as_deref(),
+            ..trigger_variables(run.trigger, &data)
+        };
         decide(&RunFacts {
             tenant: "",
             environment: "",
@@ -240,9 +247,9 @@ impl<'a> Player<'a> {
         self.recipients.get(id).cloned().unwrap_or_default()
     }
 
-    fn send(&mut self, index: usize, SendNotification { step, send, .. }: SendNotification<'_>) {
-        let Recipient { locale, time_zone, .. } = self.recipient(&self.runs[index].recipient);
-        let run = &mut self.runs[index];
+    fn send(&mut self, run_index: usize, SendNotification { step, send, .. }: SendNotification<'_>) {
+        let Recipient { locale, time_zone, .. } = self.recipient(&self.runs[run_index].recipient);
+        let run = &mut self.runs[run_index];
         let items = send.follows_batch.then(|| run.items.clone().unwrap_or_else(|| vec![run.to_item()]));
         self.report.messages.push(PlayedMessage {
             at: self.now,
@@ -259,22 +266,26 @@ impl<'a> Player<'a> {
         run.state.record_progress(step, SendProgress::from_fact(SendFact::Sent, self.now));
     }
 
-    fn throttle(&mut self, index: usize, ReserveThrottle { ledger_key, limit, window, .. }: ReserveThrottle) {
+    fn throttle(&mut self, run_index: usize, ReserveThrottle { ledger_key, limit, window, .. }: ReserveThrottle) {
         let now = self.now;
-        let passes = self.throttles.entry(ledger_key).or_default();
-        passes.retain(|at| now.since(*at) < window);
-        let has_room = passes.len() < limit as usize;
-        passes.extend(has_room.then_some(now));
-        self.runs[index].state.apply(if has_room { ActionResult::Reserved } else { ActionResult::Throttled }, now);
+        let reservation_times = self.throttles.entry(ledger_key).or_default();
+        reservation_times.retain(|at| now.since(*at) < window);
+        let is_under_limit = reservation_times.len() < limit as usize;
+        reservation_times.extend(is_under_limit.then_some(now));
+        self.runs[run_index]
+            .state
+            .apply(if is_under_limit { ActionResult::Reserved } else { ActionResult::Throttled }, now);
     }
 
-    fn join_batch(&mut self, index: usize, JoinBatch { step, group, new_batch, closes_at, max_items }: JoinBatch) {
+    fn join_batch(&mut self, run_index: usize, JoinBatch { step, group, new_batch, closes_at, max_items }: JoinBatch) {
         let batch =
             self.open_batches.entry(group).or_insert(OpenBatch { id: new_batch, step, closes_at, members: Vec::new() });
         self.timers.insert((batch.closes_at, Timer::CloseBatch(group)));
-        self.runs[index].state.apply(ActionResult::Joined { batch: batch.id, closes_at: batch.closes_at }, self.now);
+        self.runs[run_index]
+            .state
+            .apply(ActionResult::Joined { batch: batch.id, closes_at: batch.closes_at }, self.now);
         batch.members.retain(|member| self.runs[*member].state.end().is_none());
-        batch.members.push(index);
+        batch.members.push(run_index);
         if batch.members.len() >= usize::from(max_items) {
             self.close_batch(group);
         }
@@ -284,19 +295,20 @@ impl<'a> Player<'a> {
         let Some(OpenBatch { id, step, closes_at, members }) = self.open_batches.remove(&group) else { return };
         self.timers.remove(&(closes_at, Timer::CloseBatch(group)));
         let mut included_indexes: Vec<usize> = Vec::new();
-        for index in members {
-            let decision = self
-                .with_facts(index, |facts| decide_item(self.workflow, step, &self.runs[index].state, facts.evaluator));
-            self.runs[index].state.leave_batch(decision, self.now);
-            included_indexes.extend((decision == ItemDecision::Keep).then_some(index));
+        for run_index in members {
+            let decision = self.with_facts(run_index, |facts| {
+                decide_item(self.workflow, step, &self.runs[run_index].state, facts.evaluator)
+            });
+            self.runs[run_index].state.leave_batch(decision, self.now);
+            included_indexes.extend((decision == ItemDecision::Keep).then_some(run_index));
         }
-        let Some(last) = included_indexes.last().map(|index| &self.runs[*index]) else { return };
+        let Some(last_item) = included_indexes.last().map(|run_index| &self.runs[*run_index]) else { return };
         let continuation = Run {
             id: RunId::from_batch(id),
-            recipient: last.recipient.clone(),
-            trigger: last.trigger,
+            recipient: last_item.recipient.clone(),
+            trigger: last_item.trigger,
             trigger_key: None,
-            items: Some(included_indexes.iter().map(|index| self.runs[*index].to_item()).collect()),
+            items: Some(included_indexes.iter().map(|run_index| self.runs[*run_index].to_item()).collect()),
             state: RunState::after_batch(step, self.now),
         };
         self.start(continuation);
@@ -322,7 +334,7 @@ impl Run<'_> {
 }
 
 /// Returns the variables that depend only on the trigger.
-fn variables<'a>(trigger: &'a Trigger, data: &'a str) -> RunVariables<'a> {
+fn trigger_variables<'a>(trigger: &'a Trigger, data: &'a str) -> RunVariables<'a> {
     RunVariables {
         data,
         recipient: None,

@@ -61,15 +61,15 @@ impl Report {
             match preview(catalog, &message.send.template, &options, None) {
                 Ok(preview) => {
                     for problem in &preview.problems {
-                        add_once(&mut self.problems, format!("step `{step}` does not render: {problem}"));
+                        push_unique(&mut self.problems, format!("step `{step}` does not render: {problem}"));
                     }
                     message.rendered = Some(preview.terminal_output);
                 }
-                Err(PreviewError::UnknownTemplate(name)) => add_once(
+                Err(PreviewError::UnknownTemplate(name)) => push_unique(
                     &mut self.notes,
                     format!("step `{step}` was not rendered: template `{name}` is not in the templates folder"),
                 ),
-                Err(error) => add_once(&mut self.problems, format!("step `{step}` does not render: {error}")),
+                Err(error) => push_unique(&mut self.problems, format!("step `{step}` does not render: {error}")),
             }
         }
     }
@@ -85,21 +85,22 @@ impl Report {
             if let Some(position) = position {
                 unmatched.remove(position);
             } else {
-                self.problems.push(format!("expected but not sent: {}", describe(*at, recipient, step, *count)));
+                self.problems
+                    .push(format!("expected but not sent: {}", describe_message(*at, recipient, step, *count)));
             }
         }
         for PlayedMessage { at, recipient, step, count, .. } in unmatched {
-            self.problems.push(format!("sent but not expected: {}", describe(*at, recipient, step, *count)));
+            self.problems.push(format!("sent but not expected: {}", describe_message(*at, recipient, step, *count)));
         }
     }
 }
 
-fn describe(at: UnixMs, recipient: &str, step: &str, count: Option<usize>) -> String {
+fn describe_message(at: UnixMs, recipient: &str, step: &str, count: Option<usize>) -> String {
     let count = count.map(|count| format!(" with count {count}")).unwrap_or_default();
     format!("`{step}` to {recipient} at {}{count}", rfc3339(at))
 }
 
-fn add_once(lines: &mut Vec<String>, line: String) {
+fn push_unique(lines: &mut Vec<String>, line: String) {
     if !lines.contains(&line) {
         lines.push(line);
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::definitions::{WorkflowFolder, parse_workflow, read_document};
 
-fn examples() -> PathBuf {
+fn examples_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples")
 }
 
@@ -22,7 +22,7 @@ fn trigger(at: &str, key: &str) -> Value {
     json!({"at": at, "trigger": {"key": key, "cancel_key": key, "to": {"recipients": ["ann"]}, "data": {"id": key}}})
 }
 
-fn batched(batch: &Value) -> Value {
+fn steps_with_batch(batch: &Value) -> Value {
     json!([{"name": "wait", "delay": "1m"}, {"name": "b", "batch": batch}, {"name": "mail", "send": {"template": "t"}}])
 }
 
@@ -36,12 +36,12 @@ fn item_ids(report: &Report) -> Vec<String> {
 
 #[test]
 fn the_examples_render_and_send_what_their_scenarios_expect() {
-    let catalog = TemplateCatalog::load_with_built_in(&examples().join("templates")).unwrap();
+    let catalog = TemplateCatalog::load_with_built_in(&examples_dir().join("templates")).unwrap();
     let folder =
-        WorkflowFolder::load(&examples().join("workflows"), &["transactional", "digest", "marketing"]).unwrap();
+        WorkflowFolder::load(&examples_dir().join("workflows"), &["transactional", "digest", "marketing"]).unwrap();
     assert_eq!(folder.workflows().count(), 3);
     for workflow in folder.workflows() {
-        let path = examples().join(format!("workflows/scenarios/{}.toml", workflow.name));
+        let path = examples_dir().join(format!("workflows/scenarios/{}.toml", workflow.name));
         let scenario = Scenario::parse(&read_document(&path, MAX_SCENARIO_BYTES).unwrap()).unwrap();
         assert!(scenario.expected.as_ref().is_some_and(|expected| !expected.is_empty()));
         let mut report = play(workflow, &scenario).unwrap();
@@ -54,7 +54,7 @@ fn the_examples_render_and_send_what_their_scenarios_expect() {
 #[test]
 fn runs_that_wake_together_form_one_batch_and_a_duplicate_trigger_adds_nothing() {
     let events = ["a", "b", "b", "c"].map(|key| trigger("0s", key));
-    let (_, report) = play_json(&batched(&json!({"window": "10m"})), &json!({"events": events}));
+    let (_, report) = play_json(&steps_with_batch(&json!({"window": "10m"})), &json!({"events": events}));
     assert_eq!(item_ids(&report), ["abc"]);
 }
 
@@ -63,7 +63,7 @@ fn cancelling_an_item_leaves_the_others_and_an_empty_batch_sends_nothing() {
     for (cancelled, expected) in [(vec!["a"], vec!["bc"]), (vec!["b"], vec!["ac"]), (vec!["a", "b", "c"], vec![])] {
         let cancels = cancelled.iter().map(|key| json!({"at": "5m", "cancel": {"cancel_key": key}}));
         let events: Vec<Value> = ["a", "b", "c"].map(|key| trigger("0s", key)).into_iter().chain(cancels).collect();
-        let (_, report) = play_json(&batched(&json!({"window": "10m"})), &json!({"events": events}));
+        let (_, report) = play_json(&steps_with_batch(&json!({"window": "10m"})), &json!({"events": events}));
         assert_eq!(item_ids(&report), expected, "{cancelled:?}");
     }
 }
@@ -75,7 +75,7 @@ fn a_full_batch_closes_early_and_the_next_gets_a_whole_window() {
         {"at": "2m", "recipient": "ann", "step": "mail", "count": 2},
         {"at": "13m", "recipient": "ann", "step": "mail", "count": 1},
     ]);
-    let steps = batched(&json!({"window": "10m", "max_items": 2}));
+    let steps = steps_with_batch(&json!({"window": "10m", "max_items": 2}));
     let (_, report) = play_json(&steps, &json!({"events": events, "expect": expect}));
     assert_eq!(report.problems, Vec::<String>::new());
 }
@@ -90,7 +90,7 @@ fn a_throttle_lets_one_run_pass_in_each_window() {
 }
 
 #[test]
-fn a_skipped_email_steps_explanation_says_when_the_message_was_seen() {
+fn explanation_of_a_skipped_step_includes_when_the_earlier_message_was_seen() {
     let steps = json!([
         {"name": "in_app", "send": {"template": "t", "channels": ["inbox"]}},
         {"name": "wait", "delay": "10m"},
@@ -98,9 +98,9 @@ fn a_skipped_email_steps_explanation_says_when_the_message_was_seen() {
     ]);
     let events = json!([trigger("0s", "a"), {"at": "4m", "seen": {"recipient": "ann", "step": "in_app"}}]);
     let (workflow, report) = play_json(&steps, &json!({"start": "1970-01-01T10:00:00Z", "events": events}));
-    let clock = |at: UnixMs| format!("{:02}:{:02}", at.0 / 3_600_000, at.0 / 60_000 % 60);
+    let format_time = |at: UnixMs| format!("{:02}:{:02}", at.0 / 3_600_000, at.0 / 60_000 % 60);
     let sentences: Vec<String> =
-        explain_run(&workflow, &report.runs[0].state, &clock).into_iter().map(|step| step.sentence).collect();
+        explain_run(&workflow, &report.runs[0].state, &format_time).into_iter().map(|step| step.sentence).collect();
     let expected = [
         "in_app sent at 10:00, seen in the app at 10:04",
         "wait waited until 10:10",
@@ -112,7 +112,7 @@ fn a_skipped_email_steps_explanation_says_when_the_message_was_seen() {
 #[test]
 fn bad_data_and_unmet_expectations_are_problems() {
     let scenario = json!({"events": [trigger("0s", "a")], "expect": [{"recipient": "ann", "step": "mail"}]});
-    let (_, report) = play_json(&batched(&json!({"window": "1m", "key": "{{ data.document }}"})), &scenario);
+    let (_, report) = play_json(&steps_with_batch(&json!({"window": "1m", "key": "{{ data.document }}"})), &scenario);
     assert!(report.problems[0].starts_with("trigger a is refused: step `b`: `batch.key`: `data.document` is missing"));
     assert!(report.problems[1].starts_with("expected but not sent: `mail` to ann at 2026-01-05T09:00:00"));
 }

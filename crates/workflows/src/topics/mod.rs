@@ -65,9 +65,11 @@ pub fn read_subscriber_changes(
         problems.add("/remove", detail);
     }
     for (pointer, id) in &add {
-        if let Some(home) = regions.intent_home(tenant, Some(id)) {
-            problems
-                .add(pointer, format!("belongs to region {}; subscribe this recipient at {}", home.region, home.url));
+        if let Some(home_region) = regions.intent_home(tenant, Some(id)) {
+            problems.add(
+                pointer,
+                format!("belongs to region {}; subscribe this recipient at {}", home_region.region, home_region.url),
+            );
         }
     }
     let added_ids: BTreeSet<String> = add.into_iter().map(|(_, id)| id).collect();

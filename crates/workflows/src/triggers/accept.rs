@@ -111,17 +111,18 @@ impl WorkflowService {
         let id = arrival.id;
         let Some(stored) = self.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
         self.deps.intake.deps().deliveries.wait_until_durable().await?;
-        let is_same = stored.content.target == arrival.target.path()
+        let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
-        let result = if is_same { "duplicate" } else { "key_reused" };
+        let result = if is_same_request { "duplicate" } else { "key_reused" };
         self.records.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
-        Ok(Some(if is_same {
+        Ok(Some(if is_same_request {
             TriggerOutcome::Duplicate(stored.receipt())
         } else {
             TriggerOutcome::KeyReused { id, pointers: stored.content.fingerprint.differing_fields(request_fingerprint) }
         }))
     }
 
+    /// Parses and validates a trigger without storing it. The inner error is the outcome that refuses the request.
     pub(super) async fn plan_trigger(
         &self,
         caller: &Caller,
@@ -156,8 +157,8 @@ impl WorkflowService {
             brand,
             data: std::mem::take(&mut request.data),
         };
-        let names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
-        let templates = self.load_templates(caller, names).await?;
+        let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
+        let templates = self.load_templates(caller, template_names).await?;
         let problems = self.check_steps(caller, &workflow, &content, &templates);
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));

@@ -14,7 +14,7 @@ use crate::records::Result;
 pub(crate) struct Audience {
     pub recipients: Vec<String>,
     pub topics: Vec<String>,
-    /// The cursor in the first of `topics`.
+    /// The cursor in the subscriber list of `topics[0]`.
     pub after: Option<String>,
     /// The actor and the request's `exclude`.
     pub excluded: BTreeSet<String>,
@@ -71,14 +71,16 @@ impl WorkflowService {
         let (mut audience, mut skipped) = (audience.clone(), skipped.clone());
         let named_count = audience.recipients.len().min(limit.into());
         let mut recipients: BTreeSet<String> = audience.recipients.drain(..named_count).collect();
-        let mut remaining = limit.saturating_sub(u16::try_from(named_count).unwrap_or(limit));
-        while remaining > 0 && !audience.topics.is_empty() {
+        let mut remaining_capacity = limit.saturating_sub(u16::try_from(named_count).unwrap_or(limit));
+        while remaining_capacity > 0 && !audience.topics.is_empty() {
             let topic = &audience.topics[0];
-            let page = self.deps.topics.list_subscribers(owner, topic, audience.after.as_deref(), remaining).await?;
+            let page =
+                self.deps.topics.list_subscribers(owner, topic, audience.after.as_deref(), remaining_capacity).await?;
             if audience.after.is_none() && page.items.is_empty() && page.next_cursor.is_none() {
                 skipped.empty_topics.push(topic.clone());
             }
-            remaining = remaining.saturating_sub(u16::try_from(page.items.len().max(1)).unwrap_or(remaining));
+            remaining_capacity =
+                remaining_capacity.saturating_sub(u16::try_from(page.items.len().max(1)).unwrap_or(remaining_capacity));
             for subscriber in page.items {
                 if subscriber.is_muted {
                     skipped.muted += 1;

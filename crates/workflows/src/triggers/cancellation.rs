@@ -69,8 +69,10 @@ impl WorkflowService {
             let page = self.records.list(list, after, MAX_PAGE_SIZE).await?;
             for key in page.items {
                 let id = TriggerId(key);
-                let runs: Option<Vec<RunId>> =
-                    request.recipients.as_ref().map(|names| names.iter().map(|name| RunId::new(id, name)).collect());
+                let runs: Option<Vec<RunId>> = request
+                    .recipients
+                    .as_ref()
+                    .map(|recipients| recipients.iter().map(|recipient| RunId::new(id, recipient)).collect());
                 match self.mark_cancelled(id, runs.as_deref()).await? {
                     MarkCancelledResult::Done { was_fanning_out } => {
                         counts.unfinished_fan_outs += u64::from(was_fanning_out)
@@ -151,6 +153,7 @@ impl WorkflowService {
         Err(contention_error())
     }
 
+    /// Ends a cancelled trigger's runs page by page. Once `pages_left` is used up, counts the rest as pending.
     async fn end_runs_of_trigger(
         &self,
         id: TriggerId,
@@ -194,8 +197,8 @@ impl WorkflowService {
         })
     }
 
-    /// Ends each of these runs, and each run that continues one of their batches, if it is cancelled and not due. A due
-    /// run may have sent a notification that it has not recorded yet, so only the worker ends it.
+    /// Ends the cancelled runs among `keys` and among the continuation runs of their batches. Runs that are due are
+    /// left to the worker, because they may have sent a notification that they have not recorded yet.
     async fn end_cancelled_runs(&self, keys: Vec<Key>, counts: &mut CancelCounts) -> Result<()> {
         let mut records = self.records.get_all::<Run>(keys.clone()).await?;
         let continuations = records.iter().filter_map(|record| record.value.merged_into()).map(|run| run.0);
@@ -223,9 +226,9 @@ impl WorkflowService {
                 }
             }
         }
-        for (result, was_item) in self.records.commit(changes).await?.into_iter().zip(batch_item_flags) {
+        for (result, was_batch_item) in self.records.commit(changes).await?.into_iter().zip(batch_item_flags) {
             match result {
-                CommitResult::Done if was_item => counts.batch_items_removed += 1,
+                CommitResult::Done if was_batch_item => counts.batch_items_removed += 1,
                 CommitResult::Done => counts.runs_cancelled += 1,
                 CommitResult::Conflict => counts.runs_pending += 1,
                 CommitResult::Unavailable => return Err(StoreError::Unavailable("a shard did not respond".into())),

@@ -27,12 +27,12 @@ impl WorkflowService {
             Ok(node) => fingerprint(self.deps.intake.secret(), &node, None),
             Err(_) => return Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
         };
-        let planned = match derived.body.map(|body| parse(body.as_bytes())) {
+        let plan_result = match derived.body.map(|body| parse(body.as_bytes())) {
             Ok(Ok(body)) => self.plan_trigger(caller, &arrival, &body, &source_fingerprint).await?,
             Ok(Err(_)) => Err(refused(FieldProblem::new("/data", "is nested too deeply"))),
             Err(problem) => Err(refused(problem.clone())),
         };
-        let refusal = match planned {
+        let refusal = match plan_result {
             Ok(trigger) if intent_at.is_some_and(|at| at.plus(trigger.state.window) < self.now()) => {
                 Some(refused(FieldProblem::new("", TOO_OLD_MESSAGE)))
             }
@@ -40,14 +40,14 @@ impl WorkflowService {
                 Some(refused(FieldProblem::new("/time", "is older than the class's expiry, so the event has expired")))
             }
             Ok(trigger) => {
-                let created = DerivedOutcome::Created { is_expired: self.is_expired(&trigger, intent_at) };
+                let created_outcome = DerivedOutcome::Created { is_expired: self.is_expired(&trigger, intent_at) };
                 let is_new = if derived.dry_run {
                     self.load_trigger(&caller.owner(), id).await?.is_none()
                 } else {
                     self.store_trigger(id, trigger).await?.is_some()
                 };
                 if is_new {
-                    return Ok(created);
+                    return Ok(created_outcome);
                 }
                 None
             }

@@ -38,6 +38,7 @@ impl WorkflowService {
         self.save_trigger(record).await.map(drop)
     }
 
+    /// Reads one page of runs to find when the trigger's last run ended. Returns the next phase and when it is due.
     async fn scan_run_ends(
         &self,
         id: TriggerId,

@@ -26,11 +26,11 @@ const MAX_CONCURRENT_PAGES: usize = 4;
 /// A fan-out that this worker has leased.
 struct FanOut {
     record: Tracked<TriggerState>,
-    /// Read with the first page. Any later change to the trigger makes the next write of `record` conflict.
+    /// Cached when the first page is read. Any later change to the trigger makes the next write of `record` conflict.
     trigger: Option<Arc<Trigger>>,
     /// How many more recipients may be read before the lease is released.
     remaining_count: u16,
-    /// Read while the previous page's runs were written, which saves a round trip between pages.
+    /// Prefetched while the previous page's runs were written, which saves a round trip between pages.
     next_page: Option<AudiencePage>,
 }
 
@@ -44,22 +44,22 @@ impl WorkflowService {
         restored_at: Option<UnixMs>,
     ) -> Vec<Lane> {
         record.value.was_restored |= restored_at.is_some_and(|at| record.value.created_at <= at);
-        let mut next = Some(FanOut { record, trigger: None, remaining_count: limit, next_page: None });
+        let mut remaining_fan_out = Some(FanOut { record, trigger: None, remaining_count: limit, next_page: None });
         let (mut started_pages, mut lanes) = (FuturesUnordered::new(), Vec::<Vec<Lane>>::new());
-        while let Some(fan_out) = next.take() {
+        while let Some(fan_out) = remaining_fan_out.take() {
             let mut creation = pin!(self.create_page(fan_out));
-            let created = loop {
+            let creation_result = loop {
                 let can_start_page = started_pages.len() < MAX_CONCURRENT_PAGES;
                 tokio::select! {
                     biased;
-                    created = &mut creation, if can_start_page => break created,
+                    creation_result = &mut creation, if can_start_page => break creation_result,
                     Some(page_lanes) = started_pages.next() => lanes.push(page_lanes),
                 }
             };
-            match created {
+            match creation_result {
                 Ok((runs, rest)) => {
                     started_pages.push(self.resume(runs, restored_at));
-                    next = rest;
+                    remaining_fan_out = rest;
                 }
                 Err(error) => self.records.report(error),
             }
@@ -104,9 +104,9 @@ impl WorkflowService {
             // Ignore a failed read-ahead: the page is read again when it is needed.
             self.read_audience_page(&owner, &rest, &skipped, remaining_count.min(MAX_SMALL_AUDIENCE)).await.ok()
         };
-        let (created, next_page) =
+        let (creation_result, next_page) =
             futures::future::join(self.create_runs(&trigger, recipients.into_iter().collect()), read_ahead).await;
-        let (runs, is_page_durable) = created?;
+        let (runs, is_page_durable) = creation_result?;
         let mut change = record.value.advance_cursor(id, rest, skipped, now);
         if remaining_count > 0 {
             self.put_leased_trigger(&mut change, &mut record);
@@ -152,14 +152,14 @@ impl WorkflowService {
             changes.push(change);
         }
         let results = self.records.commit(changes).await?;
-        let created = runs.into_iter().zip(&results).filter(|(_, result)| **result == CommitResult::Done);
-        let created = created.map(|(run, _)| run).filter(|run| run.state().end().is_none()).collect();
-        Ok((created, !results.contains(&CommitResult::Unavailable)))
+        let created_runs = runs.into_iter().zip(&results).filter(|(_, result)| **result == CommitResult::Done);
+        let created_runs = created_runs.map(|(run, _)| run).filter(|run| run.state().end().is_none()).collect();
+        Ok((created_runs, !results.contains(&CommitResult::Unavailable)))
     }
 }
 
 impl TriggerState {
-    /// Records what is left of the audience after a page, and returns a change with the telemetry for that.
+    /// Records what is left of the audience after a page, and returns a change that has only telemetry events.
     fn advance_cursor(&mut self, id: TriggerId, rest: Audience, skipped: SkippedRecipients, now: UnixMs) -> Change {
         let mut change = Change::default();
         if rest.is_empty() {

@@ -71,9 +71,15 @@ impl TriggerState {
     }
 
     pub fn index(&self) -> Index {
-        let fan_outs = matches!(self.phase, Phase::FanOut(_)).then(|| List::unfinished_fan_outs(&self.owner()).key);
+        let fan_out_list = matches!(self.phase, Phase::FanOut(_)).then(|| List::unfinished_fan_outs(&self.owner()).key);
         Index {
-            lists: self.lists.iter().copied().chain(fan_outs).map(|list| newest_first(list, self.created_at)).collect(),
+            lists: self
+                .lists
+                .iter()
+                .copied()
+                .chain(fan_out_list)
+                .map(|list| newest_first(list, self.created_at))
+                .collect(),
             ..Index::default()
         }
     }

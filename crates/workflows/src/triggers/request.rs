@@ -43,7 +43,7 @@ impl TriggerRequest {
         let Some(object) = ObjectReader::open(node, "", TRIGGER_MEMBERS, &mut problems) else {
             return Err(problems.into_sorted());
         };
-        let mut request = Self::read_shared_members(&object, &mut problems);
+        let mut request = Self::read_common_members(&object, &mut problems);
         request.cancel_key = object.text("cancel_key", single_line(MAX_NAME_CHARS), &mut problems);
         match object.get("to") {
             Some(to) => request.read_audience(to, &mut problems),
@@ -62,13 +62,13 @@ impl TriggerRequest {
         if !is_valid_id(topic) {
             problems.add("", format!("the topic's name {INVALID_ID_MESSAGE}"));
         }
-        let mut request = Self::read_shared_members(&object, &mut problems);
+        let mut request = Self::read_common_members(&object, &mut problems);
         request.audience.topics.push(topic.to_owned());
         request.notification = Some(read_notification(&object, &mut problems));
         if problems.is_empty() { Ok(request) } else { Err(problems.into_sorted()) }
     }
 
-    fn read_shared_members(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
+    fn read_common_members(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
         let actor = object.get("actor").and_then(|node| read_id(node, "/actor", problems));
         let mut excluded = read_ids(object, "exclude", MAX_RECIPIENTS, problems);
         excluded.extend(actor.clone());

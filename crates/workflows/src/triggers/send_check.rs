@@ -18,10 +18,10 @@ use crate::WorkflowService;
 use crate::runs::sends::{StepRequest, item_json};
 
 /// A recipient with addresses on the [`BASIC_CHANNELS`].
-const BASIC_SAMPLE: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567"}"#;
+const BASIC_SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567"}"#;
 const BASIC_CHANNELS: [ChannelKind; 3] = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Inbox];
-/// A recipient with addresses on all channels, given the devices of [`stored_sample`].
-const FULL_SAMPLE: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567",
+/// A recipient with addresses on all channels, given the devices of [`sample_recipient_with_devices`].
+const FULL_SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567",
     "webhook":"https://example.com/","chat":"sample"}"#;
 
 impl WorkflowService {
@@ -34,19 +34,19 @@ impl WorkflowService {
     ) -> Vec<FieldProblem> {
         let intake = &self.deps.intake;
         let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
-        let request = StepRequest { content, send, to: BASIC_SAMPLE.to_owned(), items: items.clone() };
+        let request = StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone() };
         let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
         problems.retain(|problem| !is_missing_address(problem));
         let policy = (intake.deps().policy)();
-        let channels = remaining_channels(send, &policy);
+        let channels = unchecked_channels(send, &policy);
         // A step without a template has inline content, which uses no data and so needs no further check.
         if !problems.is_empty() || channels.is_empty() || send.template.is_empty() {
             return problems;
         }
         let channels = channels.into_iter().map(|channel| channel.name().to_owned()).collect();
-        let (send, recipients) = (SendStep { channels, ..send.clone() }, stored_sample());
+        let (send, recipients) = (SendStep { channels, ..send.clone() }, sample_recipient_with_devices());
         let context = RequestContext { recipients: &recipients, ..context };
-        let request = StepRequest { content, send: &send, to: FULL_SAMPLE.to_owned(), items };
+        let request = StepRequest { content, send: &send, to: FULL_SAMPLE_RECIPIENT.to_owned(), items };
         let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
         // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
         // an address.
@@ -55,8 +55,8 @@ impl WorkflowService {
     }
 }
 
-/// Returns the step's possible channels that the check with [`BASIC_SAMPLE`] does not cover.
-fn remaining_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind> {
+/// Returns the step's possible channels that the check with [`BASIC_SAMPLE_RECIPIENT`] does not cover.
+fn unchecked_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind> {
     let is_basic = |channel: &ChannelKind| BASIC_CHANNELS.contains(channel);
     if !send.channels.is_empty() {
         return send.channel_kinds().into_iter().filter(|channel| !is_basic(channel)).collect();
@@ -72,7 +72,7 @@ fn remaining_channels(send: &SendStep, policy: &Policy) -> BTreeSet<ChannelKind>
 
 /// Returns the sample recipient with one device of each kind. The devices are supplied as stored devices: a device
 /// given in the request would be refused before rendering if no provider served its app.
-fn stored_sample() -> StoredRecipients {
+fn sample_recipient_with_devices() -> StoredRecipients {
     let to_device = |kind: ChannelKind| Device {
         id: kind.name().to_owned(),
         kind,

@@ -5,10 +5,12 @@ use serde_json::{Value, json};
 
 use crate::harness::{Harness, MINUTE, delay, owner, send};
 
+/// Returns the body of a trigger for `ann` about a comment on `document`. Its title is also its cancel key.
 pub fn comment(title: &str, document: &str) -> Value {
     json!({"to": {"recipients": ["ann"]}, "data": {"title": title, "document": document}, "cancel_key": title})
 }
 
+/// Returns steps that send an inbox message, batch the unseen ones by document, and email the batch.
 pub fn comment_steps(max_items: u16) -> [Value; 3] {
     let batch =
         json!({"window": "10m", "key": "{{ data.document }}", "drop_if": "steps.in_app.seen", "max_items": max_items});
@@ -18,24 +20,27 @@ pub fn comment_steps(max_items: u16) -> [Value; 3] {
 #[tokio::test(start_paused = true)]
 async fn unread_items_with_the_same_key_are_sent_in_one_email() {
     let harness = Harness::new(&comment_steps(100)).await;
-    let first = harness.start("a", &comment("a", "7")).await;
-    let read = harness.start("b", &comment("b", "7")).await;
-    let last = harness.start("c", &comment("c", "7")).await;
-    let only_read = harness.start("d", &comment("d", "8")).await;
-    for id in [read, only_read] {
+    let first_trigger = harness.start("a", &comment("a", "7")).await;
+    let seen_trigger = harness.start("b", &comment("b", "7")).await;
+    let last_trigger = harness.start("c", &comment("c", "7")).await;
+    let seen_trigger_in_other_batch = harness.start("d", &comment("d", "8")).await;
+    for id in [seen_trigger, seen_trigger_in_other_batch] {
         harness.mark_seen(id, "ann", "in_app").await;
     }
     harness.advance_time(10 * MINUTE).await;
 
     assert_eq!(harness.batch_titles().await, [["a", "c"]]);
     assert_eq!(
-        [harness.run(read, "ann").await.state_name, harness.run(only_read, "ann").await.state_name],
+        [
+            harness.run(seen_trigger, "ann").await.state_name,
+            harness.run(seen_trigger_in_other_batch, "ann").await.state_name
+        ],
         ["dropped"; 2]
     );
-    let batch_run = harness.run(first, "ann").await.merged_into.unwrap();
+    let batch_run = harness.run(first_trigger, "ann").await.merged_into.unwrap();
     let batch_run = harness.service.get_run(&owner(), batch_run).await.unwrap().unwrap();
-    assert_eq!(batch_run.items, [RunId::new(first, "ann"), RunId::new(last, "ann")]);
-    assert_eq!((batch_run.state_name, harness.status(first).await.state_name), ("completed", "done"));
+    assert_eq!(batch_run.items, [RunId::new(first_trigger, "ann"), RunId::new(last_trigger, "ann")]);
+    assert_eq!((batch_run.state_name, harness.status(first_trigger).await.state_name), ("completed", "done"));
 }
 
 #[tokio::test(start_paused = true)]

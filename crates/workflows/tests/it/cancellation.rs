@@ -7,16 +7,16 @@ use serde_json::json;
 
 use crate::harness::{Harness, MINUTE, counts, delay, send, to};
 
-async fn reminder() -> Harness {
+async fn reminder_harness() -> Harness {
     Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cancellation_counts_the_stopped_runs_and_does_not_affect_later_triggers() {
-    let harness = reminder().await;
+    let harness = reminder_harness().await;
     harness.start("ended", &to(&["ann"])).await;
     harness.advance_time(10 * MINUTE).await;
-    let waiting = harness.start("waiting", &to(&["ann", "bob"])).await;
+    let waiting_trigger = harness.start("waiting", &to(&["ann", "bob"])).await;
     harness.trigger("not started", &to(&["cat"])).await;
     let expected = CancelCounts {
         triggers: 3,
@@ -28,22 +28,25 @@ async fn a_cancellation_counts_the_stopped_runs_and_does_not_affect_later_trigge
     assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await, expected);
     assert_eq!(harness.cancel(&json!({"cancel_key": "unknown"})).await, CancelCounts::default());
 
-    let later = harness.start("later", &to(&["ann"])).await;
+    let later_trigger = harness.start("later", &to(&["ann"])).await;
     harness.advance_time(10 * MINUTE).await;
-    assert_eq!((harness.status(waiting).await.runs, harness.accepted().len()), (counts(&[("cancelled", 2)]), 2));
-    assert_eq!(harness.run(later, "ann").await.state_name, "completed");
+    assert_eq!(
+        (harness.status(waiting_trigger).await.runs, harness.accepted_ids().len()),
+        (counts(&[("cancelled", 2)]), 2)
+    );
+    assert_eq!(harness.run(later_trigger, "ann").await.state_name, "completed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancelling_for_a_recipient_covers_a_run_that_does_not_exist_yet() {
-    let harness = reminder().await;
+    let harness = reminder_harness().await;
     harness.subscribe("doc", ["ann", "bob"]).await;
     let id = harness.trigger("k", &json!({"to": {"topics": ["doc"]}, "cancel_key": "all"})).await;
     harness.cancel(&json!({"cancel_key": "all", "recipients": ["bob"]})).await;
     harness.advance_time(Duration::ZERO).await;
     harness.advance_time(10 * MINUTE).await;
     assert_eq!(
-        (harness.status(id).await.runs, harness.accepted().len()),
+        (harness.status(id).await.runs, harness.accepted_ids().len()),
         (counts(&[("cancelled", 1), ("completed", 1)]), 1)
     );
 }
@@ -56,12 +59,12 @@ async fn a_run_cancelled_after_a_crash_still_shows_what_it_had_sent() {
     // After the trigger is stored, three commits create the run, advance the cursor and record the run's first step.
     *harness.records.failure.lock().unwrap() = Some((harness.records.commit_count.load(Ordering::SeqCst) + 3, false));
     harness.advance_time(Duration::ZERO).await;
-    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted().len()), ("running", 1));
+    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted_ids().len()), ("running", 1));
 
     assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await.runs_pending, 1);
     harness.advance_time(WORK_LEASE).await;
     harness.advance_time(10 * MINUTE).await;
     let run = harness.run(id, "ann").await;
-    assert_eq!((run.state_name, run.notifications()), ("cancelled", vec![(0, harness.accepted()[0])]));
-    assert_eq!(harness.accepted().len(), 1);
+    assert_eq!((run.state_name, run.notifications()), ("cancelled", vec![(0, harness.accepted_ids()[0])]));
+    assert_eq!(harness.accepted_ids().len(), 1);
 }

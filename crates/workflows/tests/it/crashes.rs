@@ -7,6 +7,7 @@ use crate::batches::{comment, comment_steps};
 use crate::harness::{Harness, MINUTE, counts};
 
 /// Sends two comments while one of the worker's commits fails, and returns the number of commits.
+/// `failure` is the 1-based number of the failing commit, and whether the store applies it before failing.
 async fn send_two_comments(failure: Option<(u64, bool)>) -> u64 {
     let harness = Harness::new(&comment_steps(100)).await;
     let triggers = [harness.trigger("a", &comment("a", "7")).await, harness.trigger("b", &comment("b", "7")).await];
@@ -18,7 +19,7 @@ async fn send_two_comments(failure: Option<(u64, bool)>) -> u64 {
     let mut batches = harness.batch_titles().await;
     batches.iter_mut().for_each(|titles| titles.sort());
     assert_eq!(batches, [["a", "b"]], "{failure:?}");
-    assert_eq!(harness.accepted().len(), 3, "{failure:?}");
+    assert_eq!(harness.accepted_ids().len(), 3, "{failure:?}");
     for id in triggers {
         let status = harness.status(id).await;
         assert_eq!((status.state_name, status.runs), ("done", counts(&[("merged", 1)])), "{failure:?}");
@@ -30,9 +31,9 @@ async fn send_two_comments(failure: Option<(u64, bool)>) -> u64 {
 async fn losing_any_write_or_its_reply_neither_loses_nor_repeats_a_notification() {
     let commit_count = send_two_comments(None).await;
     assert!(commit_count >= 8, "{commit_count}");
-    for number in 1..=commit_count {
+    for failing_commit in 1..=commit_count {
         for is_applied in [false, true] {
-            send_two_comments(Some((number, is_applied))).await;
+            send_two_comments(Some((failing_commit, is_applied))).await;
         }
     }
 }
@@ -41,7 +42,8 @@ async fn losing_any_write_or_its_reply_neither_loses_nor_repeats_a_notification(
 async fn a_batch_is_not_sent_until_its_run_is_known_to_be_durable() {
     let harness = Harness::new(&comment_steps(100)).await;
     harness.start("a", &comment("a", "7")).await;
-    // The first commit closes the batch, and the second confirms its run.
+    // The first commit closes the batch. The second rewrites the batch's run to make sure that it is durable, and the
+    // reply to that commit is lost.
     *harness.records.failure.lock().unwrap() = Some((harness.records.commit_count.load(Ordering::SeqCst) + 2, true));
     harness.advance_time(10 * MINUTE).await;
     assert!(harness.batch_titles().await.is_empty());

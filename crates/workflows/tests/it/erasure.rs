@@ -15,7 +15,7 @@ async fn erase_ann(harness: &Harness) {
 
 async fn count_notifications(harness: &Harness, recipient: &str) -> usize {
     let mut count = 0;
-    for id in harness.accepted() {
+    for id in harness.accepted_ids() {
         let record = harness.store.read(&owner(), id).await.unwrap().unwrap();
         count += usize::from(record.notification.recipient.as_deref() == Some(recipient));
     }
@@ -28,9 +28,9 @@ async fn a_step_in_progress_creates_no_notification_once_its_recipient_is_erased
     for call_number in 1..100 {
         let harness = Harness::new(&comment_steps(100)).await;
         harness.put_profile("bob", &[]).await;
-        let mut shared = comment("shared", "7");
-        shared["to"] = json!({"recipients": ["ann", "bob"]});
-        harness.trigger("k", &shared).await;
+        let mut shared_comment = comment("shared", "7");
+        shared_comment["to"] = json!({"recipients": ["ann", "bob"]});
+        harness.trigger("k", &shared_comment).await;
         let work = async {
             for duration in [Duration::ZERO, 11 * MINUTE, 11 * MINUTE] {
                 harness.advance_time(duration).await;
@@ -55,9 +55,9 @@ async fn a_batch_that_closes_during_an_erasure_leaves_no_run() {
     let mut interruption_count = 0;
     for call_number in 1..100 {
         let harness = Harness::new(&comment_steps(100)).await;
-        let mut shared = comment("shared", "7");
-        shared["to"] = json!({"recipients": ["ann", "bob"]});
-        harness.start("k", &shared).await;
+        let mut shared_comment = comment("shared", "7");
+        shared_comment["to"] = json!({"recipients": ["ann", "bob"]});
+        harness.start("k", &shared_comment).await;
         if harness
             .records
             .stall

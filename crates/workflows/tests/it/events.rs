@@ -26,7 +26,7 @@ fn comment_event(harness: &Harness, id: &str) -> Value {
         "data": {"title": "Plan", "document": 7, "author": "bob", "mentioned": ["cat", "ann"]}})
 }
 
-async fn receive(harness: &Harness, workflow: &str, event: &Value) -> EventOutcome {
+async fn receive_event(harness: &Harness, workflow: &str, event: &Value) -> EventOutcome {
     let route = EventRoute {
         kind: "commented".into(),
         workflow: Some(workflow.into()),
@@ -55,28 +55,28 @@ async fn an_event_triggers_its_workflow_once_even_if_it_is_replayed_after_the_wi
     let harness = new_harness().await;
     harness.subscribe("doc-7", ["ann", "bob"]).await;
     let event = comment_event(&harness, "1");
-    assert_eq!(receive(&harness, WORKFLOW, &event).await, EventOutcome::Accepted);
+    assert_eq!(receive_event(&harness, WORKFLOW, &event).await, EventOutcome::Accepted);
     let id = TriggerId::from_event("acme", "live", "app", "1", "comments");
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", 2)]));
     for workflow in [WORKFLOW, "renamed"] {
-        assert_eq!(receive(&harness, workflow, &event).await, EventOutcome::Duplicate);
+        assert_eq!(receive_event(&harness, workflow, &event).await, EventOutcome::Duplicate);
     }
-    let mut changed = event.clone();
-    changed["data"]["title"] = json!("Other");
-    assert!(matches!(receive(&harness, WORKFLOW, &changed).await, EventOutcome::DeadLetter(_)));
+    let mut changed_event = event.clone();
+    changed_event["data"]["title"] = json!("Other");
+    assert!(matches!(receive_event(&harness, WORKFLOW, &changed_event).await, EventOutcome::DeadLetter(_)));
 
     for _ in 0..40 {
         harness.advance_time(DAY).await;
     }
-    let outcome = receive(&harness, WORKFLOW, &event).await;
+    let outcome = receive_event(&harness, WORKFLOW, &event).await;
     assert!(matches!(&outcome, EventOutcome::DeadLetter(reason) if reason.contains("older than")), "{outcome:?}");
-    assert_eq!(harness.accepted().len(), 2);
+    assert_eq!(harness.accepted_ids().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
     let harness = new_harness().await;
-    let outcome = receive(&harness, "unknown", &comment_event(&harness, "1")).await;
+    let outcome = receive_event(&harness, "unknown", &comment_event(&harness, "1")).await;
     assert!(
         matches!(&outcome, EventOutcome::DeadLetter(reason) if reason.contains("not a defined workflow")),
         "{outcome:?}"
@@ -86,8 +86,8 @@ async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
 #[tokio::test(start_paused = true)]
 async fn a_run_ended_event_is_queued_for_each_of_its_owners_sinks_and_published_by_one_node() {
     let harness = new_harness().await;
-    let other = Owner { tenant: "other".into(), environment: "live".into() };
-    harness.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other)]);
+    let other_owner = Owner { tenant: "other".into(), environment: "live".into() };
+    harness.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other_owner)]);
     let trigger = harness.start("k", &to(&["ann"])).await;
     assert_eq!(harness.service.fetch_run_events("c", "one").await.unwrap().lag, 0);
     let (key, event) = harness.service.fetch_run_events("a", "one").await.unwrap().events.remove(0);

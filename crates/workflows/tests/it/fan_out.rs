@@ -29,7 +29,7 @@ async fn cancel_during_fan_out(harness: &Harness, commit_count: u64, request: se
         while harness.records.commit_count.load(Ordering::SeqCst) < commit_count {
             tokio::task::yield_now().await;
         }
-        // The request then finishes before the worker's next write.
+        // Stop yielding in commits, so that the cancel request finishes before the worker's next write.
         harness.records.is_slow.store(false, Ordering::SeqCst);
         assert_eq!(harness.cancel(&request).await.unfinished_fan_outs, 1);
     };
@@ -47,12 +47,12 @@ async fn a_page_takes_three_commits() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_write_between_pages_skips_no_recipient() {
-    for number in 7..=10 {
+    for failing_commit in 7..=10 {
         let (harness, id) = trigger_for_topic().await;
-        *harness.records.failure.lock().unwrap() = Some((number, number % 2 == 0));
+        *harness.records.failure.lock().unwrap() = Some((failing_commit, failing_commit % 2 == 0));
         harness.advance_time(Duration::ZERO).await;
         harness.advance_time(WORK_LEASE).await;
-        assert_eq!(harness.status(id).await.runs, counts(&[("waiting", SUBSCRIBER_COUNT)]), "commit {number}");
+        assert_eq!(harness.status(id).await.runs, counts(&[("waiting", SUBSCRIBER_COUNT)]), "commit {failing_commit}");
     }
 }
 
@@ -64,7 +64,7 @@ async fn two_workers_send_each_notification_once() {
         tokio::try_join!(worker::run_until_idle(&harness.service), worker::run_until_idle(&harness.service)).unwrap();
     }
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", SUBSCRIBER_COUNT)]));
-    assert_eq!(harness.accepted().len() as u64, SUBSCRIBER_COUNT);
+    assert_eq!(harness.accepted_ids().len() as u64, SUBSCRIBER_COUNT);
 }
 
 #[tokio::test(start_paused = true)]
@@ -75,7 +75,7 @@ async fn a_cancellation_between_pages_stops_the_fan_out_and_the_runs_that_it_cre
     let runs = harness.status(id).await.runs;
     assert!(runs.len() == 1 && (136..SUBSCRIBER_COUNT).contains(&runs["cancelled"]), "{runs:?}");
     harness.advance_time(10 * MINUTE).await;
-    assert!(harness.accepted().is_empty());
+    assert!(harness.accepted_ids().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,7 +102,7 @@ async fn throttled_steps_are_counted() {
             harness.intake.urgent_traffic().record(harness.clock.monotonic());
         }
         harness.advance_time(Duration::ZERO).await;
-        assert_eq!(harness.observed.throttled_step_count.load(Ordering::SeqCst) > 0, is_urgent);
+        assert_eq!(harness.telemetry_spy.throttled_step_count.load(Ordering::SeqCst) > 0, is_urgent);
     }
 }
 
@@ -126,7 +126,7 @@ async fn only_high_priority_messages_of_small_triggers_are_urgent() {
         let harness = Harness::new(&[step]).await;
         harness.subscribe("all", (0..subscriber_count).map(|number| format!("user{number:03}"))).await;
         harness.start("k", &json!({"to": {"topics": ["all"]}})).await;
-        assert_eq!(harness.accepted().len(), subscriber_count);
+        assert_eq!(harness.accepted_ids().len(), subscriber_count);
         assert_eq!(
             harness.intake.urgent_traffic().last_accepted_at().is_some(),
             is_urgent,

@@ -95,8 +95,8 @@ impl Stall {
         }
     }
 
-    /// Runs `work`, and runs `interruption` after the store has handled commit or list call number `call_number`
-    /// (1-based) of `work`. Returns `None` if `work` makes fewer calls.
+    /// Runs `work`, pauses it after its `call_number`th (1-based) commit or list call, runs `interruption`, and then
+    /// resumes `work`. Returns `None` if `work` makes fewer calls.
     pub async fn interrupt<T>(
         &self,
         work: impl Future<Output = ()>,
@@ -137,9 +137,9 @@ impl WorkflowStore for FailingStore {
         if self.is_slow.load(Ordering::SeqCst) {
             tokio::task::yield_now().await;
         }
-        let number = self.commit_count.fetch_add(1, Ordering::SeqCst) + 1;
+        let commit_number = self.commit_count.fetch_add(1, Ordering::SeqCst) + 1;
         let failure = *self.failure.lock().unwrap();
-        let Some((_, is_applied)) = failure.filter(|(failing_number, _)| *failing_number == number) else {
+        let Some((_, is_applied)) = failure.filter(|(failing_number, _)| *failing_number == commit_number) else {
             let results = self.inner.commit_records(transactions).await;
             self.stall.after_call().await;
             return results;
@@ -180,7 +180,7 @@ pub struct Harness {
     pub store: Arc<SqliteStore>,
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
-    pub observed: Arc<TelemetrySpy>,
+    pub telemetry_spy: Arc<TelemetrySpy>,
 }
 
 fn caller() -> Caller {
@@ -199,6 +199,7 @@ pub fn delay(duration: &str) -> Value {
     json!({"name": "wait", "delay": duration})
 }
 
+/// Returns a trigger body for these recipients, with the cancel key `all`.
 pub fn to(recipients: &[&str]) -> Value {
     json!({"to": {"recipients": recipients}, "data": {"title": "Plan"}, "cancel_key": "all"})
 }
@@ -211,7 +212,7 @@ impl Harness {
     /// Creates a service whose workflow has these steps. The recipient `ann` has an email address.
     pub async fn new(steps: &[Value]) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
-        let (store, observed, policy) =
+        let (store, telemetry_spy, policy) =
             (SqliteStore::in_memory(clock.clone()), Arc::new(TelemetrySpy::default()), Arc::new(policy()));
         let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
         let intake_deps = IntakeDeps {
@@ -224,7 +225,7 @@ impl Harness {
             digests: store.clone(),
             clock: clock.clone(),
             rng: Arc::new(SystemRng),
-            telemetry: observed.clone(),
+            telemetry: telemetry_spy.clone(),
             policy: Arc::new(move || policy.clone()),
         };
         let records = Arc::new(FailingStore {
@@ -244,7 +245,7 @@ impl Harness {
             holds: store.clone(),
             throttle_after_urgent: Duration::from_secs(10),
         });
-        let harness = Self { service, intake, store, records, clock, observed };
+        let harness = Self { service, intake, store, records, clock, telemetry_spy };
         harness.define(steps).await;
         harness.put_profile("ann", &[]).await;
         harness
@@ -313,14 +314,15 @@ impl Harness {
         self.service.get_run(&owner(), RunId::new(trigger, recipient)).await.unwrap().unwrap()
     }
 
-    pub fn accepted(&self) -> Vec<NotificationId> {
-        self.observed.accepted_ids.lock().unwrap().clone()
+    /// Returns the ids of the notifications accepted so far.
+    pub fn accepted_ids(&self) -> Vec<NotificationId> {
+        self.telemetry_spy.accepted_ids.lock().unwrap().clone()
     }
 
     /// Returns the titles of the items in each accepted notification that has items.
     pub async fn batch_titles(&self) -> Vec<Vec<String>> {
         let mut batches = Vec::new();
-        for id in self.accepted() {
+        for id in self.accepted_ids() {
             let inputs: Value = serde_json::from_str(&self.store.get_inputs(id).await.unwrap().unwrap()).unwrap();
             let title = |item: &Value| item["data"]["title"].as_str().unwrap().to_owned();
             let items = inputs["source"]["template"]["data"]["items"].as_array();

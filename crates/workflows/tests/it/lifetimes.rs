@@ -44,7 +44,7 @@ async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients(
     let shared = harness.start("shared", &shared).await;
     harness.advance_time(MINUTE).await;
     harness.start("own", &comment("own", "7")).await;
-    let not_started = harness.trigger("not started", &comment("not started", "7")).await;
+    let unstarted_trigger = harness.trigger("not started", &comment("not started", "7")).await;
     let exported = harness.service.export_runs(&owner(), "ann", None).await.unwrap().items;
     assert!(exported.len() == 2 && exported[0].data.contains("own") && exported[1].data.contains("shared"));
 
@@ -53,7 +53,7 @@ async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients(
     assert!(harness.service.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
     assert_eq!(harness.batch_titles().await, [["shared"]]);
     assert_eq!(
-        (harness.status(shared).await.runs, harness.status(not_started).await.runs),
+        (harness.status(shared).await.runs, harness.status(unstarted_trigger).await.runs),
         (counts(&[("merged", 1)]), counts(&[]))
     );
 }
@@ -61,22 +61,24 @@ async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients(
 #[tokio::test(start_paused = true)]
 async fn an_erased_person_gets_nothing_from_a_waiting_run_or_an_unfinished_fan_out() {
     let harness = Harness::new(&[delay("1m"), send("in_app", "inbox", "welcome")]).await;
-    let waiting = harness.start("waiting", &to(&["ann", "bob"])).await;
-    let pending = harness.trigger("pending", &to(&["ann", "bob"])).await;
+    let waiting_trigger = harness.start("waiting", &to(&["ann", "bob"])).await;
+    let pending_trigger = harness.trigger("pending", &to(&["ann", "bob"])).await;
     let mut by_ann = to(&["cat"]);
     by_ann["actor"] = json!("ann");
     let by_ann = harness.trigger("by ann", &by_ann).await;
     let start = belfry_workflows::ExportPosition::Runs(None);
     let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
     assert_eq!((export.runs.len(), export.triggers.len(), export.next), (1, 1, None));
-    assert!(export.runs[0].run.trigger == waiting && export.triggers[0].id == by_ann && export.triggers[0].is_actor);
+    assert!(
+        export.runs[0].run.trigger == waiting_trigger && export.triggers[0].id == by_ann && export.triggers[0].is_actor
+    );
 
     assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     for _ in 0..2 {
         harness.advance_time(2 * MINUTE).await;
     }
-    assert_eq!(harness.accepted().len(), 3, "two for bob and one for cat");
-    assert_eq!(harness.status(pending).await.runs, counts(&[("completed", 1)]));
+    assert_eq!(harness.accepted_ids().len(), 3, "two for bob and one for cat");
+    assert_eq!(harness.status(pending_trigger).await.runs, counts(&[("completed", 1)]));
     let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
     assert!(export.runs.is_empty() && export.triggers.is_empty());
 }
@@ -102,5 +104,5 @@ async fn a_step_fails_if_an_expired_triggers_notification_still_has_its_id() {
     harness.start("k", &comment("old", "7")).await;
     harness.advance_time(16 * DAY).await;
     let id = harness.start("k", &comment("new", "7")).await;
-    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted().len()), ("failed", 1));
+    assert_eq!((harness.run(id, "ann").await.state_name, harness.accepted_ids().len()), ("failed", 1));
 }

@@ -14,39 +14,39 @@ use crate::harness::{Harness, MINUTE, WORKFLOW, counts, delay, send, to};
 async fn cancelling_the_first_a_middle_or_every_item_removes_exactly_those_from_the_batch() {
     let cases: [(&[&str], &[&[&str]]); 3] =
         [(&["a"], &[&["b", "c"]]), (&["b"], &[&["a", "c"]]), (&["a", "b", "c"], &[])];
-    for (cancelled, expected_batches) in cases {
+    for (cancelled_titles, expected_batches) in cases {
         let harness = Harness::new(&comment_steps(100)).await;
         for title in ["a", "b", "c"] {
             harness.start(title, &comment(title, "7")).await;
         }
-        for title in cancelled {
+        for title in cancelled_titles {
             assert_eq!(harness.cancel(&json!({"cancel_key": title})).await.batch_items_removed, 1);
         }
         harness.advance_time(10 * MINUTE).await;
-        assert_eq!(harness.batch_titles().await, expected_batches, "cancelled: {cancelled:?}");
-        assert_eq!(harness.accepted().len(), 3 + expected_batches.len());
+        assert_eq!(harness.batch_titles().await, expected_batches, "cancelled: {cancelled_titles:?}");
+        assert_eq!(harness.accepted_ids().len(), 3 + expected_batches.len());
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_cancellation_a_new_trigger_with_its_key_sends_and_a_retry_of_the_old_one_does_not() {
+async fn cancel_key_can_be_reused_but_retrying_the_cancelled_trigger_sends_nothing() {
     let harness = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
-    let cancelled = harness.start("first", &to(&["ann"])).await;
+    let cancelled_trigger = harness.start("first", &to(&["ann"])).await;
     harness.cancel(&json!({"cancel_key": "all"})).await;
     let retry = harness.submit("first", TriggerTarget::Workflow(WORKFLOW), &to(&["ann"])).await;
-    assert!(matches!(retry, TriggerOutcome::Duplicate(receipt) if receipt.id == cancelled));
+    assert!(matches!(retry, TriggerOutcome::Duplicate(receipt) if receipt.id == cancelled_trigger));
 
-    let later = harness.start("second", &to(&["ann"])).await;
+    let later_trigger = harness.start("second", &to(&["ann"])).await;
     harness.advance_time(10 * MINUTE).await;
-    assert_eq!(harness.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
-    assert_eq!(harness.status(cancelled).await.state_name, "cancelled");
+    assert_eq!(harness.accepted_ids(), [RunId::new(later_trigger, "ann").notification_id("in_app")]);
+    assert_eq!(harness.status(cancelled_trigger).await.state_name, "cancelled");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_recipient_who_is_invalid_or_has_no_address_does_not_block_the_others() {
     let harness = Harness::new(&[send("mail", "email", "welcome")]).await;
     let id = harness.start("k", &json!({"to": {"recipients": ["", "unknown", 7, "ann"]}})).await;
-    assert_eq!(harness.accepted(), [RunId::new(id, "ann").notification_id("mail")]);
+    assert_eq!(harness.accepted_ids(), [RunId::new(id, "ann").notification_id("mail")]);
     let status = harness.status(id).await;
     assert_eq!((status.skipped.invalid, status.runs_without_address), (vec![0, 2], 1));
 }
@@ -69,5 +69,5 @@ async fn a_retry_with_changed_data_is_refused_and_the_whole_original_audience_is
     assert!(matches!(retry, TriggerOutcome::KeyReused { .. }), "{retry:?}");
 
     harness.advance_time(Duration::ZERO).await;
-    assert_eq!((harness.status(id).await.runs, harness.accepted().len()), (counts(&[("completed", 150)]), 150));
+    assert_eq!((harness.status(id).await.runs, harness.accepted_ids().len()), (counts(&[("completed", 150)]), 150));
 }

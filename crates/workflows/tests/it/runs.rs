@@ -25,12 +25,12 @@ async fn a_run_waits_and_keeps_the_version_that_it_started_with() {
     let id = harness.start("k", &to(&["ann"])).await;
     harness.define(&[delay("1m"), send("other", "inbox", "welcome")]).await;
     harness.advance_time(9 * MINUTE).await;
-    assert_eq!((harness.accepted().len(), harness.status(id).await.runs), (1, counts(&[("waiting", 1)])));
+    assert_eq!((harness.accepted_ids().len(), harness.status(id).await.runs), (1, counts(&[("waiting", 1)])));
     assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["wait"].waiting, 1);
 
     harness.advance_time(MINUTE).await;
-    let sent: Vec<_> = harness.run(id, "ann").await.notifications().into_iter().map(|(_, id)| id).collect();
-    assert_eq!((sent.len(), sent), (2, harness.accepted()));
+    let sent_ids: Vec<_> = harness.run(id, "ann").await.notifications().into_iter().map(|(_, id)| id).collect();
+    assert_eq!((sent_ids.len(), sent_ids), (2, harness.accepted_ids()));
     let steps = harness.service.step_counts(&owner(), WORKFLOW).await.unwrap();
     assert_eq!((steps["wait"].waiting, &steps["mail"].outcomes), (0, &counts(&[("accepted", 1)])));
 }
@@ -49,7 +49,7 @@ async fn a_sleeping_run_of_a_uuid_recipient_is_at_most_150_bytes_after_several_s
     harness.advance_time(2 * DAY).await;
 
     let run = harness.run(id, RECIPIENT).await;
-    assert_eq!((run.state_name, run.recipient.as_str(), harness.accepted().len()), ("waiting", RECIPIENT, 2));
+    assert_eq!((run.state_name, run.recipient.as_str(), harness.accepted_ids().len()), ("waiting", RECIPIENT, 2));
     let body = harness.store.get_records(vec![run.id.0]).await.remove(0).unwrap();
     assert!(body.len() <= 150, "{}", body.len());
 }
@@ -64,9 +64,9 @@ async fn a_run_sends_under_the_brand_as_it_was_at_the_trigger() {
     harness.intake.brands().remove(&owner(), "acme").await.unwrap();
     harness.advance_time(10 * MINUTE).await;
 
-    assert_eq!(harness.accepted().len(), 1);
+    assert_eq!(harness.accepted_ids().len(), 1);
     let inputs: Value =
-        serde_json::from_str(&harness.store.get_inputs(harness.accepted()[0]).await.unwrap().unwrap()).unwrap();
+        serde_json::from_str(&harness.store.get_inputs(harness.accepted_ids()[0]).await.unwrap().unwrap()).unwrap();
     assert_eq!(inputs["brand"]["name"], "Acme");
 }
 
@@ -86,13 +86,17 @@ async fn a_run_keeps_the_seen_status_after_the_notification_has_expired() {
             .await
             .unwrap();
     }
-    let in_app = RunId::new(id, "ann").notification_id("in_app");
-    assert_eq!(harness.store.read(&owner(), in_app).await.unwrap(), None);
+    let in_app_id = RunId::new(id, "ann").notification_id("in_app");
+    assert_eq!(harness.store.read(&owner(), in_app_id).await.unwrap(), None);
 
     harness.advance_time(15 * DAY).await;
-    assert_eq!(harness.accepted()[2..], [RunId::new(id, "bob").notification_id("mail")]);
-    let mail = harness.run(id, "ann").await.explain(&|_| "10:04".to_owned()).remove(2);
-    assert!(mail.outcome == "skipped" && mail.sentence.contains("seen"), "{}", mail.sentence);
+    assert_eq!(harness.accepted_ids()[2..], [RunId::new(id, "bob").notification_id("mail")]);
+    let mail_explanation = harness.run(id, "ann").await.explain(&|_| "10:04".to_owned()).remove(2);
+    assert!(
+        mail_explanation.outcome == "skipped" && mail_explanation.sentence.contains("seen"),
+        "{}",
+        mail_explanation.sentence
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -105,7 +109,7 @@ async fn a_throttle_limits_the_number_of_runs_per_window() {
         let id = harness.start(key, &to(&["ann"])).await;
         states.push(harness.run(id, "ann").await.state_name);
     }
-    assert_eq!((states, harness.accepted().len()), (vec!["completed", "completed", "throttled", "completed"], 3));
+    assert_eq!((states, harness.accepted_ids().len()), (vec!["completed", "completed", "throttled", "completed"], 3));
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,38 +119,41 @@ async fn a_failed_run_is_listed_and_a_redrive_repeats_only_its_failed_step() {
     harness.put_profile("bob", &[("plan", "pro")]).await;
     let id = harness.start("k", &to(&["ann", "bob"])).await;
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", 1), ("failed", 1)]));
-    let failed = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
-    assert_eq!(Vec::from_iter(failed.iter().map(|run| run.id)), [RunId::new(id, "ann")]);
+    let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
+    assert_eq!(Vec::from_iter(failed_runs.iter().map(|run| run.id)), [RunId::new(id, "ann")]);
     assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
 
     harness.put_profile("ann", &[("plan", "team")]).await;
-    assert_eq!(harness.service.redrive_run(&owner(), failed[0].id).await.unwrap(), FailedRunOutcome::Done);
+    assert_eq!(harness.service.redrive_run(&owner(), failed_runs[0].id).await.unwrap(), FailedRunOutcome::Done);
     harness.advance_time(Duration::ZERO).await;
     assert_eq!(
-        harness.service.redrive_run(&owner(), failed[0].id).await.unwrap(),
+        harness.service.redrive_run(&owner(), failed_runs[0].id).await.unwrap(),
         FailedRunOutcome::NotFailed("completed")
     );
-    assert_eq!((harness.accepted().len(), harness.status(id).await.runs), (4, counts(&[("completed", 2)])));
+    assert_eq!((harness.accepted_ids().len(), harness.status(id).await.runs), (4, counts(&[("completed", 2)])));
     assert!(harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn work_that_was_due_before_a_restore_waits_for_a_redrive() {
     let harness = Harness::new(&[delay("10m"), send("in_app", "inbox", "welcome")]).await;
-    let overdue = harness.start("overdue", &to(&["ann"])).await;
+    let overdue_trigger = harness.start("overdue", &to(&["ann"])).await;
     harness.advance_time(5 * MINUTE).await;
-    let later = harness.start("later", &to(&["ann"])).await;
-    let not_started = harness.trigger("not started", &to(&["ann"])).await;
+    let later_trigger = harness.start("later", &to(&["ann"])).await;
+    let unstarted_trigger = harness.trigger("not started", &to(&["ann"])).await;
     tokio::time::advance(6 * MINUTE).await;
     harness.store.place_hold(harness.clock.now()).await.unwrap();
     harness.advance_time(5 * MINUTE).await;
 
-    for id in [overdue, not_started] {
+    for id in [overdue_trigger, unstarted_trigger] {
         assert_eq!(harness.run(id, "ann").await.state.end(), Some(RunEnd::Failed(RunError::Restored)));
     }
-    assert_eq!(harness.accepted(), [RunId::new(later, "ann").notification_id("in_app")]);
-    harness.service.redrive_run(&owner(), RunId::new(overdue, "ann")).await.unwrap();
-    harness.service.discard_run(&owner(), RunId::new(not_started, "ann")).await.unwrap();
+    assert_eq!(harness.accepted_ids(), [RunId::new(later_trigger, "ann").notification_id("in_app")]);
+    harness.service.redrive_run(&owner(), RunId::new(overdue_trigger, "ann")).await.unwrap();
+    harness.service.discard_run(&owner(), RunId::new(unstarted_trigger, "ann")).await.unwrap();
     harness.advance_time(DAY).await;
-    assert_eq!((harness.accepted().len(), harness.status(not_started).await.runs), (2, counts(&[("discarded", 1)])));
+    assert_eq!(
+        (harness.accepted_ids().len(), harness.status(unstarted_trigger).await.runs),
+        (2, counts(&[("discarded", 1)]))
+    );
 }

@@ -11,13 +11,13 @@ use tokio::sync::watch;
 
 use crate::harness::{Harness, WORKFLOW, counts, owner, send, to};
 
-async fn in_app() -> Harness {
+async fn in_app_harness() -> Harness {
     Harness::new(&[send("in_app", "inbox", "welcome")]).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
-    let harness = in_app().await;
+    let harness = in_app_harness().await;
     harness.subscribe("doc", ["ann", "bob", "cat", "dan", "eve"]).await;
     harness.subscribe("team", ["ann", "eve"]).await;
     for recipient in ["dan", "eve"] {
@@ -34,7 +34,7 @@ async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
         SkippedRecipients { excluded: 2, muted: 2, other_region: 0, invalid: vec![1], empty_topics }
     );
     let expected = ["ann", "eve"].map(|recipient| RunId::new(id, recipient).notification_id("in_app"));
-    assert_eq!(harness.accepted(), expected);
+    assert_eq!(harness.accepted_ids(), expected);
     let origin = harness.store.read(&owner(), expected[0]).await.unwrap().unwrap().notification.workflow.unwrap();
     assert_eq!((origin.name.as_str(), origin.run, origin.step.as_str()), (WORKFLOW, RunId::new(id, "ann"), "in_app"));
 
@@ -45,7 +45,7 @@ async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_audience_takes_one_write_to_accept_and_is_paged_once() {
-    let harness = in_app().await;
+    let harness = in_app_harness().await;
     harness.subscribe("first", (0..150).map(|number| format!("user{number}"))).await;
     harness.subscribe("second", (100..200).map(|number| format!("user{number}"))).await;
     let id = harness.trigger("k", &json!({"to": {"topics": ["first", "second"]}})).await;
@@ -53,27 +53,27 @@ async fn a_large_audience_takes_one_write_to_accept_and_is_paged_once() {
     assert_eq!(harness.status(id).await.state_name, "fanning_out");
 
     harness.advance_time(Duration::ZERO).await;
-    assert_eq!((harness.status(id).await.runs, harness.accepted().len()), (counts(&[("completed", 200)]), 200));
-    let first = harness.service.list_trigger_runs(&owner(), id, None, 128).await.unwrap().unwrap();
-    let cursor = first.next_cursor.unwrap().to_string().parse().unwrap();
-    let second = harness.service.list_trigger_runs(&owner(), id, Some(cursor), 128).await.unwrap().unwrap();
-    assert_eq!((first.items.len(), second.items.len(), second.next_cursor), (128, 72, None));
+    assert_eq!((harness.status(id).await.runs, harness.accepted_ids().len()), (counts(&[("completed", 200)]), 200));
+    let first_page = harness.service.list_trigger_runs(&owner(), id, None, 128).await.unwrap().unwrap();
+    let cursor = first_page.next_cursor.unwrap().to_string().parse().unwrap();
+    let second_page = harness.service.list_trigger_runs(&owner(), id, Some(cursor), 128).await.unwrap().unwrap();
+    assert_eq!((first_page.items.len(), second_page.items.len(), second_page.next_cursor), (128, 72, None));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_repeat_is_a_duplicate_even_after_its_workflow_is_deleted() {
-    let (harness, target) = (in_app().await, TriggerTarget::Workflow(WORKFLOW));
+    let (harness, target) = (in_app_harness().await, TriggerTarget::Workflow(WORKFLOW));
     let id = harness.start("k", &to(&["ann"])).await;
     let duplicate = TriggerOutcome::Duplicate(harness.status(id).await.receipt);
     assert_eq!(harness.submit("k", target, &to(&["ann"])).await, duplicate);
-    let reused = TriggerOutcome::KeyReused { id, pointers: vec!["/to/recipients".into()] };
-    assert_eq!(harness.submit("k", target, &to(&["bob"])).await, reused);
+    let key_reused = TriggerOutcome::KeyReused { id, pointers: vec!["/to/recipients".into()] };
+    assert_eq!(harness.submit("k", target, &to(&["bob"])).await, key_reused);
 
     harness.service.definitions().delete(&owner(), WORKFLOW).await.unwrap();
     assert_eq!(harness.submit("k", target, &to(&["ann"])).await, duplicate);
     assert_eq!(harness.submit("new", target, &to(&["ann"])).await, TriggerOutcome::UnknownWorkflow);
     harness.advance_time(Duration::ZERO).await;
-    assert_eq!(harness.accepted().len(), 1);
+    assert_eq!(harness.accepted_ids().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,7 +129,7 @@ async fn the_data_is_checked_on_every_channel() {
 
 #[tokio::test(start_paused = true)]
 async fn a_topic_notification_reaches_those_who_have_an_address() {
-    let harness = in_app().await;
+    let harness = in_app_harness().await;
     harness.subscribe("doc", ["ann", "unknown"]).await;
     let content = json!({"subject": "Plan", "text": "It has changed."});
     let body = json!({"class": "receipt", "channels": ["email", "sms"], "content": content, "reference": "r1"});
@@ -143,14 +143,14 @@ async fn a_topic_notification_reaches_those_who_have_an_address() {
 
     let status = harness.status(receipt.id).await;
     assert_eq!((status.runs, status.runs_without_address), (counts(&[("completed", 2)]), 1));
-    assert_eq!(harness.accepted().len(), 1);
-    let record = harness.store.read(&owner(), harness.accepted()[0]).await.unwrap().unwrap();
+    assert_eq!(harness.accepted_ids().len(), 1);
+    let record = harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap();
     assert_eq!((record.deliveries.len(), record.notification.reference.as_deref()), (1, Some("r1")));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_trigger_wakes_the_worker_without_a_poll() {
-    let harness = in_app().await;
+    let harness = in_app_harness().await;
     let (_stop, stopping) = watch::channel(false);
     let scenario = async {
         let id = harness.trigger("k", &to(&["ann"])).await;
