@@ -17,10 +17,10 @@ fn read_product_sources() -> Vec<String> {
         let path = file.strip_prefix(repository_root()).unwrap().to_string_lossy();
         path.ends_with(".rs") && !path.ends_with("tests.rs") && !path.contains("/tests/")
     });
-    product_files.map(|file| product_code(&fs::read_to_string(file).unwrap())).collect()
+    product_files.map(|file| strip_tests_and_comments(&fs::read_to_string(file).unwrap())).collect()
 }
 
-fn product_code(text: &str) -> String {
+fn strip_tests_and_comments(text: &str) -> String {
     let lines = text.lines().take_while(|line| *line != "mod tests {");
     lines.filter(|line| !line.trim().starts_with("//")).collect()
 }
@@ -49,7 +49,7 @@ pub fn metric_names_and_labels() -> Names {
     names
 }
 
-/// Fails unless each entry is a literal in a file that contains one of `file_markers`.
+/// Fails unless each name in the `snapshot` file is a literal in a source file that contains one of `file_markers`.
 fn assert_literals_remain(snapshot: &str, file_markers: &[&str]) {
     let mut sources = read_product_sources();
     sources.retain(|source| file_markers.iter().any(|marker| source.contains(marker)));

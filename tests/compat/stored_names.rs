@@ -16,11 +16,11 @@ use crate::scenario;
 
 pub const SNAPSHOT: &str = "stored-names.txt";
 
-/// Members whose value is the name of an enum variant.
-const TAGS: &str = "can channel code is kind outcome policy priority push_type standing state stop \
+/// Space-separated names of the JSON members whose value is the name of an enum variant.
+const ENUM_MEMBER_NAMES: &str = "can channel code is kind outcome policy priority push_type standing state stop \
     suppressed_at_accept to unless urgency verb via what why";
 
-/// Entries such as `deliveries.body.timeline.entries[].what=attempt`.
+/// Returns every JSON path in the database, such as `deliveries.body.timeline.entries[].what=attempt`.
 pub fn read_stored_names(database: &Path) -> Names {
     let connection = Connection::open(database).unwrap();
     let mut tables = connection.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").unwrap();
@@ -48,15 +48,15 @@ fn collect_json_paths(path: &str, value: &Value, names: &mut Names) {
             members.iter().for_each(|(key, value)| collect_json_paths(&format!("{path}.{key}"), value, names))
         }
         Value::Array(items) => items.iter().for_each(|item| collect_json_paths(&format!("{path}[]"), item, names)),
-        Value::String(text) if is_tag(path, text) => drop(names.insert(format!("{path}={text}"))),
+        Value::String(text) if is_enum_variant(path, text) => drop(names.insert(format!("{path}={text}"))),
         _ => drop(names.insert(path.to_owned())),
     }
 }
 
-fn is_tag(path: &str, text: &str) -> bool {
+fn is_enum_variant(path: &str, text: &str) -> bool {
     let member = path.trim_end_matches("[]").rsplit('.').next().unwrap();
     text.len() < 32
-        && TAGS.split(' ').any(|tag| tag == member)
+        && ENUM_MEMBER_NAMES.split(' ').any(|tag| tag == member)
         && text.chars().all(|ch| ch.is_ascii_lowercase() || ch == '_')
 }
 

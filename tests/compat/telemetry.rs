@@ -10,7 +10,7 @@ use crate::wait::wait_for;
 pub const METRICS: &str = "metrics.txt";
 pub const LOG_FIELDS: &str = "log-fields.txt";
 
-/// Entries such as `belfry_attempts counter`, `belfry_attempts_total` and `belfry_attempts_total{provider}`.
+/// Returns names such as `belfry_attempts counter`, `belfry_attempts_total` and `belfry_attempts_total{provider}`.
 pub fn collect_metric_names(api: &Api) -> Names {
     let exposition = api.metrics();
     let mut names: Names = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")).map(Into::into).collect();
@@ -22,7 +22,7 @@ pub fn collect_metric_names(api: &Api) -> Names {
     names
 }
 
-/// Entries such as `attempted outcome`: an event and one of its fields.
+/// Returns each logged event name paired with each of its field names, such as `attempted outcome`.
 pub fn log_fields(installation: &Installation) -> Names {
     let mut names = Names::new();
     for line in installation.log() {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Polls without progress after which a wait fails. They take at least a minute.
+/// A wait fails after this many consecutive polls without progress, which take at least a minute.
 const MAX_POLLS_WITHOUT_PROGRESS: u32 = 1200;
 
 /// Polls until `check` succeeds. Its error describes the current status; a new status counts as progress.

@@ -62,6 +62,7 @@ fn with_send_at(mut request: Value) -> Value {
 }
 
 impl Scenario {
+    /// Creates deliveries in the first server run that expire, become tombstones or become due by the second.
     pub(super) fn create_old_deliveries(&mut self) {
         self.submit("tombstone", "accepted", email_request("brief", "tombstone", json!({})));
         let times = json!({"send_at": "2026-01-13T13:00:00Z", "expires_at": "2026-01-15T11:00:00Z"});
@@ -78,7 +79,7 @@ impl Scenario {
         self.wait_for_state("escalated", "accepted");
     }
 
-    /// Waits for the digest that was due at startup. It may take ten seconds, so the scenario calls this late.
+    /// Waits for the digest that was due at startup. Sending it may take ten seconds, so this step comes late.
     pub(super) fn wait_for_old_digest(&mut self) {
         self.wait_for_state("folded", "cancelled");
         self.api.wait_for_messages("folded@example.com", 1);
@@ -86,7 +87,7 @@ impl Scenario {
 
     pub(super) fn create_accepted_deliveries(&mut self) {
         self.submit("full", "accepted", full_email_request("full"));
-        // The duplicate is counted in the record.
+        // Submit a duplicate, so that the stored record has a duplicate count.
         self.submit("full", "accepted", full_email_request("full"));
         self.submit("push", "accepted", push_request("ann"));
         self.submit("sms", "accepted", sms_request("receipt", "+46701740605"));
@@ -103,7 +104,7 @@ impl Scenario {
         self.submit("opted-out", "suppressed", email_request("digest", "ann", opted_out_recipient));
         self.submit("cap-full", "suppressed", email_request("capped", "capped", json!({"scope": "order:7"})));
         let versioned_request =
-            |number: u32| email_request("receipt", "collapse", json!({"collapse": "eta", "version": number}));
+            |version: u32| email_request("receipt", "collapse", json!({"collapse": "eta", "version": version}));
         self.submit("collapse", "scheduled", with_send_at(versioned_request(3)));
         self.submit("outdated", "scheduled", with_send_at(versioned_request(2)));
         self.submit("superseded", "superseded", versioned_request(1));

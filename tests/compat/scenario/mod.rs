@@ -18,11 +18,11 @@ const SEND_AT: &str = "2026-01-15T14:00:00Z";
 
 pub struct Scenario {
     api: Api,
-    /// What a replay needs to know: requests, ids and credentials.
+    /// The requests, ids and credentials that a later test needs to verify the stored records.
     manifest: Value,
 }
 
-/// Leaves the installation running, and returns a client and the manifest.
+/// Runs the whole scenario and leaves the server running. Returns an API client and the manifest.
 pub fn run(installation: &mut Installation) -> (Api, Value) {
     installation.allow_loopback_receivers = true;
     let mut scenario = Scenario { api: installation.start(FIRST_RUN_TIME), manifest: json!({}) };

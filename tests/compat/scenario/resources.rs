@@ -81,8 +81,8 @@ impl Scenario {
     pub(super) fn create_template_and_brand(&mut self) {
         let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
         let files = json!({"meta.toml": meta, "subject.txt": "From {{ belfry.brand.name }}", "text.txt": "Hello."});
-        let saved = self.api.call("PUT /v1/templates/note", json!({ "files": files }));
-        self.api.call("POST /v1/templates/note/publish", json!({"version": saved["version"]}));
+        let saved_template = self.api.call("PUT /v1/templates/note", json!({ "files": files }));
+        self.api.call("POST /v1/templates/note/publish", json!({"version": saved_template["version"]}));
         let brand = json!({"name": "Acme", "reply_to": "help@example.com", "logo_url": "https://example.com/a.png",
             "color": "#0f766e", "footer": "Acme Ltd", "data": {"phone": "555"}});
         self.api.call("PUT /v1/brands/acme", brand);
@@ -143,7 +143,7 @@ impl Scenario {
             self.api.call("POST /v1/inbox/ann/token", json!({"lasts": "1h"}))["token"].take();
     }
 
-    /// Leaves a valid code with one wrong guess, a used code and a locked one.
+    /// Creates three OTP codes: a valid code with one wrong guess, a used code and a locked code.
     pub(super) fn create_codes(&mut self) {
         for (purpose, wrong_guess_count) in [("valid", 1), ("used", 0), ("locked", 5)] {
             let address = format!("code-{purpose}@example.com");
@@ -166,7 +166,7 @@ impl Scenario {
         }
     }
 
-    /// Leaves one broadcast paused after its canary, one aborted and one draft.
+    /// Creates three broadcasts: one paused after its canary, one aborted and one draft.
     pub(super) fn create_broadcasts(&mut self) {
         for name in ["paused", "aborted", "draft"] {
             let broadcast = json!({

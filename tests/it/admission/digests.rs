@@ -52,7 +52,7 @@ fn on_redis(test: impl Fn(LiveServer)) {
 }
 
 /// Runs each test once on a fresh SQLite store and once on a fresh Redis store.
-macro_rules! on_either_store {
+macro_rules! test_on_both_stores {
     ($($name:ident),+ $(,)?) => {
         mod in_a_file {
             $(#[test] fn $name() { super::on_sqlite(super::$name); })+
@@ -64,7 +64,7 @@ macro_rules! on_either_store {
     };
 }
 
-on_either_store!(
+test_on_both_stores!(
     items_are_sent_as_one_digest_and_are_linked_both_ways,
     a_full_digest_is_sent_immediately_and_later_items_wait_for_the_next,
     addresses_keys_and_templates_get_separate_digests,
@@ -209,7 +209,7 @@ fn pending_digest_items_survive_a_restart_that_disables_digests(mut app: LiveSer
     let digest_ids = ids.map(|id| merged_digest_id(&app, &get_notification(&app, &id)));
     assert_eq!(digest_ids[0], digest_ids[1]);
     app.wait_until_terminal(&digest_ids[0]);
-    // A new notification is now sent on its own rather than as a digest item, and its template gets the data as given.
+    // With digests disabled, a new notification is sent individually and its template gets the data unchanged.
     let standalone_request = json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity",
         "data": {"items": [], "count": 0}});
     assert_eq!(app.wait_until_terminal(&app.send("3", &standalone_request))["state"], "accepted");
@@ -259,9 +259,9 @@ fn groups_recipients_and_scheduled_items_get_separate_digests(app: LiveServer) {
 }
 
 fn a_cancellation_counts_an_item_whose_digest_was_sent(app: LiveServer) {
-    let mut body = digest_item("Bob");
-    body["reference"] = json!("comment-1");
-    app.wait_until_terminal(&merged_digest_id(&app, &app.wait_until_terminal(&app.send("1", &body))));
+    let mut item = digest_item("Bob");
+    item["reference"] = json!("comment-1");
+    app.wait_until_terminal(&merged_digest_id(&app, &app.wait_until_terminal(&app.send("1", &item))));
     let request = json!({"filter": {"reference": "comment-1"}, "dry_run": true});
     let (_, response) = app.call("POST", "/v1/cancellations", None, Some(&request));
     assert_eq!((&response["notifications"], &response["out"]), (&json!(1), &json!(1)), "{response}");

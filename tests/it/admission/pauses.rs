@@ -36,7 +36,7 @@ fn on_redis(test: impl Fn(LiveServer)) {
 }
 
 /// Runs each test once on a fresh SQLite store and once on a fresh Redis store.
-macro_rules! on_either_store {
+macro_rules! test_on_both_stores {
     ($($name:ident),+ $(,)?) => {
         mod in_a_file {
             $(#[test] fn $name() { super::on_sqlite(super::$name); })+
@@ -48,7 +48,7 @@ macro_rules! on_either_store {
     };
 }
 
-on_either_store!(
+test_on_both_stores!(
     a_paused_channel_causes_no_claims_and_resumes_immediately,
     a_paused_class_is_deferred_with_a_reason_and_sent_after_resume,
     a_pause_survives_a_restart,
@@ -68,7 +68,7 @@ fn create_pause(app: &LiveServer, body: &Value) -> Value {
     response
 }
 
-fn resume(app: &LiveServer, pause: &Value) {
+fn lift_pause(app: &LiveServer, pause: &Value) {
     let path = format!("/v1/pauses/{}", pause["id"].as_str().unwrap());
     assert_eq!(app.call("DELETE", &path, None, None).0, 204);
 }
@@ -109,7 +109,7 @@ fn a_paused_channel_causes_no_claims_and_resumes_immediately(app: LiveServer) {
     let id_of = |item: &Value| item["notification"]["id"].as_str().unwrap().to_owned();
     let ids: Vec<String> = response["data"].as_array().unwrap().iter().map(id_of).collect();
     wait_elapsed(PROPAGATION_DELAY);
-    // Sampling is enough: claims take the longest-due deliveries first, and each would defer a full batch.
+    // Checking every 20th is enough: any claim would have deferred a full batch of the longest-due deliveries.
     assert!(ids.iter().step_by(20).all(|id| notification_state(&app, id) == "queued"));
     let active_pauses = list_pauses(&app);
     assert_eq!(
@@ -127,7 +127,7 @@ fn a_paused_channel_causes_no_claims_and_resumes_immediately(app: LiveServer) {
     );
     // An exempt class is sent through the same provider.
     assert_eq!(app.wait_until_terminal(&app.send("a-code", &email_request("code")))["state"], "accepted");
-    resume(&app, &created_pause);
+    lift_pause(&app, &created_pause);
     for id in &ids {
         assert_eq!(app.wait_until_terminal(id)["state"], "accepted");
     }
@@ -162,7 +162,7 @@ fn a_paused_class_is_deferred_with_a_reason_and_sent_after_resume(app: LiveServe
     assert!(readiness["ready"] == true && is_reported, "{readiness}");
     // Nothing is aborted or lost: the delivery is sent once the pause is lifted.
     resume(&app, &created_pause);
-    resume(&app, &created_pause);
+    lift_pause(&app, &created_pause);
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
 
@@ -173,7 +173,7 @@ fn a_pause_survives_a_restart(mut app: LiveServer) {
     wait_elapsed(PROPAGATION_DELAY);
     assert_eq!(notification_state(&app, &id), "queued");
     assert_eq!(list_pauses(&app)[0]["held"], 1);
-    resume(&app, &created_pause);
+    lift_pause(&app, &created_pause);
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
 
@@ -202,32 +202,35 @@ fn codes_are_sent_unless_the_pause_is_forced(app: LiveServer) {
     let id = app.send("two", &email_request("code"));
     wait_elapsed(PROPAGATION_DELAY);
     assert!(["queued", "deferred"].contains(&notification_state(&app, &id).as_str()));
-    resume(&app, &unforced_pause);
-    resume(&app, &forced_pause);
+    lift_pause(&app, &unforced_pause);
+    lift_pause(&app, &forced_pause);
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
 
 fn a_tenant_pause_affects_only_that_tenant(app: LiveServer) {
-    let key = |tenant: &str| {
+    let create_api_key = |tenant: &str| {
         let body = json!({"tenant": tenant, "environment": "live", "can": ["send", "read", "admin"]});
         let (status, response) = app.call("POST", "/v1/keys", None, Some(&body));
         assert_eq!(status, 201, "{response}");
         response["key"].as_str().unwrap().to_owned()
     };
-    let (acme_key, other_key) = (key("acme"), key("other"));
-    let response = |key: &str, method: &str, path: &str, body: Option<&Value>| {
-        let (status, response) = app.call_with_api_key(key, method, path, (Some("one"), body));
+    let (acme_key, other_key) = (create_api_key("acme"), create_api_key("other"));
+    let call_as = |api_key: &str, method: &str, path: &str, body: Option<&Value>| {
+        let (status, response) = app.call_with_api_key(api_key, method, path, (Some("one"), body));
         assert!(status < 300, "{status} {response}");
         response
     };
-    let created_pause = response(&acme_key, "POST", "/v1/pauses", Some(&json!({"what": "class", "name": "receipt"})));
+    let created_pause = call_as(&acme_key, "POST", "/v1/pauses", Some(&json!({"what": "class", "name": "receipt"})));
     assert_eq!(created_pause["tenant"], "acme");
-    let send_as = |key: &str| {
-        response(key, "POST", "/v1/notifications", Some(&email_request("receipt")))["id"].as_str().unwrap().to_owned()
+    let send_as = |api_key: &str| {
+        call_as(api_key, "POST", "/v1/notifications", Some(&email_request("receipt")))["id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     };
     let (held_id, unaffected_id) = (send_as(&acme_key), send_as(&other_key));
     let state_of =
-        |key: &str, id: &str| response(key, "GET", &format!("/v1/notifications/{id}"), None)["state"].clone();
+        |api_key: &str, id: &str| call_as(api_key, "GET", &format!("/v1/notifications/{id}"), None)["state"].clone();
     wait_until("the other tenant's notification is sent", TIMEOUT, || {
         (state_of(&other_key, &unaffected_id) == "accepted").then_some(())
     });
@@ -235,11 +238,11 @@ fn a_tenant_pause_affects_only_that_tenant(app: LiveServer) {
         (state_of(&acme_key, &held_id) == "deferred").then_some(())
     });
     // Other tenants can neither see nor lift the pause.
-    assert_eq!(response(&other_key, "GET", "/v1/pauses", None)["data"], json!([]));
+    assert_eq!(call_as(&other_key, "GET", "/v1/pauses", None)["data"], json!([]));
     let path = format!("/v1/pauses/{}", created_pause["id"].as_str().unwrap());
-    response(&other_key, "DELETE", &path, None);
-    assert_eq!(response(&acme_key, "GET", "/v1/pauses", None)["data"][0]["held"], 1);
-    response(&acme_key, "DELETE", &path, None);
+    call_as(&other_key, "DELETE", &path, None);
+    assert_eq!(call_as(&acme_key, "GET", "/v1/pauses", None)["data"][0]["held"], 1);
+    call_as(&acme_key, "DELETE", &path, None);
     wait_until("the held notification is sent", TIMEOUT, || {
         (state_of(&acme_key, &held_id) == "accepted").then_some(())
     });
@@ -273,9 +276,9 @@ fn templates_and_groups_are_held_by_name(app: LiveServer) {
 #[test]
 fn a_pause_created_on_one_node_applies_to_every_node() {
     let server = RedisServer::start(RedisOptions::default());
-    let (first_node, second_node) = (redis_config(&server), redis_config(&server));
-    let first_node = LiveServer::start_with_store(runtime(), &first_node, EMAIL_CONFIG);
-    let second_node = LiveServer::start_with_store(runtime(), &second_node, EMAIL_CONFIG);
+    let (first_config, second_config) = (redis_config(&server), redis_config(&server));
+    let first_node = LiveServer::start_with_store(runtime(), &first_config, EMAIL_CONFIG);
+    let second_node = LiveServer::start_with_store(runtime(), &second_config, EMAIL_CONFIG);
     let created_pause = create_pause(&first_node, &json!({"what": "all", "forced": true}));
     wait_until("the second node sees the pause", TIMEOUT, || {
         second_node.metrics().contains("\nbelfry_pauses 1").then_some(())

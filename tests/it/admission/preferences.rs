@@ -11,13 +11,13 @@ fn start_with_deferring_relay() -> (LiveServer, SmtpStub) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let script = SmtpScript::default().always(SmtpStage::Rcpt, SmtpAction::Reply("451 4.7.1 later".into()));
     let stub = runtime.block_on(SmtpStub::start(script));
-    let sections = format!(
+    let config = format!(
         "[channels.email]\nproviders = [\"main\"]\n[providers.main]\nkind = \"smtp\"\nurl = \"{}\"\n\
          from = \"Shop <no-reply@example.com>\"\n[classes.transactional.retry]\nbase = \"50ms\"\ncap = \"100ms\"\n\
          [classes.news]\norder = \"record_then_send\"\nchannels = [\"email\", \"sms\"]\ndefaults = {{ all = false, sms = true }}\n",
         stub.url()
     );
-    (LiveServer::start(runtime, &sections, &[]), stub)
+    (LiveServer::start(runtime, &config, &[]), stub)
 }
 
 fn email_request(class: &str, to: &Value) -> Value {
@@ -61,7 +61,7 @@ fn a_recipient_without_preferences_gets_the_class_defaults() {
     assert_eq!(news_preferences["channels_in_use"], json!(["email"]), "SMS has no provider");
 }
 
-/// A cc or bcc copy goes to someone else.
+/// A cc or bcc copy goes to someone else, so the main recipient's opt-out must not suppress it.
 #[test]
 fn a_recipients_preferences_do_not_affect_copies_to_others() {
     let (app, _stub) = start_with_deferring_relay();
@@ -84,9 +84,9 @@ fn a_recipients_preferences_do_not_affect_copies_to_others() {
 
 #[test]
 fn a_class_with_an_escalation_lists_the_channels_of_its_steps() {
-    let sections = "[classes.alert]\norder = 'record_then_send'\n\
+    let config = "[classes.alert]\norder = 'record_then_send'\n\
         escalation = { first = 'inbox', then = [{ after = '5m', unless = 'seen', channel = 'sms' }] }\n";
-    let app = LiveServer::start(Builder::new_multi_thread().enable_all().build().unwrap(), sections, &[]);
+    let app = LiveServer::start(Builder::new_multi_thread().enable_all().build().unwrap(), config, &[]);
     let preferences = app.get("/v1/preferences/ann");
     let alert = preferences["effective"].as_array().unwrap().iter().find(|entry| entry["category"] == "alert").unwrap();
     assert_eq!(alert["channels_in_use"], json!(["sms", "inbox"]));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::server::{LiveServer, on_both_stores};
 
-const INBOX: &str = "[channels.inbox]\nproviders = [\"bell\"]\n[providers.bell]\nkind = \"inbox\"\n";
+const INBOX_CONFIG: &str = "[channels.inbox]\nproviders = [\"bell\"]\n[providers.bell]\nkind = \"inbox\"\n";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn post(app: &LiveServer, path: &str, body: &Value) -> Value {
@@ -19,7 +19,7 @@ fn post(app: &LiveServer, path: &str, body: &Value) -> Value {
 
 #[test]
 fn a_workflow_adds_its_channel_to_preferences_and_can_be_paused_and_cancelled() {
-    on_both_stores(INBOX, |app| {
+    on_both_stores(INBOX_CONFIG, |app| {
         let steps = json!([
             {"name": "now", "send": {"channels": ["inbox"], "template": "welcome"}},
             {"name": "wait", "delay": "1d"},
@@ -28,8 +28,8 @@ fn a_workflow_adds_its_channel_to_preferences_and_can_be_paused_and_cancelled() 
         app.put("/v1/workflows/tour", &json!({"class": "transactional", "steps": steps}));
         let preferences = app.get("/v1/preferences/ann");
         let classes = preferences["effective"].as_array().unwrap();
-        let with_inbox: Vec<_> = classes.iter().filter(|class| class["channels"]["inbox"] == true).collect();
-        assert_eq!((with_inbox.len(), &with_inbox[0]["category"]), (1, &json!("transactional")));
+        let classes_with_inbox: Vec<_> = classes.iter().filter(|class| class["channels"]["inbox"] == true).collect();
+        assert_eq!((classes_with_inbox.len(), &classes_with_inbox[0]["category"]), (1, &json!("transactional")));
 
         assert_eq!(post(app, "/v1/pauses", &json!({"what": "workflow", "name": "tour"}))["what"], "workflow");
         let body = json!({"to": {"recipients": ["ann"]}, "data": {"title": "Plan"}});
@@ -43,11 +43,12 @@ fn a_workflow_adds_its_channel_to_preferences_and_can_be_paused_and_cancelled() 
             "content": {"subject": "S", "text": "T"}});
         assert_eq!(app.wait_until_terminal(&app.send("unrelated", &unrelated_request))["state"], "accepted");
 
-        let page = post(app, "/v1/cancellations", &json!({"filter": {"workflow": "tour"}, "why": "wrong text"}));
+        let cancellation =
+            post(app, "/v1/cancellations", &json!({"filter": {"workflow": "tour"}, "why": "wrong text"}));
         // The delivery is in flight if a worker is checking the pause again at this moment.
-        let stopped_count = page["cancelled"].as_u64().unwrap() + page["in_flight"].as_u64().unwrap();
-        assert_eq!((&page["notifications"], stopped_count), (&json!(1), 1), "{page}");
-        assert_eq!(page["cancelled_triggers"], json!([trigger["id"]]));
+        let stopped_count = cancellation["cancelled"].as_u64().unwrap() + cancellation["in_flight"].as_u64().unwrap();
+        assert_eq!((&cancellation["notifications"], stopped_count), (&json!(1), 1), "{cancellation}");
+        assert_eq!(cancellation["cancelled_triggers"], json!([trigger["id"]]));
     });
 }
 

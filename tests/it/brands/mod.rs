@@ -1,4 +1,4 @@
-//! Brands on a complete server: storage, frozen values and digests.
+//! Brands on a complete server: storage, the values that a notification keeps from its acceptance, and digests.
 
 mod senders;
 

@@ -13,7 +13,7 @@ use super::welcome_request;
 use crate::server::LiveServer;
 use crate::sms::expect_final_state;
 
-const SENDERS: &str = "[senders.acme]\ntenants = ['default']\ndomain = 'acme.example'\n";
+const SENDERS_CONFIG: &str = "[senders.acme]\ntenants = ['default']\ndomain = 'acme.example'\n";
 
 fn provider_config(stub: &SmtpStub) -> String {
     let url = stub.url();
@@ -23,29 +23,33 @@ fn provider_config(stub: &SmtpStub) -> String {
     )
 }
 
-fn start(sections: &str, files: &[(&str, &str)]) -> (LiveServer, SmtpStub) {
+fn start_with_smtp_stub(extra_config: &str, files: &[(&str, &str)]) -> (LiveServer, SmtpStub) {
     let runtime = Runtime::new().unwrap();
     let stub = runtime.block_on(SmtpStub::start(SmtpScript::default()));
-    (LiveServer::start(runtime, &(provider_config(&stub) + sections), files), stub)
+    (LiveServer::start(runtime, &(provider_config(&stub) + extra_config), files), stub)
 }
 
 #[test]
 fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signature() {
     let (private_key, public_key) =
         generate_key_pair(&["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]);
-    let senders = format!("{SENDERS}dkim_selector = 'b1'\ndkim_key_file = '{{dir}}/acme.pem'\n");
-    let (server, stub) = start(&senders, &[("acme.pem", &private_key)]);
-    let name = "Acme: <script>\"Bcc\" x@example.com, Inc.";
-    server.put("/v1/brands/acme", &json!({"name": name, "from": "hi@acme.example", "reply_to": "help@acme.example"}));
-    let code = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "acme"});
-    let code_response = server.post("/v1/codes", "code", &code);
+    let senders = format!("{SENDERS_CONFIG}dkim_selector = 'b1'\ndkim_key_file = '{{dir}}/acme.pem'\n");
+    let (server, stub) = start_with_smtp_stub(&senders, &[("acme.pem", &private_key)]);
+    let brand_name = "Acme: <script>\"Bcc\" x@example.com, Inc.";
+    server.put(
+        "/v1/brands/acme",
+        &json!({"name": brand_name, "from": "hi@acme.example", "reply_to": "help@acme.example"}),
+    );
+    let code_request =
+        json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}, "brand": "acme"});
+    let code_response = server.post("/v1/codes", "code", &code_request);
     expect_final_state(&server, code_response["notification"]["id"].as_str().unwrap(), "accepted");
     let email = stub.messages().pop().unwrap();
-    let parsed = MessageParser::default().parse(&email.bytes).unwrap();
-    let from: Vec<_> = parsed.from().unwrap().iter().map(|from| (from.name(), from.address())).collect();
+    let parsed_email = MessageParser::default().parse(&email.bytes).unwrap();
+    let from: Vec<_> = parsed_email.from().unwrap().iter().map(|from| (from.name(), from.address())).collect();
     assert_eq!(from, [(Some("Acme: scriptBcc x@example.com, Inc."), Some("hi@acme.example"))]);
-    assert_eq!(parsed.reply_to().unwrap().first().unwrap().address(), Some("help@acme.example"));
-    assert!(parsed.subject().unwrap().contains(name));
+    assert_eq!(parsed_email.reply_to().unwrap().first().unwrap().address(), Some("help@acme.example"));
+    assert!(parsed_email.subject().unwrap().contains(brand_name));
     assert!(email.header("DKIM-Signature").unwrap().contains("d=acme.example;"));
     if can_verify_dkim() {
         let path = server.dir.path().join("code.eml");
@@ -53,8 +57,8 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
         let script = "import sys, dkim\n\
             dns = lambda name, timeout=5: sys.argv[2].encode() if name == b'b1._domainkey.acme.example.' else None\n\
             assert dkim.verify(open(sys.argv[1], 'rb').read(), dnsfunc=dns)\n";
-        let record = format!("v=DKIM1; k=rsa; p={public_key}");
-        let output = Command::new(python()).args(["-c", script]).arg(&path).arg(record).output().unwrap();
+        let dns_record = format!("v=DKIM1; k=rsa; p={public_key}");
+        let output = Command::new(python()).args(["-c", script]).arg(&path).arg(dns_record).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
 
@@ -71,7 +75,7 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
 
 #[test]
 fn a_refused_brand_sender_does_not_hold_other_senders() {
-    let (server, stub) = start(SENDERS, &[]);
+    let (server, stub) = start_with_smtp_stub(SENDERS_CONFIG, &[]);
     for id in ["unverified", "verified"] {
         server.put(&format!("/v1/brands/{id}"), &json!({"name": id, "from": format!("{id}@acme.example")}));
     }

@@ -68,11 +68,11 @@ fn invalid_alert_and_trace_settings_are_rejected_with_their_key() {
                      mail = { kind = 'smtp', url = 'smtp://127.0.0.1:1', from = 'a@example.com' }\n";
     let alert_target =
         |provider: &str, address: &str| format!("alerts.to.a = {{ provider = '{provider}', address = '{address}' }}");
-    let run_check_config = |line: &str| {
-        std::fs::write(dir.path().join("belfry.toml"), format!("{line}\n{providers_config}")).unwrap();
+    let run_check_config = |config_line: &str| {
+        std::fs::write(dir.path().join("belfry.toml"), format!("{config_line}\n{providers_config}")).unwrap();
         run(dir.path(), &["check-config"], &CONFIG_ENV)
     };
-    for (line, key, message) in [
+    for (config_line, key, message) in [
         (alert_target("nobody", "x"), "alerts.to.a.provider", "unknown provider"),
         (alert_target("inbox", "x"), "alerts.to.a.provider", "chat, webhook, smtp"),
         (alert_target("chats", "https://hooks.slack.com/s3cret"), "alerts.to.a.address", "use address_file"),
@@ -87,10 +87,10 @@ fn invalid_alert_and_trace_settings_are_rejected_with_their_key() {
         ("traces.sample = 5".into(), "traces.sample", "between 0 and 1"),
         ("traces.headers = 'a: s3cret'".into(), "traces.headers", "use headers_file"),
     ] {
-        let CommandOutput { code, stderr, .. } = run_check_config(&line);
+        let CommandOutput { code, stderr, .. } = run_check_config(&config_line);
         assert!(
             code == 78 && stderr.contains(key) && stderr.contains(message) && !stderr.contains("s3cret"),
-            "{line}: {stderr}"
+            "{config_line}: {stderr}"
         );
     }
     let single_provider_output =

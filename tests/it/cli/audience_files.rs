@@ -1,4 +1,4 @@
-//! Tests `broadcast send` with files as spreadsheets save them, through to the text of the emails.
+//! Tests `broadcast send` end to end, from files saved by spreadsheet programs to the text of the emails.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests `broadcast` from the audience file through completion to the export of who received it.
+//! Tests `broadcast` end to end: uploading the audience, completing the send and exporting the recipients.
 
 use belfry_test_support::wait::wait_until;
 

@@ -29,7 +29,7 @@ fn future_send_time() -> String {
 }
 
 /// Submits the given number of scheduled notifications in batches.
-fn schedule_notifications(server: &ServerProcess, key: &str, count: usize) {
+fn schedule_notifications(server: &ServerProcess, api_key: &str, count: usize) {
     // Ignore the error: any other test in this binary installs the same crypto provider.
     drop(rustls::crypto::ring::default_provider().install_default());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -43,7 +43,7 @@ fn schedule_notifications(server: &ServerProcess, key: &str, count: usize) {
         let items: Vec<Value> = (start..count.min(start + 1_000)).map(build_item).collect();
         let request = client
             .post(format!("{}/v1/notifications/batch", server.url()))
-            .bearer_auth(key)
+            .bearer_auth(api_key)
             .header("content-type", "application/json")
             .body(json!({"items": items}).to_string());
         assert_eq!(runtime.block_on(request.send()).unwrap().status(), 200);
@@ -70,8 +70,8 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    for (to, key) in [("out1@example.com", "=out"), ("out2@example.com", "crm-2")] {
-        send(dir, to, &["--reference", key, "--wait"]);
+    for (to, reference) in [("out1@example.com", "=out"), ("out2@example.com", "crm-2")] {
+        send(dir, to, &["--reference", reference, "--wait"]);
     }
     let send_at = future_send_time();
     for index in 0..3 {
@@ -119,7 +119,7 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
     assert!(rows[1].contains(",crm-2,dlv_") && rows[2].contains(",'=out,dlv_"), "{export}");
     assert!(export.contains(",email,o…@example.com,accepted,20") && !export.contains("out1@"), "{export}");
 
-    // Run it again, also with JSON output: nothing new is cancelled and an existing export file is not overwritten.
+    // A rerun refuses to overwrite the export file. With a new file and JSON output, it cancels nothing new.
     let rerun = run(dir, &args, &[]);
     assert!(rerun.code == 2 && rerun.stderr.contains("already exists"), "{rerun:?}");
     let rerun = run_json(dir, &["cancel", "--group", "launch", "--why", "again", "--export", "who.ndjson"]);
@@ -135,12 +135,12 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
 /// The progress printed before the command is killed contains the cursor to resume from.
 #[test]
 fn a_cancel_killed_half_way_resumes_from_its_cursor() {
-    const TOTAL: usize = 2_500;
+    const NOTIFICATION_COUNT: usize = 2_500;
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let server = start_server(dir, "");
     let key_flags = api_key_flags(dir);
-    schedule_notifications(&server, KEY, TOTAL);
+    schedule_notifications(&server, KEY, NOTIFICATION_COUNT);
     let cancel_args = [&["cancel", "--group", "launch", "--why", "wrong list"][..], &key_flags].concat();
     let mut child =
         belfry_command(dir, &cancel_args, &[]).stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
@@ -155,13 +155,13 @@ fn a_cancel_killed_half_way_resumes_from_its_cursor() {
     // are also counted in `cancelled_before`.
     assert_eq!(
         (&resumed_report["notifications"], &resumed_report["cancelled"]),
-        (&json!(TOTAL - 1_000), &json!(TOTAL - 1_000)),
+        (&json!(NOTIFICATION_COUNT - 1_000), &json!(NOTIFICATION_COUNT - 1_000)),
         "{resumed_report}"
     );
     let final_report = run_json(dir, &[&["cancel", "--group", "launch", "--dry-run"][..], &key_flags].concat());
     assert_eq!(
         (&final_report["cancelled"], &final_report["cancelled_before"]),
-        (&json!(TOTAL), &json!(TOTAL)),
+        (&json!(NOTIFICATION_COUNT), &json!(NOTIFICATION_COUNT)),
         "{final_report}"
     );
 }

@@ -48,7 +48,7 @@ fn effective_settings_are_shown_with_their_source() {
 }
 
 #[test]
-fn every_problem_is_named_by_its_key() {
+fn every_config_error_includes_its_key() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(
         dir.path().join("bad.toml"),

@@ -82,7 +82,7 @@ fn unsubscribe_links_without_a_public_url_are_a_finding() {
         "[providers.near]\nkind = \"smtp\"\nurl = \"smtp://{unused_address}\"\nfrom = \"a@b.example\"\n\
          [channels.email]\nproviders = [\"near\"]\n"
     );
-    let check_with = |http_config: &str| {
+    let run_diagnostics = |http_config: &str| {
         std::fs::write(dir.path().join("belfry.toml"), format!("{http_config}{smtp_config}")).unwrap();
         let text_output = run(dir.path(), &["check-config", "--config", "belfry.toml"], &[]);
         let json = run(dir.path(), &["check-config", "--config", "belfry.toml", "--output", "json"], &[]);
@@ -90,13 +90,13 @@ fn unsubscribe_links_without_a_public_url_are_a_finding() {
         (run_doctor(dir.path(), &["--config", "belfry.toml"], &[]).1, text_output.stdout, json["notes"].clone())
     };
     let message = "http.public_url is not set: emails of digest, marketing have an unsubscribe link to";
-    let (checks, text_output, json) = check_with("");
+    let (checks, text_output, notes) = run_diagnostics("");
     assert_check(&checks, "http.public_url", "finding", message);
     assert!(text_output.contains(&format!("\nnote: {message}")), "{text_output}");
-    assert_eq!((json[0]["key"].as_str(), json.as_array().unwrap().len()), (Some("http.public_url"), 1));
-    let (checks, text_output, json) = check_with("[http]\npublic_url = \"https://notify.example.com\"\n");
+    assert_eq!((notes[0]["key"].as_str(), notes.as_array().unwrap().len()), (Some("http.public_url"), 1));
+    let (checks, text_output, notes) = run_diagnostics("[http]\npublic_url = \"https://notify.example.com\"\n");
     assert!(checks.iter().all(|entry| entry.0 != "http.public_url") && !text_output.contains("note:"), "{text_output}");
-    assert_eq!(json, serde_json::json!([]));
+    assert_eq!(notes, serde_json::json!([]));
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_provider_finding_includes_the_address_and_the_cause() {
 }
 
 #[test]
-fn a_redis_without_info_is_noted() {
+fn a_redis_that_denies_the_info_command_is_noted() {
     let (dir, redis) = (tempfile::tempdir().unwrap(), RedisServer::start_default());
     let () = redis.query(&["ACL", "SETUSER", "default", "-info"]);
     let url = redis.url();
@@ -189,25 +189,26 @@ fn history_is_checked_and_redis_memory_is_projected() {
         ("BELFRY__STORE__REDIS__URL", redis_url.as_str()),
         ("BELFRY__HISTORY__URL", postgres_url.as_str()),
     ];
-    let (with_history, without_history) = (&env[..], &env[..3]);
+    let (env_with_history, env_without_history) = (&env[..], &env[..3]);
     let () = redis.query(&["CONFIG", "SET", "maxmemory", "16mb"]);
     // A node stores its counters every few seconds. At 40 requests an hour, the projected memory without history is 17
     // MB, above `maxmemory`.
     let expected = [("memory", "finding", "Memory may run out in about"), ("history", "finding", "url is not set")];
     // A node drops counts that it fails to store, so keep sending until `doctor` sees enough.
-    wait_for_checks(dir.path(), without_history, &expected, || send(4));
+    wait_for_checks(dir.path(), env_without_history, &expected, || send(4));
     server.stop();
     let expected = [("memory", "ok", "with history ("), ("history", "ok", "Postgres is reachable")];
-    wait_for_checks(dir.path(), with_history, &expected, || ());
+    wait_for_checks(dir.path(), env_with_history, &expected, || ());
 
-    let empty_url = postgres.url_of(&postgres.create_database());
-    let with_empty_database = [without_history, &[("BELFRY__HISTORY__URL", empty_url.as_str())][..]].concat();
-    wait_for_checks(dir.path(), &with_empty_database, &[("history", "finding", "history.adopt = ")], || ());
-    let with_new_store = [env[0], env[3]];
-    wait_for_checks(dir.path(), &with_new_store, &[("history", "finding", "the store is new")], || ());
+    let empty_database_url = postgres.url_of(&postgres.create_database());
+    let env_with_empty_database =
+        [env_without_history, &[("BELFRY__HISTORY__URL", empty_database_url.as_str())][..]].concat();
+    wait_for_checks(dir.path(), &env_with_empty_database, &[("history", "finding", "history.adopt = ")], || ());
+    let env_with_new_store = [env[0], env[3]];
+    wait_for_checks(dir.path(), &env_with_new_store, &[("history", "finding", "the store is new")], || ());
 
     postgres.stop();
-    let (code, checks) = run_doctor(dir.path(), &[], with_history);
+    let (code, checks) = run_doctor(dir.path(), &[], env_with_history);
     assert_eq!(code, 3, "{checks:?}");
     assert_check(&checks, "history", "finding", "Sending continues");
 }

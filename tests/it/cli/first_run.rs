@@ -39,7 +39,7 @@ fn init_writes_a_valid_configuration_with_a_cap_and_overwrites_nothing() {
 }
 
 #[test]
-fn init_offers_each_provider_and_lists_what_is_left_to_fill_in() {
+fn init_supports_each_provider_and_lists_its_placeholder_keys() {
     for (kind, example_keys) in [
         ("ses", &["region"][..]),
         ("sendgrid", &["api_key_file"]),
@@ -81,7 +81,7 @@ fn init_suggests_doctor_and_points_out_the_example_sender() {
 }
 
 #[test]
-fn init_names_an_invalid_flag_and_leaves_nothing_behind() {
+fn init_reports_an_invalid_flag_and_creates_no_files() {
     let dir = tempfile::tempdir().unwrap();
     for (args, flag) in [
         (&["--smtp", "localhost"][..], "--smtp: "),
@@ -99,7 +99,7 @@ fn init_names_an_invalid_flag_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_belfry_toml_that_is_not_in_use_is_pointed_out() {
+fn an_unused_belfry_toml_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let is_noted =

@@ -44,7 +44,7 @@ fn a_pause_is_added_listed_and_resumed() {
     let send_output = run(dir, &[&send_args[..], &["--output", "json"]].concat(), &[]);
     let send_output: Value = serde_json::from_str(&send_output.stdout).unwrap();
     let id = send_output["notification"]["id"].as_str().unwrap();
-    // The outbox provider serves every channel, so the delivery is claimed once and found to be paused.
+    // The outbox provider serves every channel, so a worker claims the delivery once before it sees the pause.
     wait_until("`explain` reports the pause", Duration::from_secs(20), || {
         run(dir, &["explain", id], &[]).stdout.contains("the channel email has been paused since").then_some(())
     });

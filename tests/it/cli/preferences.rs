@@ -13,10 +13,10 @@ fn preferences_are_set_shown_linked_and_deleted() {
     let run_preferences = |args: &[&str]| run(dir, &[&["preferences"], args].concat(), &[]);
     // Locate the cell by column offset, because cells may be empty.
     let email_cell = |table: &str, class: &str| {
-        let line =
+        let find_line =
             |prefix: &str| table.lines().find(|line| line.starts_with(prefix)).unwrap_or_else(|| panic!("{table}"));
-        let column = line("CLASS").find("EMAIL").unwrap();
-        line(class)[column..].split_whitespace().next().unwrap().to_owned()
+        let column = find_line("CLASS").find("EMAIL").unwrap();
+        find_line(class)[column..].split_whitespace().next().unwrap().to_owned()
     };
     let initial_output = run_preferences(&["show", "ann"]);
     assert!(

@@ -246,7 +246,7 @@ fn a_changed_shard_count_is_rejected() {
 }
 
 /// A node that starts while the replica is down waits instead of exiting; otherwise a replica outage would also take
-/// down every node that is replaced during it.
+/// down every node that is replaced during the outage.
 #[test]
 fn startup_waits_for_the_replica_that_durability_requires() {
     let folder = tempfile::tempdir().unwrap();
@@ -263,7 +263,7 @@ fn startup_waits_for_the_replica_that_durability_requires() {
 }
 
 #[test]
-fn a_server_whose_redis_refuses_info_is_ready_and_says_what_it_cannot_detect() {
+fn a_server_denied_redis_info_is_ready_and_warns_of_undetected_failovers() {
     let redis = RedisServer::start_default();
     let () = redis.query(&["ACL", "SETUSER", "default", "-info"]);
     let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());

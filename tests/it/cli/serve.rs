@@ -34,7 +34,7 @@ fn commands_work_against_a_fresh_server_without_configuration() {
     assert_eq!(server.startup_info["api_key"], Value::Null, "the key is not printed to a pipe, which may be a log");
     let key_file = dir.join(server.startup_info["api_key_file"].as_str().unwrap());
     assert_eq!((file_mode(&dir.join(".belfry")), file_mode(&key_file)), (0o700, 0o600));
-    let key = std::fs::read_to_string(key_file).unwrap().trim().to_owned();
+    let api_key = std::fs::read_to_string(key_file).unwrap().trim().to_owned();
 
     let first_send = run_json(dir, &SEND_ARGS);
     let (id, idempotency_key) =
@@ -45,9 +45,9 @@ fn commands_work_against_a_fresh_server_without_configuration() {
         (&duplicate_send["notification"], &duplicate_send["replayed"]),
         (&first_send["notification"], &Value::Bool(true))
     );
-    let conflicting = [&SEND_ARGS[..7], &["--text", "Another.", "--key", idempotency_key]].concat();
-    let conflicting = run(dir, &conflicting, &[]);
-    assert!(conflicting.code == 2 && conflicting.stderr.contains("--text: differs"), "{conflicting:?}");
+    let conflicting_args = [&SEND_ARGS[..7], &["--text", "Another.", "--key", idempotency_key]].concat();
+    let conflict_output = run(dir, &conflicting_args, &[]);
+    assert!(conflict_output.code == 2 && conflict_output.stderr.contains("--text: differs"), "{conflict_output:?}");
 
     let deadline = Instant::now() + Duration::from_secs(30);
     while run_json(dir, &["status", id])["state"] != "accepted" {
@@ -67,7 +67,7 @@ fn commands_work_against_a_fresh_server_without_configuration() {
     server.signal(Signal::TERM);
     let (status, log) = server.wait_for_exit();
     assert_eq!(status.code(), Some(0), "{log}");
-    for secret in ["ada@example.com", "It works.", key.as_str()] {
+    for secret in ["ada@example.com", "It works.", api_key.as_str()] {
         assert!(!log.contains(secret), "{log}");
     }
     assert!(
@@ -78,7 +78,7 @@ fn commands_work_against_a_fresh_server_without_configuration() {
 }
 
 #[test]
-fn an_ephemeral_server_leaves_nothing_behind() {
+fn an_ephemeral_server_creates_no_state_directory() {
     let dir = tempfile::tempdir().unwrap();
     let server = ServerProcess::start(dir.path(), &["--ephemeral", "--port", "0"], &[]);
     let key = server.startup_info["api_key"].as_str().unwrap();

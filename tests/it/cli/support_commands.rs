@@ -127,10 +127,10 @@ fn cancel_requires_an_id_or_a_filter() {
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     let send_at = future_send_time();
-    let schedule =
+    let schedule_email =
         |to: &str| notification_id(&run_json(dir, &send_args(to, &["--group", "launch", "--send-at", &send_at])));
     let (first_id, _second_id, _third_id) =
-        (schedule("a@example.com"), schedule("b@example.com"), schedule("c@example.com"));
+        (schedule_email("a@example.com"), schedule_email("b@example.com"), schedule_email("c@example.com"));
     let cancel_by_id_output = run(dir, &["cancel", &first_id, "--why", "wrong price"], &[]);
     assert!(
         cancel_by_id_output.code == 0 && cancel_by_id_output.stdout.contains("1 notification: 1 delivery cancelled"),
@@ -172,12 +172,12 @@ fn an_operator_action_on_a_delivery_applies_once() {
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     let send_response = run_json(dir, &send_args("ann@example.com", &["--wait"]));
-    let notification = notification_id(&send_response);
+    let parent_notification_id = notification_id(&send_response);
     let delivery_id = send_response["notification"]["deliveries"][0]["id"].as_str().unwrap();
 
     for command in ["status", "explain"] {
         let lookup_output = run(dir, &[command, delivery_id], &[]);
-        assert!(lookup_output.code == 0 && lookup_output.stdout.contains(&notification), "{lookup_output:?}");
+        assert!(lookup_output.code == 0 && lookup_output.stdout.contains(&parent_notification_id), "{lookup_output:?}");
     }
     let redrive_output = run(dir, &["redrive", delivery_id], &[]);
     assert!(
@@ -217,7 +217,7 @@ fn an_operator_action_on_a_delivery_applies_once() {
         1,
         "only an unknown outcome can be resolved"
     );
-    assert_eq!(run(dir, &["redrive", &notification], &[]).code, 2);
+    assert_eq!(run(dir, &["redrive", &parent_notification_id], &[]).code, 2);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_suppression_is_added_listed_and_removed_without_printing_the_address() {
         (ann_suppressions.len(), &ann_suppressions[0]["category"], &ann_suppressions[0]["kind"]),
         (1, &json!("marketing"), &json!("unsubscribe"))
     );
-    let bob = run_suppressions_json(dir, &["add", "bob@example.com"], 0);
+    let bob_suppression = run_suppressions_json(dir, &["add", "bob@example.com"], 0);
     assert_eq!(fetch_suppressions(dir, &["list"]).len(), 2);
     let first_page = run_suppressions(dir, &["list", "--limit", "1"]);
     let cursor = first_page.stdout.split("--cursor ").nth(1).unwrap().trim();
@@ -55,16 +55,19 @@ fn a_suppression_is_added_listed_and_removed_without_printing_the_address() {
     let send_output = run(dir, &send_args, &[]);
     assert!(send_output.stdout.contains("suppressed"), "{send_output:?}");
 
-    let bob = bob["id"].as_str().unwrap();
-    assert_eq!(run_suppressions(dir, &["remove", bob]).stdout, format!("{bob} removed\n"));
+    let bob_suppression_id = bob_suppression["id"].as_str().unwrap();
+    assert_eq!(
+        run_suppressions(dir, &["remove", bob_suppression_id]).stdout,
+        format!("{bob_suppression_id} removed\n")
+    );
     let ann_suppression_id = ann_suppressions[0]["id"].as_str().unwrap();
     assert_eq!(run_suppressions(dir, &["remove", "ann@example.com"]).stdout, format!("{ann_suppression_id} removed\n"));
     assert_eq!(run_suppressions(dir, &["remove", "ann@example.com"]).stdout, "the address is not suppressed\n");
     // A phone number needs no `--channel`, in any of its spellings.
-    let number = run_suppressions_json(dir, &["add", "+4407400123999"], 0);
-    assert_eq!(number["channel"], "sms");
-    assert_eq!(fetch_suppressions(dir, &["check", "+447400123999"])[0]["id"], number["id"]);
-    assert_eq!(run_suppressions_json(dir, &["remove", "+447400123999"], 0)["lifted"], json!([number["id"]]));
+    let phone_suppression = run_suppressions_json(dir, &["add", "+4407400123999"], 0);
+    assert_eq!(phone_suppression["channel"], "sms");
+    assert_eq!(fetch_suppressions(dir, &["check", "+447400123999"])[0]["id"], phone_suppression["id"]);
+    assert_eq!(run_suppressions_json(dir, &["remove", "+447400123999"], 0)["lifted"], json!([phone_suppression["id"]]));
     for (args, exit_code, message) in [
         (&["add", "not-an-address"][..], 2, "the address: must be"),
         (&["add", "+447400123999", "--channel", "email"], 2, "must be an email address"),
@@ -138,7 +141,7 @@ fn an_import_reports_errors_by_line_and_is_idempotent() {
 }
 
 #[test]
-fn of_two_rows_for_one_address_the_longer_suppression_wins() {
+fn duplicate_rows_keep_the_longer_suppression() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
@@ -161,7 +164,7 @@ fn of_two_rows_for_one_address_the_longer_suppression_wins() {
 }
 
 #[test]
-fn a_later_row_decides_the_order_of_day_and_month() {
+fn a_later_row_disambiguates_the_date_format() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);

@@ -10,7 +10,7 @@ use super::run;
 use super::server_process::ServerProcess;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const REMINDER: &str = r#"
+const REMINDER_WORKFLOW: &str = r#"
 class = "receipt"
 steps = [
   { name = "in_app", send = { channels = ["inbox"], template = "order_shipped" } },
@@ -20,14 +20,14 @@ steps = [
 "#;
 
 /// Runs a command that must succeed, and returns its output.
-fn belfry(dir: &Path, command: &str) -> String {
+fn run_ok(dir: &Path, command: &str) -> String {
     let output = run(dir, &command.split(' ').collect::<Vec<_>>(), &[]);
     assert_eq!(output.code, 0, "{output:?}");
     output.stdout
 }
 
-fn belfry_json(dir: &Path, command: &str) -> Value {
-    serde_json::from_str(&belfry(dir, &format!("{command} --output json"))).expect("the output is JSON")
+fn run_json(dir: &Path, command: &str) -> Value {
+    serde_json::from_str(&run_ok(dir, &format!("{command} --output json"))).expect("the output is JSON")
 }
 
 #[test]
@@ -43,12 +43,12 @@ fn an_import_spans_several_requests_reports_bad_rows_and_is_safe_to_repeat() {
         assert!(output.code == 3 && output.stdout.contains("line 2: recipient must"), "{output:?}");
         assert!(output.stdout.ends_with(&format!("rows: {counts}, 1 invalid.\n")), "{output:?}");
     }
-    assert_eq!(belfry(dir, "topics remove news user-0 absent"), "news: 1 removed\n");
-    assert_eq!(belfry_json(dir, "topics list")["data"][0]["subscribers"], 1_000);
-    let page = belfry_json(dir, "topics subscribers news --limit 150");
+    assert_eq!(run_ok(dir, "topics remove news user-0 absent"), "news: 1 removed\n");
+    assert_eq!(run_json(dir, "topics list")["data"][0]["subscribers"], 1_000);
+    let page = run_json(dir, "topics subscribers news --limit 150");
     assert!(page["data"].as_array().unwrap().len() == 150 && page["has_more"] == true, "{page}");
-    assert_eq!(belfry(dir, "topics delete news"), "news deleted\n");
-    assert_eq!(belfry(dir, "topics list"), "No topics.\n");
+    assert_eq!(run_ok(dir, "topics delete news"), "news deleted\n");
+    assert_eq!(run_ok(dir, "topics list"), "No topics.\n");
 }
 
 #[test]
@@ -56,31 +56,33 @@ fn a_workflow_is_triggered_explained_and_cancelled() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    std::fs::write(dir.join("reminder.toml"), REMINDER).unwrap();
+    std::fs::write(dir.join("reminder.toml"), REMINDER_WORKFLOW).unwrap();
     for command in ["workflows push reminder.toml", "topics add buyers ann bob cat", "topics mute buyers cat"] {
-        belfry(dir, command);
+        run_ok(dir, command);
     }
-    let trigger = r#"workflows trigger reminder --topic buyers --actor bob --data {"order":42} --key k --cancel-key c"#;
-    let id = belfry_json(dir, trigger)["id"].as_str().unwrap().to_owned();
-    assert!(belfry(dir, trigger).starts_with(&format!("{id}  duplicate")));
+    let trigger_command =
+        r#"workflows trigger reminder --topic buyers --actor bob --data {"order":42} --key k --cancel-key c"#;
+    let id = run_json(dir, trigger_command)["id"].as_str().unwrap().to_owned();
+    assert!(run_ok(dir, trigger_command).starts_with(&format!("{id}  duplicate")));
 
     let status = wait_until("the run to wait", TIMEOUT, || {
-        let status = belfry(dir, &format!("workflows status {id}"));
+        let status = run_ok(dir, &format!("workflows status {id}"));
         (status.contains("running") && status.contains("Runs: 1 waiting.")).then_some(status)
     });
     assert!(status.contains("Left out: 1 excluded, 1 muted."), "{status}");
-    let listed_run = &belfry_json(dir, "workflows runs --recipient ann")["data"][0];
-    let (run_id, notification) = (listed_run["id"].as_str().unwrap(), listed_run["steps"][0]["notification"].as_str());
+    let listed_run = &run_json(dir, "workflows runs --recipient ann")["data"][0];
+    let (run_id, notification_id) =
+        (listed_run["id"].as_str().unwrap(), listed_run["steps"][0]["notification"].as_str());
     for target in [id.as_str(), run_id] {
-        let explanation = belfry(dir, &format!("explain {target}"));
+        let explanation = run_ok(dir, &format!("explain {target}"));
         assert!(explanation.contains("waiting, for ann") && explanation.contains("wait waits until"), "{explanation}");
     }
-    let explanation = belfry(dir, &format!("explain {}", notification.unwrap()));
+    let explanation = run_ok(dir, &format!("explain {}", notification_id.unwrap()));
     assert!(explanation.contains(&format!("step in_app of the workflow reminder, in {run_id}")), "{explanation}");
 
-    let not_failed = run(dir, &["workflows", "redrive", run_id], &[]);
-    assert!(not_failed.code == 3 && not_failed.stdout.contains("`waiting`"), "{not_failed:?}");
-    assert!(belfry(dir, "workflows cancel reminder c").starts_with("1 trigger matched: 1 run cancelled"));
+    let redrive_output = run(dir, &["workflows", "redrive", run_id], &[]);
+    assert!(redrive_output.code == 3 && redrive_output.stdout.contains("`waiting`"), "{redrive_output:?}");
+    assert!(run_ok(dir, "workflows cancel reminder c").starts_with("1 trigger matched: 1 run cancelled"));
 }
 
 #[test]
@@ -88,15 +90,16 @@ fn each_trigger_of_a_batch_explains_why_its_message_was_not_sent() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    let batch = r#"{ name = "both", batch = { window = "1d", max_items = 2 } }"#;
-    let send = r#"{ name = "in_app", send = { channels = ["inbox"], template = "digest" } }"#;
-    std::fs::write(dir.join("news.toml"), format!("class = 'transactional'\nsteps = [{batch}, {send}]")).unwrap();
-    belfry(dir, "workflows push news.toml");
-    belfry(dir, "preferences set ann transactional all off");
-    let trigger = r#"workflows trigger news --recipient ann --data {"title":"Plan"}"#;
-    for receipt in [belfry_json(dir, trigger), belfry_json(dir, trigger)] {
+    let batch_step = r#"{ name = "both", batch = { window = "1d", max_items = 2 } }"#;
+    let send_step = r#"{ name = "in_app", send = { channels = ["inbox"], template = "digest" } }"#;
+    std::fs::write(dir.join("news.toml"), format!("class = 'transactional'\nsteps = [{batch_step}, {send_step}]"))
+        .unwrap();
+    run_ok(dir, "workflows push news.toml");
+    run_ok(dir, "preferences set ann transactional all off");
+    let trigger_command = r#"workflows trigger news --recipient ann --data {"title":"Plan"}"#;
+    for trigger_response in [run_json(dir, trigger_command), run_json(dir, trigger_command)] {
         let explanation = wait_until("the reason", TIMEOUT, || {
-            let explanation = belfry(dir, &format!("explain {}", receipt["id"].as_str().unwrap()));
+            let explanation = run_ok(dir, &format!("explain {}", trigger_response["id"].as_str().unwrap()));
             explanation.contains("    inbox: Suppressed: the recipient turned off").then_some(explanation)
         });
         assert_eq!(explanation.matches("as the batch of").count(), 1, "{explanation}");
@@ -108,13 +111,13 @@ fn a_topic_is_the_audience_of_a_notification_and_of_a_schedule() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    let id = belfry_json(dir, "topics send news --class receipt --template welcome")["id"].take();
-    assert_eq!(belfry_json(dir, "workflows triggers @topic")["data"][0]["id"], id);
+    let id = run_json(dir, "topics send news --class receipt --template welcome")["id"].take();
+    assert_eq!(run_json(dir, "workflows triggers @topic")["data"][0]["id"], id);
 
-    std::fs::write(dir.join("reminder.toml"), REMINDER).unwrap();
+    std::fs::write(dir.join("reminder.toml"), REMINDER_WORKFLOW).unwrap();
     std::fs::write(dir.join("mail.json"), r#"{"class": "receipt", "template": "welcome"}"#).unwrap();
     std::fs::write(dir.join("trigger.json"), r#"{"to": {"topics": ["news"]}, "data": {"order": 42}}"#).unwrap();
-    belfry(dir, "workflows push reminder.toml");
+    run_ok(dir, "workflows push reminder.toml");
     for (flags, description) in [
         (["--topic", "news", "--notification", "mail.json"], "to the topic news."),
         (["--workflow", "reminder", "--trigger", "trigger.json"], "Triggers the workflow reminder."),
@@ -132,11 +135,11 @@ fn failed_runs_are_redriven_and_discarded() {
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     let step = r#"{ name = "mail", if = "recipient.attributes.plan | length > 0", send = { template = "welcome" } }"#;
     std::fs::write(dir.join("broken.toml"), format!("class = 'receipt'\nsteps = [{step}]")).unwrap();
-    belfry(dir, "workflows push broken.toml");
-    belfry(dir, "workflows trigger broken --recipient ann");
+    run_ok(dir, "workflows push broken.toml");
+    run_ok(dir, "workflows trigger broken --recipient ann");
     let wait_for_failure = |redrive_count: u64| {
         wait_until("the run to fail", TIMEOUT, || {
-            let failed_run = belfry_json(dir, "workflows runs --failed")["data"][0].clone();
+            let failed_run = run_json(dir, "workflows runs --failed")["data"][0].clone();
             (failed_run["redrives"] == redrive_count).then(|| failed_run["id"].as_str().unwrap().to_owned())
         })
     };
@@ -145,8 +148,8 @@ fn failed_runs_are_redriven_and_discarded() {
         let output = run(dir, &[command, id.as_str()], &[]);
         assert!(output.code == 2 && output.stderr.contains(&format!("`belfry {hint}`")), "{output:?}");
     }
-    assert!(belfry(dir, "dead-letters list").contains("workflows runs --failed"));
-    assert_eq!(belfry(dir, "workflows redrive --workflow broken"), "1 run redriven.\n");
-    assert_eq!(belfry(dir, &format!("workflows discard {}", wait_for_failure(1))), "1 run discarded.\n");
-    assert_eq!(belfry(dir, "workflows runs --failed"), "No runs.\n");
+    assert!(run_ok(dir, "dead-letters list").contains("workflows runs --failed"));
+    assert_eq!(run_ok(dir, "workflows redrive --workflow broken"), "1 run redriven.\n");
+    assert_eq!(run_ok(dir, &format!("workflows discard {}", wait_for_failure(1))), "1 run discarded.\n");
+    assert_eq!(run_ok(dir, "workflows runs --failed"), "No runs.\n");
 }

@@ -10,7 +10,7 @@ use super::server_process::ServerProcess;
 use super::{CommandOutput, run};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const SHIPPING: &str = r#"
+const SHIPPING_WORKFLOW: &str = r#"
 class = "receipt"
 
 [[steps]]
@@ -26,7 +26,7 @@ fn run_workflows(dir: &Path, args: &[&str]) -> CommandOutput {
     run(dir, &[&["workflows"], args].concat(), &[])
 }
 
-fn write_to_folder(dir: &Path, file: &str, text: &str) {
+fn write_workflow_file(dir: &Path, file: &str, text: &str) {
     let path = dir.join("workflows").join(file);
     std::fs::create_dir_all(path.parent().expect("the file is in a folder")).expect("the folder is created");
     std::fs::write(path, text).expect("the file is written");
@@ -37,7 +37,7 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    std::fs::write(dir.join("shipping.toml"), SHIPPING).unwrap();
+    std::fs::write(dir.join("shipping.toml"), SHIPPING_WORKFLOW).unwrap();
     let push_output = run_workflows(dir, &["push", "shipping.toml"]);
     assert!(push_output.code == 0 && push_output.stdout.ends_with("is stored\n"), "{push_output:?}");
 
@@ -47,7 +47,7 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
     assert!(run_workflows(dir, &["delete", "shipping"]).stdout.starts_with("shipping deleted"));
     assert!(run_workflows(dir, &["list"]).stdout.starts_with("no workflows"));
 
-    write_to_folder(dir, "shipping.toml", SHIPPING);
+    write_workflow_file(dir, "shipping.toml", SHIPPING_WORKFLOW);
     server.signal(Signal::HUP);
     wait_until("the reload", TIMEOUT, || run_workflows(dir, &["list"]).stdout.contains("folder").then_some(()));
     let delete_output = run_workflows(dir, &["delete", "shipping"]);
@@ -57,7 +57,7 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
 #[test]
 fn check_config_names_the_file_and_the_step_of_a_mistake() {
     let dir = tempfile::tempdir().unwrap();
-    write_to_folder(dir.path(), "shipping.toml", &SHIPPING.replace("09:00", "9 o'clock"));
+    write_workflow_file(dir.path(), "shipping.toml", &SHIPPING_WORKFLOW.replace("09:00", "9 o'clock"));
     let output = run(dir.path(), &["check-config"], &[]);
     assert!(
         output.code == 78 && output.stderr.contains("shipping.toml: step `wait`: `delay.local_time`"),
@@ -69,8 +69,8 @@ fn check_config_names_the_file_and_the_step_of_a_mistake() {
 fn another_programs_workflows_folder_is_ignored_unless_it_is_configured() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    write_to_folder(dir, "deploy.toml", "class = \"large\"\n[[steps]]\nrun = \"make\"\n");
-    write_to_folder(dir, "notes.toml", "not TOML");
+    write_workflow_file(dir, "deploy.toml", "class = \"large\"\n[[steps]]\nrun = \"make\"\n");
+    write_workflow_file(dir, "notes.toml", "not TOML");
     let default_path_output = run(dir, &["check-config"], &[]);
     assert!(
         default_path_output.code == 0 && format!("{default_path_output:?}").contains("./workflows is ignored"),
@@ -90,8 +90,8 @@ fn another_programs_workflows_folder_is_ignored_unless_it_is_configured() {
 #[test]
 fn workflows_test_exits_with_findings_if_a_message_does_not_render() {
     let dir = tempfile::tempdir().unwrap();
-    write_to_folder(dir.path(), "shipping.toml", SHIPPING);
-    write_to_folder(
+    write_workflow_file(dir.path(), "shipping.toml", SHIPPING_WORKFLOW);
+    write_workflow_file(
         dir.path(),
         "scenarios/shipping.toml",
         r#"events = [{ trigger = { to = { recipients = ["ann"] } } }]"#,

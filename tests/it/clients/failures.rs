@@ -35,19 +35,20 @@ async fn send(client: Client) -> Result<belfry_client::Accepted, Error> {
 fn retries_are_identical_and_honour_retry_after() {
     let send_result = run_against_mock(send, |stub| {
         let first_request = stub.next_request();
-        let original = (first_request.request_line.clone(), first_request.headers.clone(), first_request.body.clone());
+        let original_request =
+            (first_request.request_line.clone(), first_request.headers.clone(), first_request.body.clone());
         assert_eq!(
             (&*first_request.request_line, &first_request.headers["idempotency-key"]),
             ("POST /notify/v1/notifications", &"k".parse().unwrap())
         );
         first_request.respond_with(502, &[], "<html>");
-        let (second_request, deferred_at) = (stub.next_request(), Instant::now());
+        let (second_request, retry_after_sent_at) = (stub.next_request(), Instant::now());
         second_request.respond_with(503, &[("retry-after", "1")], r#"{"code":"store_unavailable"}"#);
         let third_request = stub.next_request();
-        assert!(deferred_at.elapsed() >= Duration::from_secs(1));
+        assert!(retry_after_sent_at.elapsed() >= Duration::from_secs(1));
         assert_eq!(
             (third_request.request_line.clone(), third_request.headers.clone(), third_request.body.clone()),
-            original
+            original_request
         );
         third_request.respond(202, &accepted_body("ntf_1"));
     });
@@ -83,8 +84,8 @@ fn only_safe_requests_are_retried_and_retries_are_bounded() {
     let redirect_result =
         run_against_mock(send, |stub| stub.next_request().respond_with(307, &[("location", "/elsewhere")], ""));
     assert_eq!(status_of(redirect_result.unwrap_err()), 307);
-    let captive_portal = run_against_mock(send, |stub| stub.next_request().respond_with(200, &[], "<html>"));
-    assert!(matches!(captive_portal, Err(Error::Unreadable(_))));
+    let captive_portal_result = run_against_mock(send, |stub| stub.next_request().respond_with(200, &[], "<html>"));
+    assert!(matches!(captive_portal_result, Err(Error::Unreadable(_))));
 }
 
 #[test]

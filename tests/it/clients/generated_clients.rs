@@ -50,11 +50,12 @@ fn npm_manifest(folder: &str) -> Value {
 
 #[test]
 fn the_typescript_client_is_tested_with_its_declared_dependency_versions() {
-    let [declared, installed] = ["clients/typescript", "tests/npm"].map(npm_manifest);
-    let dependencies = ["dependencies", "devDependencies"].iter().flat_map(|kind| declared[kind].as_object().unwrap());
+    let [client_manifest, test_manifest] = ["clients/typescript", "tests/npm"].map(npm_manifest);
+    let dependencies =
+        ["dependencies", "devDependencies"].iter().flat_map(|kind| client_manifest[kind].as_object().unwrap());
     // Only scripts/generate-clients runs the generator.
     for (name, version) in dependencies.filter(|(name, _)| *name != "openapi-typescript") {
-        assert_eq!(&installed["dependencies"][name], version, "{name}");
+        assert_eq!(&test_manifest["dependencies"][name], version, "{name}");
     }
 }
 

@@ -40,8 +40,8 @@ struct TestRegion {
 impl TestRegion {
     fn start(config: &str) -> Self {
         let server = LiveServer::start(Runtime::new().unwrap(), config, &[]);
-        let key = server.post("/v1/keys", "-", &json!({"name": "shop"}))["key"].as_str().unwrap().to_owned();
-        Self { url: server.url(), server, api_key: key }
+        let api_key = server.post("/v1/keys", "-", &json!({"name": "shop"}))["key"].as_str().unwrap().to_owned();
+        Self { url: server.url(), server, api_key }
     }
 
     /// Starts the regions `eu` and `us`. Recipients whose id starts with `us-` belong to `us`.
@@ -65,8 +65,8 @@ impl TestRegion {
         let steps = json!([{"name": "wait", "delay": "1d"}, {"name": "mail", "send": {"template": "order_shipped"}}]);
         let definition = json!({"class": "receipt", "steps": steps});
         let request = Request::new(Method::PUT, &["workflows", "reminder"]).json(&definition);
-        let operator = fast_retry_builder(&self.url, KEY).build().unwrap();
-        self.server.runtime.block_on(operator.call(&request)).unwrap();
+        let operator_client = fast_retry_builder(&self.url, KEY).build().unwrap();
+        self.server.runtime.block_on(operator_client.call(&request)).unwrap();
     }
 
     fn notification_count(&self) -> usize {

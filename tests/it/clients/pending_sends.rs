@@ -59,16 +59,19 @@ fn a_send_stays_stored_until_the_server_gives_a_final_response() {
     });
     fs::write(folder.path().join("0.send"), b"\xff damaged").unwrap();
 
-    let describe = |result: Result<Sent, Error>| match result {
+    let describe_outcome = |result: Result<Sent, Error>| match result {
         Ok(Sent { key, fate: Fate::Accepted(_) }) => format!("{key} accepted"),
         Ok(Sent { key, fate: Fate::Refused(problem) }) => format!("{key} {}", problem.code),
         Ok(Sent { key, fate: Fate::Pending(_) }) => format!("{key} pending"),
         Err(_) => "damaged".to_owned(),
     };
-    let mut outcomes: Vec<String> = resume_pending(&region, folder.path()).into_iter().map(describe).collect();
+    let mut outcomes: Vec<String> = resume_pending(&region, folder.path()).into_iter().map(describe_outcome).collect();
     outcomes.sort();
     assert_eq!(outcomes, ["damaged", "good accepted", "old too_old_to_know", "wrong invalid"]);
-    assert_eq!(resume_pending(&region, folder.path()).into_iter().map(describe).collect::<Vec<_>>(), ["damaged"]);
+    assert_eq!(
+        resume_pending(&region, folder.path()).into_iter().map(describe_outcome).collect::<Vec<_>>(),
+        ["damaged"]
+    );
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn the_client_follows_region_redirects_and_duplicates_are_detected() {
         let home_client = client.at(&accepted.home).unwrap();
         assert_eq!(home_client.read(&accepted.id).await.unwrap().more["recipient"], "us-1");
         assert!(home_client.send("abroad", &us_intent).await.unwrap().replayed);
-        // With a key that both regions know, no list of home regions is needed.
+        // With an API key that is valid in both regions, the client needs no list of home regions.
         assert_eq!(
             fast_retry_builder(&eu.url, KEY).build().unwrap().send("both", &us_intent).await.unwrap().home,
             us.url

@@ -22,12 +22,12 @@ fn five_incidents_are_diagnosed_within_the_promised_number_of_clicks() {
 }
 
 #[test]
-fn every_screen_passes_axe_and_fits_in_both_themes_and_widths() {
+fn every_screen_passes_accessibility_checks_and_fits_in_both_themes_and_widths() {
     run_browser_script("screens", "sqlite");
 }
 
 #[test]
-fn old_links_the_palette_shortcuts_and_menus_lead_to_the_right_screens() {
+fn legacy_links_command_palette_shortcuts_and_menus_open_the_right_screens() {
     run_browser_script("navigation", "sqlite");
 }
 

@@ -1,4 +1,4 @@
-//! What workers send and providers report reaches the overview's time series.
+//! Tests that sent messages and provider receipts appear in the time series of the dashboard's overview.
 
 use std::time::Duration;
 

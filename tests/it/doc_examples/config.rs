@@ -13,7 +13,7 @@ use super::markdown::{ROOT, blocks, read_page};
 const DEFAULT_PROVIDER: &str = "kind = 'smtp'\nurl = 'smtp://mail.example.com:587'\nfrom = 'no-reply@example.com'";
 const DEFAULT_TRANSPORTS: &str = "main.url = 'redis://127.0.0.1:6379'";
 
-fn pages() -> Vec<String> {
+fn doc_pages() -> Vec<String> {
     let file_names = fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(|entry| entry.unwrap().file_name());
     let pages = file_names.map(|name| format!("docs/{}", name.to_string_lossy())).filter(|page| page.ends_with(".md"));
     pages.chain(["README.md".to_owned()]).collect()
@@ -68,7 +68,7 @@ fn is_caused_by_test_setup(problem: &ConfigProblem) -> bool {
 }
 
 /// Returns the problems of one example. `defined_providers` holds the providers that its page has defined so far.
-fn problems(text: &str, defined_providers: &mut Table) -> Vec<String> {
+fn validate_example(text: &str, defined_providers: &mut Table) -> Vec<String> {
     let mut example: Table = match text.parse() {
         Ok(example) => example,
         Err(error) => return vec![format!("{error}")],
@@ -94,11 +94,11 @@ fn problems(text: &str, defined_providers: &mut Table) -> Vec<String> {
 #[test]
 fn every_toml_example_is_valid() {
     let (mut checked_count, mut failures) = (0, Vec::new());
-    for page in pages() {
+    for page in doc_pages() {
         let mut defined_providers = Table::new();
         let examples = blocks(&page, &read_page(&page));
         for example in examples.iter().filter(|block| block.language == "toml" && !block.is_skipped()) {
-            let example_problems = problems(&example.text, &mut defined_providers);
+            let example_problems = validate_example(&example.text, &mut defined_providers);
             failures.extend(example_problems.iter().map(|problem| format!("{}: {problem}", example.location)));
             checked_count += 1;
         }
@@ -107,7 +107,7 @@ fn every_toml_example_is_valid() {
 }
 
 #[test]
-fn a_mistake_in_a_fragment_is_found() {
+fn an_invalid_config_fragment_is_rejected() {
     for text in [
         "[providers.main.dkim]\ndomian = 'example.com'",
         "[providers.main]\npasword_file = '/run/secrets/smtp'",
@@ -115,6 +115,6 @@ fn a_mistake_in_a_fragment_is_found() {
         "description = 'A template'\nchannels = ['pigeon']\nlocale = 'en'",
         "[http",
     ] {
-        assert!(!problems(text, &mut Table::new()).is_empty(), "{text}");
+        assert!(!validate_example(text, &mut Table::new()).is_empty(), "{text}");
     }
 }

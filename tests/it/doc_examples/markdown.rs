@@ -18,6 +18,7 @@ pub fn read_page(page: &str) -> String {
     std::fs::read_to_string(Path::new(ROOT).join(page)).unwrap()
 }
 
+/// Parses the fenced code blocks in `text`. `page` is the file name used in their locations.
 pub fn blocks(page: &str, text: &str) -> Vec<Block> {
     let (mut blocks, mut directives) = (Vec::new(), Vec::new());
     let mut lines = text.lines().zip(1_usize..);
@@ -46,7 +47,7 @@ impl Block {
         self.directives.iter().any(|(name, _)| name == "skip")
     }
 
-    /// Returns each command with the output shown for it. An empty command repeats the previous one.
+    /// Returns (command, expected output) pairs. An empty command means that the previous command is run again.
     pub fn commands(&self) -> Vec<(String, String)> {
         match self.language.as_str() {
             "sh" => split_script(&self.text).into_iter().map(|script| (script, String::new())).collect(),
@@ -61,7 +62,7 @@ pub fn is_serve_command(command: &str) -> bool {
     command.starts_with("belfry serve")
 }
 
-/// Splits a script around the lines that start the server.
+/// Splits a script into chunks, so that each line that starts the server is a chunk of its own.
 fn split_script(text: &str) -> Vec<String> {
     let lines: Vec<&str> = text.lines().collect();
     lines

@@ -23,12 +23,12 @@ fn run_page(page: &str, server_start: ServerStart) -> Session {
 
 /// Applies the block's directives, runs it, and returns the number of its commands.
 fn run_block(session: &mut Session, mut block: Block) -> usize {
-    let mut checks_output = true;
+    let mut should_check_output = true;
     for (name, argument) in &block.directives {
         match name.as_str() {
             "run" => session.run(&block.location, argument, ""),
             "file" => session.write_file(argument, &block.text),
-            "ignore-output" => checks_output = false,
+            "ignore-output" => should_check_output = false,
             "replace" => {
                 let (old, new) = argument.split_once(" with ").unwrap();
                 assert!(block.text.contains(old), "{}: the example does not contain {old}", block.location);
@@ -39,7 +39,7 @@ fn run_block(session: &mut Session, mut block: Block) -> usize {
     }
     let commands = block.commands();
     for (command, expected) in &commands {
-        session.run(&block.location, command, if checks_output { expected.as_str() } else { "" });
+        session.run(&block.location, command, if should_check_output { expected.as_str() } else { "" });
     }
     commands.len()
 }

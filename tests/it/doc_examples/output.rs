@@ -32,16 +32,16 @@ fn normalize(text: &str) -> String {
 
 /// If `text` starts with something that differs from run to run, returns a placeholder and the text after it.
 fn strip_variable_part(text: &str) -> Option<(&'static str, &str)> {
-    let is_in_number = |ch: char| ch.is_ascii_digit() || ch == '.';
+    let is_digit_or_dot = |ch: char| ch.is_ascii_digit() || ch == '.';
     if let Some(prefix) = ID_PREFIXES.into_iter().find(|prefix| text.starts_with(prefix)) {
         return Some((prefix, text[prefix.len()..].trim_start_matches(|ch: char| ch.is_ascii_hexdigit())));
     }
     let shape = text.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte });
     if shape.take(TIMESTAMP_SHAPE.len()).eq(TIMESTAMP_SHAPE.bytes()) {
-        return Some(("<time>", text[TIMESTAMP_SHAPE.len()..].trim_start_matches(is_in_number)));
+        return Some(("<time>", text[TIMESTAMP_SHAPE.len()..].trim_start_matches(is_digit_or_dot)));
     }
     let after_number =
-        text.starts_with(|ch: char| ch.is_ascii_digit()).then(|| text.trim_start_matches(is_in_number))?;
+        text.starts_with(|ch: char| ch.is_ascii_digit()).then(|| text.trim_start_matches(is_digit_or_dot))?;
     let unit_and_rest = after_number.strip_prefix(' ').unwrap_or(after_number);
     let after_unit = unit_and_rest.strip_prefix("ms").or_else(|| unit_and_rest.strip_prefix('s'))?;
     (!after_unit.starts_with(char::is_alphanumeric)).then_some(("<duration>", after_unit))

@@ -93,7 +93,7 @@ impl Session {
         }
     }
 
-    /// Runs a command, or the previous one if it is empty. It must succeed and print what the page shows.
+    /// Runs `command`, or the previous command if it is empty. Asserts that it succeeds and prints `expected_output`.
     pub fn run(&mut self, location: &str, command: &str, expected_output: &str) {
         if is_serve_command(command) {
             return self.start_server(location, command);
@@ -122,7 +122,7 @@ impl Session {
         }
     }
 
-    /// Waits until the SMTP server has `count` emails for `address`, and returns the subjects of all that it has.
+    /// Waits until the SMTP server has `count` emails for `address`, and returns all subjects sent to that address.
     pub fn subjects_sent_to(&self, address: &str, count: usize) -> Vec<String> {
         wait_until(&format!("{count} emails reach {address}"), TIMEOUT, || {
             let emails = self.smtp.messages().into_iter().filter(|email| email.to == [address]);
@@ -131,7 +131,7 @@ impl Session {
         })
     }
 
-    /// Runs the previous command once and returns its output, or what is wrong with it.
+    /// Runs the previous command once and returns its output, or a description of the failure or mismatch.
     fn try_previous_command(&self, expected_output: &str) -> Result<String, String> {
         let process_output = self.shell_command(&self.previous_command).output().unwrap();
         let output = String::from_utf8_lossy(&[process_output.stdout, process_output.stderr].concat()).into_owned();
@@ -175,7 +175,7 @@ impl Session {
         });
     }
 
-    /// Stops the server as Ctrl-C would. It then removes its address file.
+    /// Stops the server gracefully with SIGTERM, so that it removes its address file.
     fn stop_server(&mut self) {
         if let Some(mut server) = self.server.take() {
             kill_process(Pid::from_child(&server), Signal::TERM).unwrap();

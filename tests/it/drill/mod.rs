@@ -58,7 +58,7 @@ fn disabling_a_guard_shows_the_damage_it_prevents() {
     for guard in guards {
         assert_eq!(guard["shows_damage"], true, "disabling the guard shows no damage: {guard}");
     }
-    let result_without = |guard: &str, fault: &str, class: &str| {
+    let result_without_guard = |guard: &str, fault: &str, class: &str| {
         let is_match = |row: &&Value| row["guard"] == guard && row["fault"] == fault && row["class"] == class;
         let row = rows(full_report()).iter().find(is_match).unwrap_or_else(|| panic!("{guard}, {fault}, {class}"));
         (row["without"]["received"].as_u64().unwrap(), row["without"]["broken"].to_string())
@@ -91,7 +91,7 @@ fn disabling_a_guard_shows_the_damage_it_prevents() {
         ("a time-out is unknown", "a time-out after the provider took it", at_most_once, 2, "P3"),
         ("one key for all attempts", "a time-out after the provider took it", at_least_once, 2, "P4"),
     ] {
-        let (actual_copies, broken_guarantees) = result_without(guard, fault, class);
+        let (actual_copies, broken_guarantees) = result_without_guard(guard, fault, class);
         assert!(
             actual_copies == expected_copies && broken_guarantees.contains(guarantee),
             "{guard}, {fault}, {class}: {actual_copies}, {broken_guarantees}"
@@ -194,7 +194,7 @@ fn without_redis_the_error_says_how_to_get_one() {
     );
 }
 
-/// The guard switches live in `belfry-drill`, and only the `drill` command may refer to that crate.
+/// The switches that disable guards are in `belfry-drill`, and only the `drill` command may refer to that crate.
 #[test]
 fn guards_can_be_switched_off_in_a_drill_only() {
     fn find_references(folder: &Path, referencing_files: &mut BTreeSet<String>) {

@@ -26,7 +26,7 @@ const ITEM_COUNT: usize = 10_000;
 /// Number of items added while the others become due.
 const LATE_ITEM_COUNT: usize = 1_000;
 /// Every nth item is cancelled.
-const CANCEL_EVERY: usize = 7;
+const CANCEL_EVERY_NTH: usize = 7;
 /// How long before the due time the adding and cancelling start.
 const LEAD_TIME: Duration = Duration::from_millis(1_500);
 
@@ -96,7 +96,7 @@ async fn accept_all(
     ids
 }
 
-/// Cancels the items one by one: the first ones before they are due, the last ones after.
+/// Cancels the items one by one while the clock passes `due_at`, and records each outcome in `cancellations`.
 async fn cancel_all(cluster: &TestCluster, due_at: UnixMs, ids: &[NotificationId], cancellations: &Cancellations) {
     for (index, id) in ids.iter().enumerate() {
         let (cancel_result, _) =
@@ -141,7 +141,7 @@ async fn run_notification_burst(cluster: TestCluster) {
     let due_at = cluster.future_minute();
     let ids = accept_all(&cluster, due_at, 0..ITEM_COUNT).await;
     let cancellations = Cancellations::default();
-    let ids_to_cancel: Vec<_> = ids.iter().copied().step_by(CANCEL_EVERY).collect();
+    let ids_to_cancel: Vec<_> = ids.iter().copied().step_by(CANCEL_EVERY_NTH).collect();
     cluster.advance_to_just_before(LEAD_TIME, due_at);
     let ((), late_ids) =
         tokio::join!(cancel_all(&cluster, due_at, &ids_to_cancel, &cancellations), accept_late_items(&cluster, due_at));
@@ -191,7 +191,7 @@ async fn store_schedule(cluster: &TestCluster, due_at: UnixMs, schedule_index: u
     new_schedule.notification_id(due_at)
 }
 
-/// Removes half of the schedules and pauses the rest, the first ones before they are due.
+/// Removes half of the schedules and pauses the rest, recording whether each was stopped before `due_at`.
 async fn stop_schedules(
     cluster: &TestCluster,
     due_at: UnixMs,
@@ -226,7 +226,7 @@ async fn run_schedule_burst(cluster: TestCluster) {
         );
     }
     let cancellations = Cancellations::default();
-    let indexes_to_stop: Vec<usize> = (0..ids.len()).step_by(CANCEL_EVERY).collect();
+    let indexes_to_stop: Vec<usize> = (0..ids.len()).step_by(CANCEL_EVERY_NTH).collect();
     cluster.advance_to_just_before(LEAD_TIME, due_at);
     let (mut late_ids, mut stop_batches) = (Vec::new(), indexes_to_stop.chunks(8));
     for start in (ITEM_COUNT - LATE_ITEM_COUNT..ITEM_COUNT).step_by(8) {

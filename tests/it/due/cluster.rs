@@ -37,7 +37,7 @@ use tokio::sync::{mpsc, watch};
 
 pub const NODE_COUNT: usize = 3;
 
-/// Records how often each notification was sent, and when it was first sent.
+/// Maps each sent notification to (send count, time of the first send).
 pub struct SendLog {
     clock: Arc<ShiftedClock>,
     sends: Mutex<HashMap<NotificationId, (u32, UnixMs)>>,

@@ -25,14 +25,14 @@ impl RelayFixture {
     fn start(script: SmtpScript, providers: &[&str]) -> Self {
         let runtime = Runtime::new().unwrap();
         let [main, backup] = [script, SmtpScript::default()].map(|script| runtime.block_on(SmtpStub::start(script)));
-        let provider = |name: &str, stub: &SmtpStub| {
+        let provider_config = |name: &str, stub: &SmtpStub| {
             let url = stub.url();
             format!("[providers.{name}]\nkind = 'smtp'\nurl = '{url}'\nfrom = 'shop@example.com'\nconnections = 4\n")
         };
         let config = format!(
             "[channels.email]\nproviders = {providers:?}\n{}{}[classes.receipt.retry]\nbase = '50ms'\ncap = '100ms'\n",
-            provider("main", &main),
-            provider("backup", &backup)
+            provider_config("main", &main),
+            provider_config("backup", &backup)
         );
         Self { server: LiveServer::start(runtime, &config, &[]), main, backup, config }
     }
@@ -64,7 +64,7 @@ impl RelayFixture {
     }
 
     /// Makes `main` accept everything, and reloads as an operator would.
-    fn fix_main(&self) {
+    fn fix_main_relay(&self) {
         self.main.set_script(SmtpScript::default());
         self.server.reload(&self.config);
     }
@@ -107,7 +107,7 @@ fn without_a_second_provider_emails_wait_for_the_quota() {
 }
 
 #[test]
-fn a_node_whose_providers_all_have_an_account_error_stays_ready_as_with_rejected_credentials() {
+fn a_node_stays_ready_when_every_provider_has_a_quota_or_credential_error() {
     for (reply, cause) in
         [("550 5.4.5 Daily limit", "(quota_exceeded)"), ("530 5.7.0 Authentication required", "(credential_refused)")]
     {
@@ -154,7 +154,7 @@ fn a_refused_sender_holds_only_its_own_emails() {
     relays.main.set_script(SmtpScript::default().when_contains(SmtpStage::Mail, "tenant.example", refusal));
     let code_notification = expect_final_state(&relays.server, &relays.send("code", "bob", None), "accepted");
     assert!(!code_notification.to_string().contains("deferred"), "{code_notification}");
-    relays.fix_main();
+    relays.fix_main_relay();
     expect_final_state(&relays.server, &held_id, "accepted");
     assert_eq!(relays.readiness_details("sender"), [""; 0]);
 }
@@ -173,7 +173,7 @@ fn a_streak_of_unrecognised_refusals_fails_over_and_leaves_dead_letters() {
 }
 
 #[test]
-fn trials_during_a_streak_fail_no_further_email() {
+fn circuit_trial_calls_during_a_refusal_streak_fail_no_more_emails() {
     let relays = RelayFixture::start(refusing_script(SmtpStage::Data, UNRECOGNISED_REPLY), &["main"]);
     let ids = relays.send_receipt_emails(14);
     let has_failed_or_deferred = |delivery: &Value| delivery["state"] == "failed" || delivery["state"] == "deferred";

@@ -31,12 +31,12 @@ fn pdf_bytes() -> Vec<u8> {
 fn start_app() -> (LiveServer, SmtpStub) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let stub = runtime.block_on(SmtpStub::start(SmtpScript::default()));
-    let sections = format!(
+    let config = format!(
         "[channels.email]\nproviders = [\"main\"]\n[providers.main]\nkind = \"smtp\"\nurl = \"{}\"\n\
          from = \"Shop <no-reply@example.com>\"\n",
         stub.url()
     );
-    (LiveServer::start_persistent(runtime, &sections, &[]), stub)
+    (LiveServer::start_persistent(runtime, &config, &[]), stub)
 }
 
 fn email_request(to: &str) -> Value {
@@ -97,14 +97,14 @@ fn identical_attachments_are_stored_once_and_sent_with_every_email() {
 fn a_templated_email_includes_the_requests_headers_and_attachments() {
     let (server, stub) = start_app();
     let sample: Value = serde_json::from_str(SAMPLE_DATA).unwrap();
-    let bill =
+    let bill_attachment =
         json!({ "filename": "bill.pdf", "content_type": "application/pdf", "base64": STANDARD.encode(pdf_bytes()) });
-    let extras = json!({
+    let content_overrides = json!({
         "from": "Billing <billing@example.com>", "reply_to": ["help@example.com"], "cc": ["eve@example.com"],
-        "headers": { "X-Order": "42" }, "attachments": [bill],
+        "headers": { "X-Order": "42" }, "attachments": [bill_attachment],
     });
     let body = json!({ "class": "receipt", "to": { "email": "ann@example.com" }, "template": "order_shipped",
-        "data": sample, "content": extras });
+        "data": sample, "content": content_overrides });
     let notification = server.wait_until_terminal(&server.send("bill", &body));
     let slots: Vec<_> = notification["deliveries"]
         .as_array()

@@ -50,7 +50,7 @@ fn a_resend_has_the_same_id_and_another_installation_has_its_own() {
 }
 
 #[test]
-fn a_notification_keeps_the_derivation_that_it_was_accepted_with() {
+fn a_notification_keeps_the_message_id_format_that_it_was_accepted_with() {
     let runtime = Runtime::new().unwrap();
     let relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
     let mut server = LiveServer::start_persistent(runtime, &config(&relay, true), &[]);
@@ -67,10 +67,10 @@ fn a_notification_keeps_the_derivation_that_it_was_accepted_with() {
 }
 
 #[test]
-fn a_retry_of_a_lost_accept_has_the_same_id_unless_it_has_a_new_login_code() {
+fn a_request_retried_after_a_restore_keeps_its_message_id_unless_it_is_a_login_code() {
     let runtime = Runtime::new().unwrap();
     let relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
-    let message_keys = |server: &LiveServer| {
+    let send_and_get_message_keys = |server: &LiveServer| {
         let code_request = json!({"recipient": "ann", "purpose": "login", "to": {"email": "ann@example.com"}});
         let code = server.post("/v1/codes", "login-1", &code_request);
         [server.send("order-1", &email_request()).as_str(), code["notification"]["id"].as_str().unwrap()].map(|id| {
@@ -81,11 +81,11 @@ fn a_retry_of_a_lost_accept_has_the_same_id_unless_it_has_a_new_login_code() {
     let backup_path = original_server.dir.path().join("backup.db");
     let connection = rusqlite::Connection::open(original_server.dir.path().join("belfry.db")).unwrap();
     connection.execute("VACUUM INTO ?1", [backup_path.to_str().unwrap()]).unwrap();
-    let [order_key, code] = message_keys(&original_server);
+    let [order_key, code_key] = send_and_get_message_keys(&original_server);
     let restored_server = LiveServer::start_with(Runtime::new().unwrap(), None, &config(&relay, false), |dir| {
         std::fs::copy(&backup_path, dir.path().join("belfry.db")).unwrap();
     });
-    let [retried_order_key, retried_code_key] = message_keys(&restored_server);
+    let [retried_order_key, retried_code_key] = send_and_get_message_keys(&restored_server);
     assert_eq!(order_key, retried_order_key);
-    assert_ne!(code, retried_code_key);
+    assert_ne!(code_key, retried_code_key);
 }

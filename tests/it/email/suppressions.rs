@@ -83,7 +83,7 @@ fn only_the_address_that_bounces_is_suppressed() {
         (1, &json!(bob), &json!("hard_bounce"))
     );
     assert_eq!(suppression["origin"], first_notification["deliveries"][1]["id"]);
-    // Only the codes are stored, because the text of the server's reply may contain an address.
+    // Only the SMTP status codes are stored, because the text of the server's reply may contain an address.
     assert_eq!(suppression["note"], "550 5.1.1");
     let emails_before = app.stub.messages().len();
     let second_notification = app.send_and_wait("second", &body);
@@ -137,7 +137,7 @@ fn a_delivery_suppressed_while_waiting_is_not_retried() {
     assert_eq!(app.stub.messages().len(), 0);
 }
 
-/// Rejections caused by Belfry's login, a full mailbox or a policy do not mean that the mailbox does not exist.
+/// A rejection caused by Belfry's credentials, a full mailbox or a policy does not prove that the address is invalid.
 #[test]
 fn other_rejections_create_no_suppressions() {
     let script = SmtpScript::default().when_contains(
@@ -169,7 +169,7 @@ fn other_rejections_create_no_suppressions() {
     assert_eq!(app.suppressions(), Vec::<Value>::new());
 }
 
-/// A resend would give a recipient who got the first copy a second one with a different Message-ID and sender, so the
+/// The recipient may already have the first copy, and a resend would have a different Message-ID and sender, so the
 /// delivery is parked instead.
 #[test]
 fn a_resend_after_an_unknown_outcome_is_parked_if_the_sender_has_changed() {

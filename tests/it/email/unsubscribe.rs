@@ -58,8 +58,8 @@ impl UnsubscribeApp {
         link.strip_prefix(PUBLIC_URL).unwrap().to_owned()
     }
 
-    fn set_link_keys(&self, lines: &[&str]) {
-        std::fs::write(self.server.dir.path().join("links"), lines.join("\n")).unwrap();
+    fn set_link_keys(&self, keys: &[&str]) {
+        std::fs::write(self.server.dir.path().join("links"), keys.join("\n")).unwrap();
         self.server.reload(&self.config);
     }
 
@@ -107,7 +107,7 @@ fn both_unsubscribe_headers_are_added_to_the_maximum_number_of_custom_headers() 
 
 /// RFC 8058, section 4: the DKIM signature must cover both unsubscribe headers.
 #[test]
-fn the_signature_covers_both_headers() {
+fn the_dkim_signature_covers_both_unsubscribe_headers() {
     if !can_verify_dkim() {
         eprintln!("skipped: dkimpy is not installed for python3; set BELFRY_TEST_PYTHON to an interpreter that has it");
         return;
@@ -135,17 +135,17 @@ fn the_signature_covers_both_headers() {
 fn old_links_work_after_key_rotation_until_their_key_is_removed() {
     let app = UnsubscribeApp::new();
     app.send_and_get_state("a", "marketing");
-    let old_key_path = app.unsubscribe_path();
+    let old_link_path = app.unsubscribe_path();
     app.set_link_keys(&[NEW_LINK_KEY, OLD_LINK_KEY]);
     app.send_and_get_state("b", "marketing");
-    let new_key_path = app.unsubscribe_path();
-    assert_ne!(old_key_path, new_key_path);
-    for path in [&old_key_path, &new_key_path] {
+    let new_link_path = app.unsubscribe_path();
+    assert_ne!(old_link_path, new_link_path);
+    for path in [&old_link_path, &new_link_path] {
         assert_eq!(app.fetch_page("GET", path).0, 200);
     }
     app.set_link_keys(&[NEW_LINK_KEY]);
-    assert_eq!([&old_key_path, &new_key_path].map(|path| app.fetch_page("GET", path).0), [404, 200]);
-    assert_eq!(app.fetch_page("POST", &old_key_path).0, 404);
+    assert_eq!([&old_link_path, &new_link_path].map(|path| app.fetch_page("GET", path).0), [404, 200]);
+    assert_eq!(app.fetch_page("POST", &old_link_path).0, 404);
     assert_eq!(app.send_and_get_state("c", "marketing"), "accepted");
     let no_suppressions: Vec<Value> = Vec::new();
     assert_eq!(app.server.get("/v1/suppressions")["data"], json!(no_suppressions));

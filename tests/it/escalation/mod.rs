@@ -24,7 +24,7 @@ pub(crate) fn final_states(server: &LiveServer, id: &str) -> Vec<String> {
 }
 
 #[test]
-fn seen_stops_the_escalation_without_marking_the_notification_cancelled() {
+fn a_seen_receipt_stops_the_escalation_without_cancelling_the_notification() {
     on_both_stores(CONFIG, |server| {
         let send = || server.call("POST", "/v1/notifications", Some("k"), Some(&alert_request("security", "t"))).1;
         let first_response = send();
@@ -43,7 +43,7 @@ fn seen_stops_the_escalation_without_marking_the_notification_cancelled() {
 }
 
 #[test]
-fn escalates_after_the_delay_or_at_once_when_nothing_can_be_seen() {
+fn escalates_after_the_delay_or_immediately_if_the_push_fails_or_has_no_device() {
     on_both_stores(CONFIG, |server| {
         let unseen_id = server.send("unseen", &alert_request("receipt", "t"));
         let failed_push_id = server.send("failed", &alert_request("security", "sim-permanent"));

@@ -52,7 +52,7 @@ fn an_event_still_being_processed_is_not_redelivered_to_another_reader() {
 }
 
 #[test]
-fn a_channel_that_the_broker_closes_is_opened_again() {
+fn an_amqp_channel_closed_by_the_broker_is_reopened() {
     let (broker, store) = (Broker::start("amqp", |port| port), RedisServer::start_default());
     broker.run_script(
         "control",
@@ -83,7 +83,7 @@ fn an_event_that_crashed_five_readers_is_a_dead_letter_and_blocks_nothing() {
     crashing_connector.subscription.ack_wait = Duration::from_secs(1);
     publish(&broker.url(), [login_event(1)]);
     let mut reader = runtime.block_on(crashing_connector.connect()).unwrap();
-    // Uses the server's delivery count, which may be ahead of the deliveries received here.
+    // Uses the broker's delivery count, which may exceed the number of times this reader has received the event.
     wait_for("the event is delivered five times", || {
         runtime.block_on(reader.receive()).unwrap().iter().any(|message| message.prior_deliveries >= 4)
     });
@@ -103,8 +103,8 @@ fn an_event_that_crashed_five_readers_is_a_dead_letter_and_blocks_nothing() {
         ..ReceivedMessage::default()
     };
     assert_eq!(
-        [4, 5].map(|delivery_count| route_event(
-            &message_with_prior_deliveries(delivery_count),
+        [4, 5].map(|prior_deliveries| route_event(
+            &message_with_prior_deliveries(prior_deliveries),
             "s",
             &rules["s"],
             UnixMs(0)
@@ -183,7 +183,7 @@ fn headers_that_the_nats_client_cannot_parse_block_nothing() {
 }
 
 #[test]
-fn properties_that_lapin_cannot_parse_block_nothing() {
+fn properties_that_the_amqp_client_cannot_parse_block_nothing() {
     const PUBLISH_SCRIPT: &str = r"
 import functools, pika, sys, time
 channel = pika.BlockingConnection(pika.URLParameters(sys.argv[1])).channel()

@@ -24,8 +24,9 @@ use crate::kill::sink::SmtpSink;
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 pub(super) const DISTINCT_EVENT_COUNT: usize = 8_000;
 
+/// Generates a test module for each broker. The literal is the broker's prefix for CloudEvents attribute headers.
 macro_rules! on_every_broker {
-    ($($(#[$only:meta])* $kind:ident $prefix:literal),+) => {$($(#[$only])* mod $kind {
+    ($($(#[$attribute:meta])* $kind:ident $prefix:literal),+) => {$($(#[$attribute])* mod $kind {
         #[test]
         fn structured_and_binary_events_are_deduplicated_and_outcomes_are_published() {
             super::run_round_trip_test(stringify!($kind), $prefix);
@@ -40,7 +41,7 @@ macro_rules! on_every_broker {
 
 on_every_broker!(redis "ce-", nats "ce-", amqp "cloudEvents:", postgres "ce_", #[cfg(feature = "kafka")] kafka "ce_");
 
-/// Returns the connector that a node would use to read `from`.
+/// Returns the connector that a node would use to read the stream, queue or table named `from`.
 pub(super) fn source_connector(url: &str, from: &str) -> SourceConnector {
     let mut subscription = SourceConfig { from: from.into(), ..SourceConfig::default() }.subscription();
     subscription.ack_wait = Duration::from_secs(3);
@@ -111,7 +112,7 @@ fn run_round_trip_test(broker_kind: &'static str, header_prefix: &str) {
 
 /// Starts a TCP proxy in front of a port and returns the proxy's port. Connections are stored in `connections` so that
 /// the test can cut them.
-fn start_proxy(to: u16, connections: Arc<Mutex<Vec<TcpStream>>>) -> u16 {
+fn start_proxy(target_port: u16, connections: Arc<Mutex<Vec<TcpStream>>>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let pipe = |from: &TcpStream, to: &TcpStream| {
@@ -120,7 +121,7 @@ fn start_proxy(to: u16, connections: Arc<Mutex<Vec<TcpStream>>>) -> u16 {
     };
     thread::spawn(move || {
         for client in listener.incoming().map_while(Result::ok) {
-            let Ok(upstream) = TcpStream::connect(("127.0.0.1", to)) else { continue };
+            let Ok(upstream) = TcpStream::connect(("127.0.0.1", target_port)) else { continue };
             pipe(&client, &upstream);
             pipe(&upstream, &client);
             connections.lock().unwrap().push(client);
@@ -138,6 +139,7 @@ pub(super) fn wait_until_all_received(sink: &SmtpSink) {
     });
 }
 
+/// Overrides the `login_code` template with a minimal one whose subject, the code, identifies the event.
 pub(super) fn write_small_template(server_dir: &ServerDir) {
     let template_dir = server_dir.folder().join("templates/login_code");
     fs::create_dir_all(&template_dir).unwrap();
@@ -150,6 +152,7 @@ pub(super) fn write_small_template(server_dir: &ServerDir) {
     }
 }
 
+/// Publishes events while killing the node, cutting its connections and restarting the broker, then replays them all.
 fn run_chaos_test(broker_kind: &'static str) {
     let (smtp_sink, connections) = (SmtpSink::start(), Arc::default());
     let mut broker = Broker::start(broker_kind, |port| start_proxy(port, Arc::clone(&connections)));

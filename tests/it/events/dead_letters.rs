@@ -11,7 +11,7 @@ pub(super) fn email_request(to: &str) -> Value {
     json!({"class": "receipt", "to": {"email": format!("{to}@example.com")}, "content": {"subject": "s", "text": "t"}})
 }
 
-fn wait_for_state(server: &LiveServer, redrive_path: &str, state: &str) -> Value {
+fn wait_for_redrive_state(server: &LiveServer, redrive_path: &str, state: &str) -> Value {
     wait_with_progress(state, TIMEOUT, || {
         let redrive = server.get(redrive_path);
         if redrive["state"] == state { Ok(redrive) } else { Err(redrive) }
@@ -20,7 +20,7 @@ fn wait_for_state(server: &LiveServer, redrive_path: &str, state: &str) -> Value
 
 fn create_redrive(server: &LiveServer, key: &str, body: &Value) -> String {
     let redrive_path = format!("/v1/redrives/{}", server.post("/v1/redrives", key, body)["id"].as_str().unwrap());
-    wait_for_state(server, &redrive_path, "ready");
+    wait_for_redrive_state(server, &redrive_path, "ready");
     redrive_path
 }
 
@@ -38,9 +38,9 @@ fn run_cli(server: &LiveServer, args: &str) -> String {
 #[test]
 fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
     let broker = RedisServer::start_default();
-    let rules = "[classes.receipt]\ncaps = ['one']\n[classes.security]\nresend_limit = 0\n\
+    let class_and_cap_config = "[classes.receipt]\ncaps = ['one']\n[classes.security]\nresend_limit = 0\n\
         [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1h'\nthen = 'suppress'\n";
-    let fixed_config = source_config(&broker.url(), "") + ROUTE + rules;
+    let fixed_config = source_config(&broker.url(), "") + ROUTE + class_and_cap_config;
     on_both_stores(&fixed_config.replace("/email", "/emial"), |server| {
         let mut events = [0, 1, 2, 3, 4].map(login_event);
         events[1]["time"] = json!((jiff::Timestamp::now() - jiff::SignedDuration::from_hours(240)).to_string());
@@ -66,7 +66,7 @@ fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
             [post_redrive_action(server, &redrive_path, "resume"), post_redrive_action(server, &redrive_path, "start")],
             [409, 200]
         );
-        let finished_redrive = wait_for_state(server, &redrive_path, "done");
+        let finished_redrive = wait_for_redrive_state(server, &redrive_path, "done");
         assert_eq!(["frozen", "redriven", "already", "left"].map(|name| &finished_redrive[name]), [4, 2, 1, 1]);
         assert_eq!(
             (server.wait_until_terminal(late_notification["id"].as_str().unwrap()), notification_count(server)),
@@ -92,7 +92,7 @@ fn redrives_of_the_same_dead_letters_on_two_nodes_send_each_once() {
             .for_each(|redrive_path| assert_eq!(post_redrive_action(&node_b, redrive_path, "start"), 200));
         drop(node_b);
         for redrive_path in &redrive_paths {
-            let finished_redrive = wait_for_state(&node_a, redrive_path, "done");
+            let finished_redrive = wait_for_redrive_state(&node_a, redrive_path, "done");
             assert_eq!(["found", "frozen"].map(|name| &finished_redrive[name]), [180, 30]);
         }
         assert_eq!(notification_count(&node_a), 60);
@@ -108,19 +108,22 @@ fn the_cli_sends_a_canary_and_the_rest_only_on_request() {
     publish(&broker.url(), (0..6).map(login_event));
     wait_until_drained(&broker);
     server.reload(&fixed_config);
-    let run_with_id =
+    let run_dead_letters_command =
         |args: &str, id: &Value| run_cli(&server, &format!("dead-letters {args} {}", id.as_str().unwrap()));
     let first_id = |path: &str| server.get(path)["data"][0]["id"].take();
-    assert!(run_with_id("show", &first_id("/v1/dead-letters")).contains("@example.com"));
-    run_with_id("drop", &first_id("/v1/dead-letters"));
+    assert!(run_dead_letters_command("show", &first_id("/v1/dead-letters")).contains("@example.com"));
+    run_dead_letters_command("drop", &first_id("/v1/dead-letters"));
     assert!(run_cli(&server, "dead-letters redrive --source s --canary 2").contains("5 of 5 would be redriven"));
     for _ in 0..2 {
-        assert!(run_with_id("start", &first_id("/v1/redrives")).contains("The canary batch is done: 2 of 5 redriven"));
+        assert!(
+            run_dead_letters_command("start", &first_id("/v1/redrives"))
+                .contains("The canary batch is done: 2 of 5 redriven")
+        );
     }
-    assert!(run_with_id("abort", &first_id("/v1/redrives")).contains("aborted"));
+    assert!(run_dead_letters_command("abort", &first_id("/v1/redrives")).contains("aborted"));
     assert_eq!(notification_count(&server), 2);
     run_cli(&server, "dead-letters redrive --reason emial --canary 1 --yes");
-    assert!(run_with_id("resume", &first_id("/v1/redrives")).contains("done: 3 of 3 redriven"));
+    assert!(run_dead_letters_command("resume", &first_id("/v1/redrives")).contains("done: 3 of 3 redriven"));
     assert_eq!((notification_count(&server), run_cli(&server, "dead-letters list")), (5, "No dead letters.".into()));
     assert!(run_cli(&server, "sources pause s --output json").contains("paused_since"));
 }
@@ -128,9 +131,9 @@ fn the_cli_sends_a_canary_and_the_rest_only_on_request() {
 #[test]
 fn an_event_without_a_time_cannot_be_redriven_once_its_dead_letter_outlives_the_window() {
     let broker = RedisServer::start_default();
-    let short_window = "[classes.receipt]\nwindow = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
+    let short_window_config = "[classes.receipt]\nwindow = '2s'\nexpiry = '1s'\nlease = '1s'\nreceipt_window = '1s'\n\
         keep_content = '1s'\nretry = { base = '10ms', cap = '100ms' }\n";
-    let fixed_config = source_config(&broker.url(), "") + ROUTE + short_window;
+    let fixed_config = source_config(&broker.url(), "") + ROUTE + short_window_config;
     let server = start_node(&fixed_config.replace("/email", "/emial"));
     broker.query::<()>(&["XADD", "e", "1-1", "data", &login_event(1).to_string()]);
     wait_until_drained(&broker);
@@ -155,6 +158,6 @@ fn an_event_for_a_missing_workflow_is_redriven_once_the_workflow_exists() {
     let trigger_count = || server.get("/v1/workflows/tour/triggers")["data"].as_array().unwrap().len();
     assert_eq!((server.get(&redrive_path)["preview"]["safe"].take(), trigger_count()), (json!(1), 0));
     assert_eq!(post_redrive_action(&server, &redrive_path, "start"), 200);
-    assert_eq!(wait_for_state(&server, &redrive_path, "done")["redriven"], 1);
+    assert_eq!(wait_for_redrive_state(&server, &redrive_path, "done")["redriven"], 1);
     assert_eq!((trigger_count(), server.get("/v1/dead-letters")["data"].take()), (1, json!([])));
 }

@@ -17,7 +17,7 @@ use super::{
 use crate::server::LiveServer;
 
 #[test]
-fn offsets_follow_the_store_and_rebalances_cause_no_duplicates() {
+fn offsets_are_committed_only_for_stored_events_and_rebalances_cause_no_duplicates() {
     let (cluster, store) = (MockCluster::new(1).unwrap(), RedisServer::start_default());
     cluster.create_topic("e", 4, 1).unwrap();
     let url = format!("kafka://{}", cluster.bootstrap_servers());
@@ -41,7 +41,7 @@ fn offsets_follow_the_store_and_rebalances_cause_no_duplicates() {
     wait_elapsed(Duration::from_secs(3));
     wait_for_readiness_detail(&server, "s: lag 20");
     store.query::<()>(&["CONFIG", "SET", "maxmemory", "0"]);
-    // Commits fail, so each new group member starts before the events that its predecessor has already consumed.
+    // Make offset commits fail, so that each new group member rereads the events that its predecessor consumed.
     cluster
         .request_errors(RDKafkaApiKey::OffsetCommit, &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS; 200]);
     for round in 1..4 {

@@ -21,10 +21,12 @@ use crate::server::LiveServer;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
+/// Configuration of the route `r`, which turns each `shop.*` event into an email.
 const ROUTE: &str =
     "[routes.r]\ntype = 'shop.*'\nclass = 'receipt'\ntemplate = 'login_code'\nto.email = '/data/email'\n";
 
-/// Returns the configuration of a transport and its source. `extra_keys` holds additional keys for the source.
+/// Returns the configuration of the transport `t` and its source `s`, which reads from `e`. `extra_keys` holds
+/// additional keys for the source.
 fn source_config(url: &str, extra_keys: &str) -> String {
     format!("[transports.t]\nurl = '{url}'\n[sources.s]\ntransport = 't'\nfrom = 'e'\nack_wait = '3s'\n{extra_keys}\n")
 }

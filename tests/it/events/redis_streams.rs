@@ -84,16 +84,21 @@ fn a_reload_picks_up_a_new_password() {
     let broker = RedisServer::start_default();
     publish(&broker.url(), [login_event(1)]);
     broker.query::<()>(&["CONFIG", "SET", "requirepass", "new"]);
-    let config = |file: &str| source_config(&format!("{}'\npassword_file = '{{dir}}/{file}", broker.url()), "") + ROUTE;
-    let server = LiveServer::start(Runtime::new().unwrap(), &config("old"), &[("old", "old"), ("new", "new")]);
+    let config_with_password_file =
+        |file: &str| source_config(&format!("{}'\npassword_file = '{{dir}}/{file}", broker.url()), "") + ROUTE;
+    let server = LiveServer::start(
+        Runtime::new().unwrap(),
+        &config_with_password_file("old"),
+        &[("old", "old"), ("new", "new")],
+    );
     wait_for_readiness_detail(&server, "s: lag unknown: ");
-    server.reload(&config("new"));
+    server.reload(&config_with_password_file("new"));
     wait_for("the event is accepted", || notification_count(&server) == 1);
 }
 
 #[test]
 fn an_event_of_another_region_is_a_dead_letter_or_skipped_and_never_accepted() {
-    for (foreign_events_setting, fate, expected_count) in
+    for (foreign_events_setting, fate, expected_dead_letters) in
         [("", "dead_letter", 1), ("foreign_events = 'skip'", "elsewhere", 0)]
     {
         let broker = RedisServer::start_default();
@@ -109,7 +114,7 @@ fn an_event_of_another_region_is_a_dead_letter_or_skipped_and_never_accepted() {
         let dead_letters = server.get("/v1/dead-letters?kind=event").to_string();
         assert_eq!(
             (notification_count(&server), dead_letters.matches("belongs to region us").count()),
-            (0, expected_count),
+            (0, expected_dead_letters),
             "{dead_letters}"
         );
     }

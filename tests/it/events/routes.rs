@@ -139,7 +139,7 @@ fn routes_test_shows_what_an_event_would_become() {
 }
 
 #[test]
-fn colliding_routes_and_stale_events_are_dead_letters_and_a_flat_entry_is_plain_json() {
+fn colliding_routes_and_stale_events_are_dead_letters_and_stream_entry_fields_are_read_as_json() {
     let broker = RedisServer::start_default();
     let colliding_route = |name| ROUTE.replace("routes.r", name).replace("shop.*", "twin") + "unique = '/id'\n";
     let server = start_node(

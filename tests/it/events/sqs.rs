@@ -29,7 +29,7 @@ fn connector(url: &str, from: &str, secret: &str) -> SourceConnector {
 }
 
 async fn next_batch(source: &mut dyn EventSource) -> Vec<ReceivedMessage> {
-    let receive_until_some = async {
+    let receive_non_empty_batch = async {
         loop {
             let batch = source.receive().await.unwrap();
             if !batch.is_empty() {
@@ -37,10 +37,10 @@ async fn next_batch(source: &mut dyn EventSource) -> Vec<ReceivedMessage> {
             }
         }
     };
-    tokio::time::timeout(TIMEOUT, receive_until_some).await.expect("no message arrived")
+    tokio::time::timeout(TIMEOUT, receive_non_empty_batch).await.expect("no message arrived")
 }
 
-fn server_dir(moto: &Moto, sink: &SmtpSink) -> ServerDir {
+fn create_server_dir(moto: &Moto, sink: &SmtpSink) -> ServerDir {
     let config = format!(
         "[transports.t]\nurl = '{}'\npassword_file = 'aws-key'\n\
          [sources.s]\ntransport = 't'\nfrom = 'e'\nack_wait = '3s'\nmax_deliver = 100\nbatch = 20\n{ROUTE}",
@@ -120,16 +120,16 @@ async fn a_long_poll_is_used_and_visibility_is_extended_after_a_third_of_the_tim
 #[test]
 fn ten_thousand_events_are_each_sent_once_despite_duplicates_and_crashes() {
     let (mut moto, sink) = (Moto::start("sqs"), SmtpSink::start());
-    let server_dir = server_dir(&moto, &sink);
-    // Half of the duplicates follow their original at once; the others arrive after every crash.
+    let server_dir = create_server_dir(&moto, &sink);
+    // Half of the duplicates directly follow their original; the others arrive after the last crash.
     let event_ids: Vec<usize> = (0..DISTINCT_EVENT_COUNT)
         .flat_map(|event_id| vec![event_id; 1 + usize::from(event_id % 8 == 0)])
         .chain((4..DISTINCT_EVENT_COUNT).step_by(8))
         .collect();
     assert_eq!(event_ids.len(), 10_000);
     let mut node = server_dir.start();
-    for (index, portion) in event_ids.chunks(ENQUEUE_BATCH_SIZE).enumerate() {
-        moto.enqueue(portion.iter().copied().map(login_event));
+    for (index, event_id_batch) in event_ids.chunks(ENQUEUE_BATCH_SIZE).enumerate() {
+        moto.enqueue(event_id_batch.iter().copied().map(login_event));
         wait_for_queue_length(&mut moto, ENQUEUE_BATCH_SIZE / 2);
         if [20, 50, 80].contains(&index) {
             node.kill();

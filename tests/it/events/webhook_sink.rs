@@ -59,7 +59,7 @@ fn unconfirmed_sink_events_survive_a_restart_and_do_not_block_others() {
 }
 
 #[test]
-fn a_sink_receives_the_seen_receipts_and_ends_of_runs_that_it_asks_for() {
+fn a_sink_receives_the_seen_and_run_ended_events_that_it_subscribes_to() {
     let runtime = Runtime::new().unwrap();
     let stub = HttpStub::start(&runtime);
     let config = format!(

@@ -25,8 +25,8 @@ use serde_json::json;
 use super::{NOW, fuzz, fuzz_text};
 
 /// Asserts that no stored part of the receipt can hold an address or free text. Returns whether the receipt identifies
-/// a delivery.
-fn check_no_personal_data(receipt: &MailReceipt) -> bool {
+/// a delivery by its tracking mark.
+fn assert_no_personal_data_and_find_mark(receipt: &MailReceipt) -> bool {
     assert!(
         receipt.provider_ref.as_ref().is_none_or(|id| id.len() <= 128 && id.is_ascii() && !id.contains(['@', ' ']))
     );
@@ -42,13 +42,16 @@ fn check_no_personal_data(receipt: &MailReceipt) -> bool {
 
 fn fuzz_provider_events(corpus: &str, parse: fn(&[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>) {
     fuzz(corpus, 1_000, move |body| {
-        parse(body).unwrap_or_default().iter().filter(|receipt| check_no_personal_data(receipt)).count() > 0
+        parse(body).unwrap_or_default().iter().filter(|receipt| assert_no_personal_data_and_find_mark(receipt)).count()
+            > 0
     });
 }
 
 #[test]
 fn bounce_emails_leak_no_personal_data() {
-    fuzz("returned", 1_500, |raw_email| check_no_personal_data(&returned_mail::parse_returned_mail(raw_email)));
+    fuzz("returned", 1_500, |raw_email| {
+        assert_no_personal_data_and_find_mark(&returned_mail::parse_returned_mail(raw_email))
+    });
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn check_no_line_injection(message: &InboundMessage) -> bool {
 }
 
 #[test]
-fn inbound_smtp_email() {
+fn inbound_smtp_email_cannot_inject_lines() {
     let (recipients, rules) = (["ann@example.com".to_owned()], SmtpRules::default());
     fuzz("smtp_in", 3_000, move |raw_email| {
         mail::parse_email(raw_email, &recipients, &rules, "k".into())
@@ -30,7 +30,7 @@ fn inbound_smtp_email() {
 }
 
 #[test]
-fn apprise_request() {
+fn an_apprise_request_cannot_inject_lines() {
     fuzz("apprise", 3_000, |body| {
         let content_type = match body.first() {
             Some(b'{') => "application/json",
@@ -45,7 +45,7 @@ fn apprise_request() {
 }
 
 #[test]
-fn alertmanager_group() {
+fn an_alertmanager_group_cannot_inject_lines() {
     let target = IntegrationTarget { tenant: "default".into(), class: "receipt".into(), entries: Vec::new() };
     fuzz("alerts", 3_000, move |body| {
         AlertGroup::parse(body)

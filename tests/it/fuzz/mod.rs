@@ -82,7 +82,7 @@ fn fuzz(corpus: &str, mutation_count: u64, mut target: impl FnMut(&[u8]) -> bool
     assert!(parsed_count * 50 >= mutation_count, "{corpus}: only {parsed_count} of {mutation_count} mutations parsed");
 }
 
-/// Like [`fuzz`], for a parser of text.
+/// Like [`fuzz`], but converts each input to text, replacing invalid UTF-8.
 fn fuzz_text(corpus: &str, mutation_count: u64, mut target: impl FnMut(&str) -> bool + Send + 'static) {
     fuzz(corpus, mutation_count, move |bytes| target(&String::from_utf8_lossy(bytes)));
 }

@@ -13,8 +13,8 @@ use crate::server::LiveServer;
 #[test]
 fn accepted_json_is_valid_for_serde_and_has_one_canonical_form() {
     fuzz("request", 1_500, |bytes| {
-        let Ok(node) = json::parse(bytes) else { return false };
-        let canonical_form = to_canonical_json(&node);
+        let Ok(parsed_json) = json::parse(bytes) else { return false };
+        let canonical_form = to_canonical_json(&parsed_json);
         assert_eq!(to_canonical_json(&json::parse(canonical_form.as_bytes()).unwrap()), canonical_form);
         match serde_json::from_slice::<Value>(bytes) {
             Ok(serde_value) => assert_eq!(serde_json::from_str::<Value>(&canonical_form).unwrap(), serde_value),
@@ -54,7 +54,7 @@ fn a_notification_and_its_duplicate_are_accepted_or_refused_alike() {
 }
 
 #[test]
-fn cloud_events_in_either_mode() {
+fn structured_and_binary_cloud_events_cannot_inject_request_fields() {
     let config_file = tempfile::NamedTempFile::new().unwrap();
     let config = "[transports.main]\nurl = 'redis://127.0.0.1'\n[sources.shop]\ntransport = 'main'\nfrom = 'events'\n\
                   [routes.login]\ntype = 'com.shop.*'\nclass = 'security'\ntemplate = 'login_code'\nreference = '/id'\n\

@@ -28,7 +28,8 @@ fn assert_valid_outcome(outcome: &Outcome, is_success_status: bool) {
     assert!(provider_text.chars().count() <= 256 && !provider_text.contains(char::is_control), "{outcome:?}");
 }
 
-/// Builds a response from `{"status", "wait", "body"}`. A string body is sent unchanged.
+/// Builds a response from a JSON object with `status`, `wait` (the Retry-After header) and `body`. A string body is
+/// sent unchanged.
 fn response_from_spec(spec: &[u8]) -> Option<HttpsResponse> {
     let spec: Value = serde_json::from_slice(spec).ok()?;
     let status = u16::try_from(spec["status"].as_u64()?).ok().filter(|status| (200..600).contains(status))?;

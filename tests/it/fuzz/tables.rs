@@ -11,11 +11,11 @@ use belfry_test_support::workbook::workbook;
 
 use super::{fuzz, fuzz_text};
 
-/// Returns `None` if the whole file is refused.
+/// Parses `file` in chunks of `chunk_size` bytes and returns its rows, or `None` if the whole file is rejected.
 fn read_audience(file: &[u8], chunk_size: usize) -> Option<Vec<RowResult>> {
-    let ids =
+    let row_id_deriver =
         RowIdDeriver::new(&Secret::new(&[7; 32]), BroadcastId::from_idempotency_key("acme", "live", "", "k"), &[]);
-    let mut reader = AudienceReader::new(Options::default(), ids);
+    let mut reader = AudienceReader::new(Options::default(), row_id_deriver);
     file.chunks(chunk_size).try_for_each(|chunk| reader.push(chunk)).ok()?;
     if let Some(workbook) = reader.finish().ok()? {
         let mut emit = |item| {
@@ -27,7 +27,8 @@ fn read_audience(file: &[u8], chunk_size: usize) -> Option<Vec<RowResult>> {
     std::iter::from_fn(|| reader.next_row().transpose()).collect::<Result<_, _>>().ok()
 }
 
-/// Checks that every row can be stored on one line and has a `to` that the API accepts. Returns whether there are any.
+/// Asserts that every row can be stored on one line and has a `to` that the API accepts. Returns whether there is at
+/// least one row.
 fn check_rows_are_valid(rows: Option<Vec<RowResult>>) -> bool {
     let rows: Vec<_> = rows.into_iter().flatten().flatten().collect();
     for row in &rows {

@@ -27,14 +27,17 @@ fn a_valid_address_is_one_line_and_parses_to_itself() {
     fuzz_text("address", 1_500, |text| {
         let parsers =
             [address::parse_email, address::parse_phone, address::parse_webhook_url, address::parse_webhook_target];
-        let parsed = parsers.iter().filter_map(|parse| Some((parse, parse(text).ok()?))).inspect(|(parse, parsed)| {
-            assert!(!parsed.0.contains(char::is_control));
-            assert_eq!(parse(&parsed.0).map(|reparsed| reparsed.0).as_ref(), Ok(&parsed.0));
-            assert!(ChannelKind::ALL.iter().all(|channel| !address::mask(*channel, parsed).contains(char::is_control)));
-        });
+        let parsed_addresses =
+            parsers.iter().filter_map(|parse| Some((parse, parse(text).ok()?))).inspect(|(parse, parsed)| {
+                assert!(!parsed.0.contains(char::is_control));
+                assert_eq!(parse(&parsed.0).map(|reparsed| reparsed.0).as_ref(), Ok(&parsed.0));
+                assert!(
+                    ChannelKind::ALL.iter().all(|channel| !address::mask(*channel, parsed).contains(char::is_control))
+                );
+            });
         let mailbox =
             address::parse_mailbox(text).inspect(|mailbox| assert!(!mailbox.email.0.contains(char::is_control)));
-        parsed.count() > 0 || mailbox.is_ok()
+        parsed_addresses.count() > 0 || mailbox.is_ok()
     });
 }
 
@@ -77,7 +80,7 @@ fn apply_edit(token: &str, edit: &str) -> Option<String> {
 }
 
 #[test]
-fn link_tokens_and_marks_cannot_be_tampered_with() {
+fn link_tokens_and_tracking_marks_cannot_be_tampered_with() {
     let (sealing_key, mark_key) = (SealingKey::new(&[7; 32]), MarkKey::new(&[7; 32]));
     let link: LinkPayload =
         serde_json::from_str(r#"{"t": "acme", "e": "live", "r": "ann", "c": "marketing", "u": 1}"#).unwrap();

@@ -34,8 +34,8 @@ fn open_stream(server: &LiveServer, last_event_id: &str) -> reqwest::Response {
     server.runtime.block_on(async { request.timeout(Duration::from_secs(60)).send().await.unwrap() })
 }
 
-/// Reads the stream up to the next unread count. Returns the messages with their states followed by the count, and the
-/// last event id.
+/// Reads the stream up to the next unread count. Returns (summary, last event id). The summary lists each message's
+/// title and state and then the count, such as `a unread, 1`.
 fn read_until_unread_count(server: &LiveServer, stream: &mut reqwest::Response) -> (String, String) {
     let mut stream_text = String::new();
     while !(stream_text.contains("event: unread") && stream_text.ends_with("\n\n")) {
@@ -169,7 +169,7 @@ fn a_token_grants_temporary_access_to_one_inbox_from_configured_origins() {
 }
 
 #[test]
-fn the_bell_works_in_chromium() {
+fn the_inbox_bell_widget_works_in_chromium() {
     let server = LiveServer::start(Runtime::new().unwrap(), &CONFIG.replace("https://app.example.com", "*"), &[]);
     stdout_of(node(include_str!("bell.cjs")).args([&server.url(), crate::server::KEY]));
 }

@@ -14,6 +14,7 @@ const OPS_TARGET_CONFIG: &str =
     "[integrations.targets.ops]\nto = ['mailto:ops@example.com', 'critical=sms:+46701234567']\n";
 const TIMEOUT: Duration = Duration::from_secs(90);
 
+/// An Alertmanager process and the port of its API.
 struct Alertmanager(Child, u16);
 
 impl Alertmanager {

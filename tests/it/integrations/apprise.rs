@@ -25,7 +25,7 @@ assert not notify('tags=nobody', body='Lost') and not notify('', key='guess', bo
 "#;
 
 #[test]
-fn apprise_itself_reaches_a_target_by_form_and_by_json() {
+fn the_apprise_library_notifies_a_target_with_form_and_json_bodies() {
     let server = start_node(OPS_TARGET_CONFIG, &[]);
     let (file, attachment_bytes) = (server.dir.path().join("log.txt"), b"\xe5\r\n--\n\0end\r\n");
     std::fs::write(&file, attachment_bytes).unwrap();

@@ -1,4 +1,4 @@
-//! Tests shadow mode: Belfry accepts and decides without sending, is compared with the old system, and then takes over.
+//! Tests shadow mode: Belfry processes requests without sending, is compared with the old system, then takes over.
 
 use std::process::Command;
 
@@ -75,7 +75,7 @@ fn exactly_the_injected_differences_are_found() {
 }
 
 #[test]
-fn an_unreadable_list_is_an_error_rather_than_a_match() {
+fn an_unreadable_comparison_file_is_an_error_rather_than_a_match() {
     let server = start_node("", &[]);
     for (file, expected_error) in [
         (("old.csv", "key\n"), "has no rows"),

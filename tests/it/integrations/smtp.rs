@@ -15,7 +15,7 @@ use super::{SMTP_CONFIG, list_notifications, messages_to, start_node};
 use crate::cli::server_process::ServerProcess;
 use crate::server::{KEY, LiveServer, on_both_stores};
 
-const ANN: &str = "ann@example.com";
+const ANN_ADDRESS: &str = "ann@example.com";
 const EMAIL: &str = "Message-ID: <1@shop.example>\r\nSubject: Hello\r\n\r\nHello\r\n";
 
 struct SmtpClient(BufReader<TcpStream>);
@@ -77,13 +77,13 @@ fn auth_command(key: &str) -> String {
 fn an_email_is_deduplicated_per_recipient_across_split_retries() {
     on_both_stores(SMTP_CONFIG, |server| {
         let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
-        let first_reply = client.send_email(&[ANN, "bo@example.com"], EMAIL, "250 2.0.0 Queued as ntf_");
+        let first_reply = client.send_email(&[ANN_ADDRESS, "bo@example.com"], EMAIL, "250 2.0.0 Queued as ntf_");
         let relayed_email = format!("Received: by another relay\r\nX-Spam-Score: 2\r\n{EMAIL}");
         let duplicate_reply = client.send_email(&["Ann@Example.com"], &relayed_email, "250 2.0.0 Already queued");
         assert!(first_reply.contains(duplicate_reply.rsplit(' ').next().unwrap()), "{first_reply} {duplicate_reply}");
         client.send_email(&["bo@example.com", "cy@example.com"], EMAIL, "250 2.0.0 Queued");
-        client.send_email(&[ANN], &EMAIL.replace("\nHello", "\nBye"), "554 5.6.0 The Message-ID");
-        assert_eq!([ANN, "bo@example.com", "cy@example.com"].map(|to| messages_to(server, to).len()), [1; 3]);
+        client.send_email(&[ANN_ADDRESS], &EMAIL.replace("\nHello", "\nBye"), "554 5.6.0 The Message-ID");
+        assert_eq!([ANN_ADDRESS, "bo@example.com", "cy@example.com"].map(|to| messages_to(server, to).len()), [1; 3]);
         let metrics = server.metrics();
         assert!(metrics.contains("belfry_smtp_in_total{outcome=\"accepted\"} 3\n"), "{metrics}");
         assert!(metrics.contains("hop=\"smtp\""), "{metrics}");
@@ -98,7 +98,7 @@ fn email_is_rejected_without_authentication_or_with_a_revoked_key() {
     client.expect_reply("220 ");
     client.command("EHLO shop", "250 ");
     client.command("MAIL FROM:<>", "530 ");
-    client.command(&format!("RCPT TO:<{ANN}>"), "503 ");
+    client.command(&format!("RCPT TO:<{ANN_ADDRESS}>"), "503 ");
     client.command("DATA", "503 ");
     client.command(&auth_command(read_only_key["key"].as_str().unwrap()), "535 5.7.8 The API key lacks");
     ["535 ", "535 ", "421 "].into_iter().for_each(|reply| drop(client.command(&auth_command("guess"), reply)));
@@ -107,7 +107,7 @@ fn email_is_rejected_without_authentication_or_with_a_revoked_key() {
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), send_key["key"].as_str().unwrap());
     server.call("DELETE", &format!("/v1/keys/{}", send_key["id"].as_str().unwrap()), None, None);
     belfry_test_support::wait::wait_until("the SMTP listener rejects the revoked key", Duration::from_secs(60), || {
-        client.send_email(&[ANN], "Subject: no key\r\n\r\n", "5").starts_with("530 ").then_some(())
+        client.send_email(&[ANN_ADDRESS], "Subject: no key\r\n\r\n", "5").starts_with("530 ").then_some(())
     });
     assert_eq!(list_notifications(&server).len(), 0);
 }
@@ -135,14 +135,14 @@ fn unsupported_email_is_rejected_with_a_reason() {
         (format!("X-Belfry-Recipient: us-ann\r\n{EMAIL}"), "551 ", "region us"),
         (format!("{EMAIL}{}\r\n", "x".repeat(15 << 20)), "552 ", "too large"),
     ] {
-        let reply = client.send_email(&[ANN], &email, reply_code);
+        let reply = client.send_email(&[ANN_ADDRESS], &email, reply_code);
         assert!(reply.contains(expected_reason), "{reply}");
     }
     client.command("MAIL FROM:<> SIZE=99000000", "552 ");
     client.command("MAIL FROM:<>", "250 ");
     client.command("RCPT TO:<ann@[127.0.0.1]>", "5");
     (0..100).for_each(|index| drop(client.command(&format!("RCPT TO:<{index}@example.com>"), "250 ")));
-    client.command(&format!("RCPT TO:<{ANN}>"), "452 ");
+    client.command(&format!("RCPT TO:<{ANN_ADDRESS}>"), "452 ");
     assert_eq!(list_notifications(&server).len(), 0);
 }
 
@@ -156,9 +156,9 @@ fn an_invitation_keeps_its_alternatives_image_and_headers() {
         --inner\r\nContent-Type: image/png\r\nContent-ID: <maps/1>\r\n\r\nPNG\r\n--inner--\r\n\
         --outer\r\nContent-Type: text/calendar; method=CANCEL\r\n\r\nBEGIN:VCALENDAR\r\n--outer--\r\n";
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
-    client.send_email(&[ANN], email, "250 2.0.0 Queued");
-    client.send_email(&[ANN], email, "250 2.0.0 Already queued");
-    let [sent_email] = &messages_to(&server, ANN)[..] else { panic!("expected one email") };
+    client.send_email(&[ANN_ADDRESS], email, "250 2.0.0 Queued");
+    client.send_email(&[ANN_ADDRESS], email, "250 2.0.0 Already queued");
+    let [sent_email] = &messages_to(&server, ANN_ADDRESS)[..] else { panic!("expected one email") };
     assert_eq!([&sent_email["subject"], &sent_email["attachments"][0]["cid"]], ["通知", "maps/1"]);
     assert_eq!(sent_email["headers"], json!([["X-Tag", "a"], ["X-Tag", "b"]]));
     assert_eq!(
@@ -174,12 +174,12 @@ fn only_a_dot_between_two_crlfs_ends_a_message() {
     let long_line = "x".repeat(4095);
     let email = format!("Subject: Hello\r\n\r\n..one\n.\r\n{smuggled_commands}two\n.\n{long_line}\r\n..three\r\n");
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
-    client.send_email(&[ANN], &email, "250 ");
-    client.send_email(&[ANN], &email, "250 2.0.0 Queued");
+    client.send_email(&[ANN_ADDRESS], &email, "250 ");
+    client.send_email(&[ANN_ADDRESS], &email, "250 2.0.0 Queued");
     client.command("QUIT", "221 ");
     let expected_text = format!(".one\n.\n{}two\n.\n{long_line}\n.three\n", smuggled_commands.replace('\r', ""));
     assert_eq!(
-        messages_to(&server, ANN).iter().map(|message| message["text"].as_str().unwrap()).collect::<Vec<_>>(),
+        messages_to(&server, ANN_ADDRESS).iter().map(|message| message["text"].as_str().unwrap()).collect::<Vec<_>>(),
         [&expected_text; 2]
     );
     assert_eq!(list_notifications(&server).len(), 2);
@@ -195,7 +195,7 @@ fn connections_lines_and_waits_are_bounded() {
 
     let server = start_node(&format!("{SMTP_CONFIG}message_timeout = '1s'"), &[]);
     let mut slow_client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
-    slow_client.begin_email(&[ANN]);
+    slow_client.begin_email(&[ANN_ADDRESS]);
     slow_client.write(EMAIL);
     server.reload(&format!("{SMTP_CONFIG}command_timeout = '1s'"));
     let mut silent_client = SmtpClient::connect(server.smtp_address());
@@ -212,12 +212,12 @@ fn the_client_gets_a_temporary_failure_while_the_store_rejects_writes() {
     let server = LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, SMTP_CONFIG);
     let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
     store.query::<()>(&["CONFIG", "SET", "maxmemory", "1"]);
-    client.send_email(&[ANN], EMAIL, "451 4.3.0");
+    client.send_email(&[ANN_ADDRESS], EMAIL, "451 4.3.0");
     store.query::<()>(&["CONFIG", "SET", "maxmemory", "0"]);
     belfry_test_support::wait::wait_until("the email is accepted", Duration::from_secs(60), || {
-        client.send_email(&[ANN], EMAIL, "").starts_with("250 ").then_some(())
+        client.send_email(&[ANN_ADDRESS], EMAIL, "").starts_with("250 ").then_some(())
     });
-    assert_eq!(messages_to(&server, ANN).len(), 1);
+    assert_eq!(messages_to(&server, ANN_ADDRESS).len(), 1);
 }
 
 #[test]
@@ -234,12 +234,12 @@ fn accepted_email_survives_a_kill_and_email_in_transfer_survives_a_drain() {
         (server, SmtpClient::connect_and_log_in(address, KEY), address)
     };
     let (server, mut client, _) = start_server();
-    client.send_email(&[ANN], EMAIL, "250 2.0.0 Queued");
+    client.send_email(&[ANN_ADDRESS], EMAIL, "250 2.0.0 Queued");
     server.signal(Signal::KILL);
     server.wait_for_exit();
 
     let (server, mut client, address) = start_server();
-    client.send_email(&[ANN], EMAIL, "250 2.0.0 Already queued");
+    client.send_email(&[ANN_ADDRESS], EMAIL, "250 2.0.0 Already queued");
     let mut idle_client = SmtpClient::connect_and_log_in(address, KEY);
     client.begin_email(&["bo@example.com"]);
     server.signal(Signal::TERM);
@@ -250,7 +250,7 @@ fn accepted_email_survives_a_kill_and_email_in_transfer_survives_a_drain() {
     assert!(status.success() && !log.contains("example.com") && !log.contains(KEY), "{log}");
 
     let (_server, mut client, _) = start_server();
-    client.send_email(&[ANN, "bo@example.com"], EMAIL, "250 2.0.0 Already queued");
+    client.send_email(&[ANN_ADDRESS, "bo@example.com"], EMAIL, "250 2.0.0 Already queued");
     assert_eq!(
         ServerProcess::start(dir.path(), &["--port", "0", "--ephemeral"], &env[..1]).startup_info["smtp"],
         Value::Null

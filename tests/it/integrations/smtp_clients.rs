@@ -18,6 +18,7 @@ fn script_args(server: &LiveServer) -> [String; 3] {
     [server.smtp_address().port().to_string(), server.dir.path().join("cert").display().to_string(), KEY.to_owned()]
 }
 
+/// Returns the (filename, content type, content) of each attachment.
 fn decoded_attachments(email: &Value) -> Vec<(&str, &str, Vec<u8>)> {
     fn decode_attachment(attachment: &Value) -> (&str, &str, Vec<u8>) {
         let [name, content_type, base64_content] =
@@ -107,8 +108,8 @@ fn nodemailer_sends_one_job_four_times_at_once_under_fresh_message_ids() {
     assert_eq!(stdout_of(programs::node(NODEMAILER_SCRIPT).args(script_args(&server))), "3");
     let [email] = &messages_to(&server, "ann@example.com")[..] else { panic!("expected one email") };
     assert_eq!([&email["subject"], &email["html"]], ["注文 42", "<b>Shipped</b>"]);
-    let files = decoded_attachments(email);
-    assert!(files.iter().any(|file| file.0 == "a.txt" && file.2 == b"one\r\ntwo"), "{files:?}");
+    let attachments = decoded_attachments(email);
+    assert!(attachments.iter().any(|file| file.0 == "a.txt" && file.2 == b"one\r\ntwo"), "{attachments:?}");
     assert_eq!(
         email["alternatives"],
         json!([{"content_type": "text/calendar; method=REQUEST", "text": "BEGIN:VCALENDAR\nEND:VCALENDAR"}])

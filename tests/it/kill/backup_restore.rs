@@ -1,5 +1,5 @@
-//! Restoring a store from a backup: messages sent between the backup and the loss are not sent again until an operator
-//! has reviewed them.
+//! Restoring a store from a backup: messages sent between the backup and the restore are not sent again until an
+//! operator has reviewed them.
 
 use std::fs;
 use std::path::Path;
@@ -32,7 +32,7 @@ fn email_request(order_index: usize) -> Value {
     })
 }
 
-fn accept(client: &mut Client, order_index: usize) -> String {
+fn submit_order(client: &mut Client, order_index: usize) -> String {
     let response = client.post("/v1/notifications", &format!("k{order_index}"), &email_request(order_index)).unwrap();
     assert_eq!(response.status, 202, "{response:?}");
     response.json()["id"].as_str().unwrap().to_owned()
@@ -80,7 +80,7 @@ fn accept_back_up_and_send(server_dir: &ServerDir, sink: &SmtpSink, back_up: imp
     sink.withhold_replies(Phase::Greeting);
     let server = server_dir.start();
     let mut client = server.client();
-    let ids: Vec<String> = (0..TOTAL_COUNT).map(|order_index| accept(&mut client, order_index)).collect();
+    let ids: Vec<String> = (0..TOTAL_COUNT).map(|order_index| submit_order(&mut client, order_index)).collect();
     wait_until("a call is in flight", TIMEOUT, || (sink.waiting_count() > 0).then_some(()));
     server.kill();
     back_up();
@@ -102,16 +102,16 @@ fn assert_held_on_start(server_dir: &ServerDir, sink: &SmtpSink, ids: &[String])
     let mut client = server.client();
     for id in ids {
         // Deliveries that were being sent are reclaimed from their dead worker and held too.
-        let hold_info = wait_until("the delivery is queued", TIMEOUT, || {
+        let queued_delivery = wait_until("the delivery is queued", TIMEOUT, || {
             let delivery = get_delivery(&mut client, id);
             (delivery["state"] == "queued").then_some(delivery)
         });
-        let reason = hold_info["reason"].as_str().unwrap();
+        let reason = queued_delivery["reason"].as_str().unwrap();
         assert!(reason.starts_with("On hold: the store was restored from a backup at 2"), "{reason}");
         assert!(reason.contains("belfry restored"), "{reason}");
     }
     // New notifications are sent while the old ones stay held.
-    let new_id = accept(&mut client, TOTAL_COUNT);
+    let new_id = submit_order(&mut client, TOTAL_COUNT);
     wait_for_state(&mut client, &new_id, "accepted");
     assert_eq!(sink.total_received(), sent_before + 1);
     let readiness = client.get("/readyz?verbose").unwrap();
@@ -140,7 +140,7 @@ fn assert_hold_survives_restarts(server_dir: &ServerDir, hold_info: &Value) {
             (&hold_info["restored_at"], &hold_info["held"]),
             "{current_hold_info}"
         );
-        let id = accept(&mut client, TOTAL_COUNT + 1 + extra_args.len());
+        let id = submit_order(&mut client, TOTAL_COUNT + 1 + extra_args.len());
         wait_for_state(&mut client, &id, "accepted");
         server.kill();
     }
@@ -166,7 +166,7 @@ fn cancel_and_release(server_dir: &ServerDir, sink: &SmtpSink, ids: &[String]) {
         let expected_state = if order_index < RECEIPT_COUNT { "accepted" } else { "cancelled" };
         wait_for_state(&mut client, id, expected_state);
         let copies = sink.received_emails(&format!("order-{order_index}"));
-        // One copy from before the loss, and a second one if the operator released it.
+        // One copy was sent before the restore, and a second if the operator released the delivery.
         assert_eq!(copies.len(), if order_index < RECEIPT_COUNT { 2 } else { 1 }, "order-{order_index}");
         assert!(copies.windows(2).all(|pair| pair[0].message_id == pair[1].message_id), "the same message");
     }

@@ -18,7 +18,7 @@ use super::sink::SmtpSink;
 const ROW_COUNT: usize = 20_000;
 const NODE_COUNT: usize = 2;
 const KILL_COUNT: usize = 6;
-/// Timeout for a single event, and the longest time that the broadcast may go without progress.
+/// Timeout for a single wait, and the longest time that the broadcast may go without progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Searching for unknown outcomes takes CPU from the senders, so it starts only once no email has arrived for this
 /// long.
@@ -67,7 +67,7 @@ fn has_none_in_state(client: &mut Client, group: &str, state: &str) -> bool {
 }
 
 /// Asserts that other lanes keep delivering during the broadcast.
-fn assert_receipt_is_sent(client: &mut Client, sink: &SmtpSink, subject: &str) {
+fn assert_receipt_email_is_sent(client: &mut Client, sink: &SmtpSink, subject: &str) {
     let body = json!({"class": "receipt", "to": {"email": "ann@example.com"}, "channels": ["email"],
         "content": {"subject": subject, "text": "Thank you."}});
     let response = retry_while_unavailable(|| client.post("/v1/notifications", subject, &body));
@@ -154,7 +154,7 @@ fn every_row_of_a_broadcast_is_sent_once_while_its_nodes_are_killed() {
         wait_for_broadcast(&mut survivor_client, &path, "enough rows are processed for the next kill", |broadcast| {
             rows_processed(broadcast) >= target_rows || broadcast["state"] == "done"
         });
-        assert_receipt_is_sent(&mut survivor_client, &sink, &format!("kill-{kill_index}"));
+        assert_receipt_email_is_sent(&mut survivor_client, &sink, &format!("kill-{kill_index}"));
         let replacement_node = server_dirs[victim_index].start();
         std::mem::replace(&mut nodes[victim_index], replacement_node).kill();
     }

@@ -25,7 +25,7 @@ fn email_request(order_index: usize) -> Value {
     })
 }
 
-fn accept(client: &mut Client, key: &str, body: &Value) -> String {
+fn submit_notification(client: &mut Client, key: &str, body: &Value) -> String {
     let response = client.post("/v1/notifications", key, body).unwrap();
     assert_eq!(response.status, 202, "{response:?}");
     response.json()["id"].as_str().unwrap().to_owned()
@@ -49,7 +49,7 @@ async fn rejected_credentials_open_the_circuit_and_reloading_valid_ones_drains_t
     let server = server_dir.start();
     let mut client = server.client();
     let ids: Vec<String> = (0..EMAIL_COUNT)
-        .map(|order_index| accept(&mut client, &format!("k{order_index}"), &email_request(order_index)))
+        .map(|order_index| submit_notification(&mut client, &format!("k{order_index}"), &email_request(order_index)))
         .collect();
     wait_until("the circuit opens", TIMEOUT, || server_dir.log().contains("circuit").then_some(()));
     // The failure is not the messages' fault: none has ended and none was sent.
@@ -101,12 +101,14 @@ fn a_small_tenant_does_not_wait_behind_a_large_backlog() {
     let server = server_dir.start();
     let mut large_client = server.client();
     for order_index in 0..LARGE_BACKLOG {
-        accept(&mut large_client, &format!("much{order_index}"), &email_request(order_index));
+        submit_notification(&mut large_client, &format!("much{order_index}"), &email_request(order_index));
     }
     wait_until("the only connection is busy", TIMEOUT, || (sink.waiting_count() == 1).then_some(()));
     let mut small_client = server.client().with_api_key(&small_tenant_key);
     let ids: Vec<String> = (0..SMALL_BACKLOG)
-        .map(|index| accept(&mut small_client, &format!("little{index}"), &email_request(LARGE_BACKLOG + index)))
+        .map(|index| {
+            submit_notification(&mut small_client, &format!("little{index}"), &email_request(LARGE_BACKLOG + index))
+        })
         .collect();
     sink.release_replies();
     for id in &ids {
@@ -135,24 +137,24 @@ fn an_older_version_that_comes_late_is_superseded_and_not_sent() {
     let server_dir = ServerDir::new(sink.address, "");
     let server = server_dir.start();
     let mut client = server.client();
-    let version = |order_index: usize, version: u32| {
+    let versioned_request = |order_index: usize, version: u32| {
         let mut body = email_request(order_index);
         body["to"]["email"] = "one@example.com".into();
         body["collapse"] = "order-42".into();
         body["version"] = version.into();
         body
     };
-    let newer_id = accept(&mut client, "v3", &version(3, 3));
+    let newer_id = submit_notification(&mut client, "v3", &versioned_request(3, 3));
     wait_until("the newer version is sent", TIMEOUT, || {
         (get_delivery(&mut client, &newer_id)["state"] == "accepted").then_some(())
     });
-    let older = accept(&mut client, "v2", &version(2, 2));
+    let older_id = submit_notification(&mut client, "v2", &versioned_request(2, 2));
     let older_delivery = wait_until("the older version has ended", TIMEOUT, || {
-        let older = get_delivery(&mut client, &older);
-        (older["ended_at"].is_string()).then_some(older)
+        let delivery = get_delivery(&mut client, &older_id);
+        (delivery["ended_at"].is_string()).then_some(delivery)
     });
     assert_eq!(older_delivery["state"], "superseded", "{older_delivery}");
-    let newest_id = accept(&mut client, "v4", &version(4, 4));
+    let newest_id = submit_notification(&mut client, "v4", &versioned_request(4, 4));
     wait_until("the newest version is sent", TIMEOUT, || {
         (get_delivery(&mut client, &newest_id)["state"] == "accepted").then_some(())
     });

@@ -67,7 +67,7 @@ fn in_flight_calls_settle_as_unknown_when_the_grace_period_ends() {
     sink.release_replies();
     let server = server_dir.start();
     let tally = reconcile(&mut server.client(), &ledger, &sink, 2);
-    // The at-most-once delivery stays unknown; the other was sent again, and its record says why.
+    // The at-most-once delivery stays unknown; the at-least-once one is resent, with a recorded reason.
     assert_eq!((tally.unknown_count, tally.accepted_count, tally.duplicate_count), (1, 1, 1));
 }
 

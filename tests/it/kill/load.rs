@@ -89,10 +89,10 @@ pub(crate) fn send(endpoint: &NodeEndpoint, ledger: &AcceptLedger, intent_indexe
 pub(crate) fn send_round_robin(endpoints: &[NodeEndpoint], ledger: &AcceptLedger, intent_indexes: Range<usize>) {
     let next_index = AtomicUsize::new(intent_indexes.start);
     thread::scope(|scope| {
-        for caller in 0..CALLER_COUNT {
+        for caller_index in 0..CALLER_COUNT {
             let (next_index, end) = (&next_index, intent_indexes.end);
             scope.spawn(move || {
-                let mut caller = Caller::new(endpoints, caller);
+                let mut caller = Caller::new(endpoints, caller_index);
                 loop {
                     let intent_index = next_index.fetch_add(1, Ordering::SeqCst);
                     if intent_index >= end {
@@ -105,7 +105,7 @@ pub(crate) fn send_round_robin(endpoints: &[NodeEndpoint], ledger: &AcceptLedger
     });
 }
 
-/// One caller and its open connections.
+/// One simulated API caller and its open connections.
 struct Caller<'a> {
     endpoints: &'a [NodeEndpoint],
     round_robin_position: usize,

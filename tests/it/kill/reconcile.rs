@@ -12,12 +12,13 @@ use super::sink::SmtpSink;
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Counts of intents by final delivery state, and of duplicate emails.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     pub accepted_count: usize,
     pub unknown_count: usize,
     pub parked_count: usize,
-    /// Copies received beyond each intent's first.
+    /// Number of duplicate emails: all copies received after the first of each intent.
     pub duplicate_count: usize,
     /// Intents that are missing from the store and that a node reported as lost.
     pub lost_count: usize,

@@ -65,7 +65,7 @@ impl ServerDir {
         self.start_program(Path::new(env!("CARGO_BIN_EXE_belfry")), extra_args)
     }
 
-    /// Starts the server from another build of the program.
+    /// Starts the server from the binary at `program`, which may be another build of Belfry.
     pub(crate) fn start_program(&self, program: &Path, extra_args: &[&str]) -> Server {
         let log = fs::File::options().create(true).append(true).open(self.folder().join("log")).unwrap();
         let mut child = Command::new(program)
@@ -80,7 +80,7 @@ impl ServerDir {
             .spawn()
             .unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        let (address_sender, address) = mpsc::sync_channel(1);
+        let (address_sender, address_receiver) = mpsc::sync_channel(1);
         // Reads to the end, so that the server never blocks on a full pipe.
         thread::spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
@@ -89,7 +89,7 @@ impl ServerDir {
                 }
             }
         });
-        let Ok(address) = address.recv_timeout(START_TIMEOUT) else {
+        let Ok(address) = address_receiver.recv_timeout(START_TIMEOUT) else {
             child.kill().unwrap();
             panic!("the server printed no address; log: {}", self.log());
         };

@@ -15,8 +15,8 @@ const ROUNDS: usize = 25;
 const INTENTS_PER_ROUND: usize = 200;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Whether it is time for a round's first kill. Rounds alternate between counting accepts and counting sends, and the
-/// threshold varies by round.
+/// Whether it is time for a round's first kill. Even rounds count accepted intents and odd rounds count sent emails,
+/// against a threshold that varies by round.
 fn is_time_to_kill(round: usize, ledger: &AcceptLedger, sink: &SmtpSink, sent_before: usize) -> bool {
     let accepted_this_round = ledger.accepted_count() - round * INTENTS_PER_ROUND;
     let threshold = (round % 7) * 25;

@@ -25,7 +25,7 @@ const CLIENT_COUNT: usize = 8;
 /// The longest time without progress. The work of a killed node waits ten seconds for its lease to expire.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The names of the steps, which are also those of their templates and the subjects of their emails.
+/// Step names. Each is also the name of the step's template and the subject of its emails.
 const AT_MOST_ONCE_STEP: &str = "offer";
 const AT_LEAST_ONCE_STEP: &str = "terms";
 const WORKFLOW: &str = r#"
@@ -55,20 +55,25 @@ fn create_server_dir(redis: &RedisServer, sink: &SmtpSink) -> ServerDir {
     server_dir
 }
 
-/// Applies `map` to each of `people` concurrently, with one client per thread.
-fn map_concurrently<T: Send>(nodes: &[Node], people: &[String], map: impl Fn(&mut Client, &str) -> T + Sync) -> Vec<T> {
+/// Applies `map` to each of `recipient_ids` concurrently, with one client per thread.
+fn map_concurrently<T: Send>(
+    nodes: &[Node],
+    recipient_ids: &[String],
+    map: impl Fn(&mut Client, &str) -> T + Sync,
+) -> Vec<T> {
     thread::scope(|scope| {
         let mut threads = Vec::new();
-        for (share, node) in people.chunks(people.len().div_ceil(CLIENT_COUNT)).zip(nodes.iter().cycle()) {
+        for (chunk, node) in recipient_ids.chunks(recipient_ids.len().div_ceil(CLIENT_COUNT)).zip(nodes.iter().cycle())
+        {
             let (mut client, map) = (node.client(), &map);
-            threads.push(scope.spawn(move || share.iter().map(|person| map(&mut client, person)).collect::<Vec<_>>()));
+            threads.push(scope.spawn(move || chunk.iter().map(|person| map(&mut client, person)).collect::<Vec<_>>()));
         }
         threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     })
 }
 
 /// Posts until the request is neither lost nor answered with a temporary error, and returns the response's body.
-fn post(client: &mut Client, path: &str, body: &Value) -> Value {
+fn post_with_retries(client: &mut Client, path: &str, body: &Value) -> Value {
     let response = wait_with_progress(path, TIMEOUT, || {
         client.post(path, "sale", body).ok().filter(|response| response.status != 503).ok_or(())
     });
@@ -76,21 +81,21 @@ fn post(client: &mut Client, path: &str, body: &Value) -> Value {
     response.json()
 }
 
-fn subscribe(nodes: &[Node], people: &[String]) {
-    map_concurrently(nodes, people, |client, person| {
+fn subscribe(nodes: &[Node], recipient_ids: &[String]) {
+    map_concurrently(nodes, recipient_ids, |client, person| {
         let (path, profile) = (format!("/v1/recipients/{person}"), json!({"email": format!("{person}@example.com")}));
         let response = wait_with_progress(&path, TIMEOUT, || {
             client.put_json(&path, &profile).ok().filter(|response| response.status != 503).ok_or(())
         });
         assert!(response.status < 300, "{response:?}");
     });
-    for chunk in people.chunks(500) {
-        post(&mut nodes[0].client(), "/v1/topics/customers/subscribers", &json!({"add": chunk}));
+    for chunk in recipient_ids.chunks(500) {
+        post_with_retries(&mut nodes[0].client(), "/v1/topics/customers/subscribers", &json!({"add": chunk}));
     }
 }
 
 /// Waits for a resource to satisfy `condition`. Times out only if it stops changing and no emails arrive.
-fn wait_for(client: &mut Client, sink: &SmtpSink, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
+fn wait_for_resource(client: &mut Client, sink: &SmtpSink, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
     wait_with_progress(path, TIMEOUT, || {
         let response = client.get(path).ok().filter(|response| response.status != 503).ok_or((0, Value::Null))?;
         assert_eq!(response.status, 200, "{path}: {response:?}");
@@ -100,18 +105,24 @@ fn wait_for(client: &mut Client, sink: &SmtpSink, path: &str, condition: impl Fn
 }
 
 /// Returns the final state of each person's delivery for a step.
-fn final_states(nodes: &[Node], sink: &SmtpSink, people: &[String], trigger: TriggerId, step: &str) -> Vec<String> {
+fn final_states(
+    nodes: &[Node],
+    sink: &SmtpSink,
+    recipient_ids: &[String],
+    trigger: TriggerId,
+    step: &str,
+) -> Vec<String> {
     let state_of = |notification: &Value| notification["deliveries"][0]["state"].as_str().unwrap().to_owned();
     let has_ended = |notification: &Value| !["queued", "deferred", "sending"].contains(&&*state_of(notification));
-    map_concurrently(nodes, people, |client, person| {
+    map_concurrently(nodes, recipient_ids, |client, person| {
         let path = format!("/v1/notifications/{}", RunId::new(trigger, person).notification_id(step));
-        state_of(&wait_for(client, sink, &path, has_ended))
+        state_of(&wait_for_resource(client, sink, &path, has_ended))
     })
 }
 
 /// Compares a step's records with the emails that arrived, and returns how many deliveries are recorded as unknown.
-fn reconcile(nodes: &[Node], sink: &SmtpSink, people: &[String], trigger: TriggerId, step: &str) -> usize {
-    let states = final_states(nodes, sink, people, trigger, step);
+fn reconcile(nodes: &[Node], sink: &SmtpSink, recipient_ids: &[String], trigger: TriggerId, step: &str) -> usize {
+    let states = final_states(nodes, sink, recipient_ids, trigger, step);
     let mut message_ids: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for email in sink.received_emails(step) {
         let (local_part, _) = email.text.trim_start_matches("To: ").split_once('@').unwrap();
@@ -119,7 +130,7 @@ fn reconcile(nodes: &[Node], sink: &SmtpSink, people: &[String], trigger: Trigge
     }
     let email_count: usize = message_ids.values().map(Vec::len).sum();
     let (reached_count, mut unknown_count) = (message_ids.len(), 0);
-    for (person, state) in people.iter().zip(states) {
+    for (person, state) in recipient_ids.iter().zip(states) {
         let copies = message_ids.remove(person).unwrap_or_default();
         match state.as_str() {
             "unknown" => unknown_count += 1,
@@ -132,48 +143,58 @@ fn reconcile(nodes: &[Node], sink: &SmtpSink, people: &[String], trigger: Trigge
     assert!(message_ids.is_empty(), "not subscribers: {message_ids:?}");
     println!(
         "{step}: {email_count} emails reached {reached_count} of {} people; {unknown_count} unknown",
-        people.len()
+        recipient_ids.len()
     );
-    assert!(reached_count > people.len() / 2);
+    assert!(reached_count > recipient_ids.len() / 2);
     unknown_count
 }
 
 #[test]
 fn every_subscriber_is_notified_once_while_three_nodes_are_killed_twenty_times() {
-    let count = std::env::var("BELFRY_TEST_SUBSCRIBERS").map_or(DEFAULT_SUBSCRIBER_COUNT, |text| text.parse().unwrap());
+    let subscriber_count =
+        std::env::var("BELFRY_TEST_SUBSCRIBERS").map_or(DEFAULT_SUBSCRIBER_COUNT, |text| text.parse().unwrap());
     let program = std::env::var_os("BELFRY_TEST_PROGRAM").map_or(env!("CARGO_BIN_EXE_belfry").into(), PathBuf::from);
     let program = std::path::absolute(program).unwrap();
     let (redis, sink) = (RedisServer::start_default(), SmtpSink::start_recipients_only());
     let server_dirs: Vec<ServerDir> = (0..NODE_COUNT).map(|_| create_server_dir(&redis, &sink)).collect();
-    let start = |index: usize| server_dirs[index].start_program(&program, &[]);
-    let mut nodes: Vec<Node> = (0..NODE_COUNT).map(start).collect();
-    let people: Vec<String> = (0..count).map(|number| format!("customer{number}")).collect();
-    subscribe(&nodes, &people);
+    let start_node = |index: usize| server_dirs[index].start_program(&program, &[]);
+    let mut nodes: Vec<Node> = (0..NODE_COUNT).map(start_node).collect();
+    let recipient_ids: Vec<String> = (0..subscriber_count).map(|number| format!("customer{number}")).collect();
+    subscribe(&nodes, &recipient_ids);
 
-    let trigger =
-        |node: &Node| post(&mut node.client(), "/v1/workflows/sale/trigger", &json!({"to": {"topics": ["customers"]}}));
+    let post_trigger = |node: &Node| {
+        post_with_retries(&mut node.client(), "/v1/workflows/sale/trigger", &json!({"to": {"topics": ["customers"]}}))
+    };
     // The first kills are certain to interrupt an at-most-once call, because the mail server does not answer.
     sink.withhold_replies(Phase::FinalDot);
-    let receipt = trigger(&nodes[0]);
+    let trigger_response = post_trigger(&nodes[0]);
     wait_for_count("a call is in flight", TIMEOUT, 1, || sink.received_count(AT_MOST_ONCE_STEP));
     for kill_index in 0..KILL_COUNT {
         if kill_index >= NODE_COUNT {
             sink.release_replies();
             // Spread the kills over the first three quarters of the emails.
-            let target = count * 3 / 2 * (kill_index + 1 - NODE_COUNT) / (KILL_COUNT - NODE_COUNT);
-            wait_for_count("enough emails arrive for the next kill", TIMEOUT, target, || sink.total_received());
+            let target_email_count =
+                subscriber_count * 3 / 2 * (kill_index + 1 - NODE_COUNT) / (KILL_COUNT - NODE_COUNT);
+            wait_for_count("enough emails arrive for the next kill", TIMEOUT, target_email_count, || {
+                sink.total_received()
+            });
         }
         let index = kill_index % NODE_COUNT;
         nodes.remove(index).kill();
-        nodes.insert(index, start(index));
-        assert_eq!(trigger(&nodes[index]), receipt, "a repeated trigger is a duplicate");
+        nodes.insert(index, start_node(index));
+        assert_eq!(post_trigger(&nodes[index]), trigger_response, "a repeated trigger is a duplicate");
     }
 
-    let id = receipt["id"].as_str().unwrap();
-    let status =
-        wait_for(&mut nodes[0].client(), &sink, &format!("/v1/triggers/{id}"), |status| status["state"] == "done");
-    assert_eq!((&status["runs"]["completed"], &status["runs_total"]), (&json!(count), &json!(count)), "{status}");
-    let unknown_count = reconcile(&nodes, &sink, &people, id.parse().unwrap(), AT_MOST_ONCE_STEP);
+    let id = trigger_response["id"].as_str().unwrap();
+    let status = wait_for_resource(&mut nodes[0].client(), &sink, &format!("/v1/triggers/{id}"), |status| {
+        status["state"] == "done"
+    });
+    assert_eq!(
+        (&status["runs"]["completed"], &status["runs_total"]),
+        (&json!(subscriber_count), &json!(subscriber_count)),
+        "{status}"
+    );
+    let unknown_count = reconcile(&nodes, &sink, &recipient_ids, id.parse().unwrap(), AT_MOST_ONCE_STEP);
     assert!(unknown_count > 0, "the interrupted call is not recorded as unknown");
-    reconcile(&nodes, &sink, &people, id.parse().unwrap(), AT_LEAST_ONCE_STEP);
+    reconcile(&nodes, &sink, &recipient_ids, id.parse().unwrap(), AT_LEAST_ONCE_STEP);
 }

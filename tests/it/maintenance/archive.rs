@@ -172,7 +172,7 @@ async fn files_are_rotated_by_size_and_only_our_own_are_removed_by_age() {
 }
 
 #[test]
-fn inconsistent_settings_are_rejected_by_key() {
+fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
     let folder = tempfile::tempdir().unwrap();
     let config_path = folder.path().join("belfry.toml");
     let config_text = "[archive]\ntransport = 'none'\nkeep = '1h'\nrotate_mib = 0\n\

@@ -33,9 +33,9 @@ fn seed_annika(server: &LiveServer) -> Vec<String> {
         &json!({"cron": "0 8 1 1 *", "time_zone": "UTC", "notification": email_to_annika("yearly")}),
     );
     let inbox_request = json!({"class": "receipt", "to": {"recipient": "annika"}, "channels": ["inbox"], "content": {"push": {"title": "Her inbox"}}});
-    let code =
+    let code_response =
         server.post("/v1/codes", "code", &json!({"recipient": "annika", "purpose": "login", "channels": ["email"]}));
-    let code = code["notification"]["id"].as_str().or(code["id"].as_str()).unwrap();
+    let code_notification_id = code_response["notification"]["id"].as_str().or(code_response["id"].as_str()).unwrap();
     let ids = vec![
         send_and_wait(
             server,
@@ -48,7 +48,7 @@ fn seed_annika(server: &LiveServer) -> Vec<String> {
             &email_request(&json!({"email": "Annika@Example.com"}), "by her address alone"),
         ),
         send_and_wait(server, "inbox", &inbox_request),
-        server.wait_until_terminal(code)["id"].as_str().unwrap().to_owned(),
+        server.wait_until_terminal(code_notification_id)["id"].as_str().unwrap().to_owned(),
         server.send("later", &with_field(email_to_annika("for later"), "send_at", in_an_hour())),
     ];
     server.post("/v1/suppressions", "s", &json!({"channel": "sms", "address": ANNIKA_PHONE, "note": "Annika rang"}));
@@ -181,13 +181,13 @@ fn an_address_is_erased_everywhere_and_other_recipients_email_stays_scheduled() 
             })
             .collect();
         server.post("/v1/notifications/batch", "b", &json!({"items": annika_items}));
-        let mut bob_email = with_field(
+        let mut bob_request = with_field(
             email_request(&json!({"recipient": "bob", "email": "bob@example.com"}), "his secret"),
             "send_at",
             in_an_hour(),
         );
-        bob_email["content"]["cc"] = json!([ANNIKA_EMAIL]);
-        let bob_email = server.send("bob", &bob_email);
+        bob_request["content"]["cc"] = json!([ANNIKA_EMAIL]);
+        let bob_id = server.send("bob", &bob_request);
         let export = run_cli_json(server, &["export", "--address", ANNIKA_EMAIL]).1;
         assert_eq!(expect_array(&export["notifications"]).len(), 61);
         assert!(!export.to_string().contains("bob") && !export.to_string().contains("his secret"));
@@ -198,7 +198,7 @@ fn an_address_is_erased_everywhere_and_other_recipients_email_stays_scheduled() 
             (3, &json!(60), &json!(61)),
             "{erasure_report}"
         );
-        assert_eq!(erasure_report["left"], json!([bob_email, "recipient annika"]));
+        assert_eq!(erasure_report["left"], json!([bob_id, "recipient annika"]));
         let remaining_notifications = server.get("/v1/notifications");
         let states: Vec<_> = expect_array(&remaining_notifications["data"])
             .iter()
@@ -342,9 +342,9 @@ fn erasure_deletes_digests_and_their_items_and_cancels_pending_items() {
 #[test]
 fn erasure_also_removes_cc_copies_from_the_outbox() {
     on_both_stores(CONFIG, |server| {
-        let mut annika_email = email_request(&json!({"email": ANNIKA_EMAIL}), "her secret");
-        annika_email["content"]["cc"] = json!(["carl@example.com"]);
-        send_and_wait(server, "hers", &annika_email);
+        let mut annika_request = email_request(&json!({"email": ANNIKA_EMAIL}), "her secret");
+        annika_request["content"]["cc"] = json!(["carl@example.com"]);
+        send_and_wait(server, "hers", &annika_request);
         wait_until("both copies are sent", TIMEOUT, || (outbox_recipients(server).len() == 2).then_some(()));
         assert_eq!(run_cli_json(server, &["erase", "--address", ANNIKA_EMAIL, "--yes"]).0, 0);
         assert_eq!(outbox_recipients(server), [""; 0]);

@@ -85,8 +85,9 @@ fn run_comparison(records: Vec<NotificationRecord>, files: &[(&str, &[u8])]) -> 
         file.write_all(bytes).unwrap();
         file.set_modified(std::time::UNIX_EPOCH + Duration::from_millis(ACCEPTED_AT.0 as u64) + HOUR).unwrap();
     }
-    let provider_logs = files.first().map(|_| ("main".to_owned(), vec![folder.path().join("*")]));
-    let logs = ProviderLogs { files: provider_logs.into_iter().collect(), time_zone: Some("Europe/Stockholm".into()) };
+    let log_files_by_provider = files.first().map(|_| ("main".to_owned(), vec![folder.path().join("*")]));
+    let logs =
+        ProviderLogs { files: log_files_by_provider.into_iter().collect(), time_zone: Some("Europe/Stockholm".into()) };
     let (period, now) =
         (TimeRange::new(ACCEPTED_AT.minus(HOUR / 4), ACCEPTED_AT.plus(HOUR / 4)), ACCEPTED_AT.plus(HOUR));
     let logged_messages = logs.read(ACCEPTED_AT.minus(HOUR * 4), now, &mut |_, _| true).unwrap();
@@ -107,9 +108,9 @@ fn run_comparison(records: Vec<NotificationRecord>, files: &[(&str, &[u8])]) -> 
 
 /// Formats each finding as its kind, the key of its notification (looked up in `keys`) and the provider's message ids.
 fn summarize_findings(report: &ReconcileReport, keys: &[&str]) -> Vec<String> {
-    let key = |id| keys.iter().find(|key| Some(notification_id(key)) == id).unwrap_or(&"-");
+    let key_of = |id| keys.iter().find(|key| Some(notification_id(key)) == id).unwrap_or(&"-");
     let summaries = report.findings.iter().map(|finding| {
-        format!("{} {} {}", finding.kind.name(), key(finding.notification), finding.effect_ids.join("+"))
+        format!("{} {} {}", finding.kind.name(), key_of(finding.notification), finding.effect_ids.join("+"))
     });
     summaries.map(|summary| summary.trim().to_owned()).collect()
 }

@@ -71,16 +71,16 @@ fn inject_email(relay: &MailServer, message_id: &str, finish_message: bool) -> S
 #[test]
 fn exactly_the_injected_problems_are_found_in_a_real_postfix_log() {
     let (relay, runtime) = (MailServer::start(), Runtime::new().unwrap());
-    let black_hole = runtime.block_on(SmtpStub::start(SmtpScript::default()));
+    let discarding_relay = runtime.block_on(SmtpStub::start(SmtpScript::default()));
     let mut server = LiveServer::start_persistent(runtime, &smtp_relay_config(&relay.url()), &[]);
     let send_and_wait = |server: &LiveServer, key: &str, body: &Value| {
         server.wait_until_terminal(&server.send(key, body))["id"].as_str().unwrap().to_owned()
     };
     let ids: Vec<_> =
         (0..6).map(|index| send_and_wait(&server, &format!("k{}", index % 5), &email_to("ann@example.com"))).collect();
-    let mut with_cc = email_to("ann@example.com");
-    with_cc["content"]["cc"] = json!(["li@example.com"]);
-    let with_cc = server.wait_until_terminal(&server.send("copied", &with_cc));
+    let mut cc_request = email_to("ann@example.com");
+    cc_request["content"]["cc"] = json!(["li@example.com"]);
+    let cc_notification = server.wait_until_terminal(&server.send("copied", &cc_request));
     send_and_wait(&server, "refused", &email_to("nobody@example.com"));
     let resent_delivery_id =
         server.get(&format!("/v1/notifications/{}", ids[1]))["deliveries"][0]["id"].as_str().unwrap().to_owned();
@@ -105,24 +105,23 @@ fn exactly_the_injected_problems_are_found_in_a_real_postfix_log() {
     );
     assert_eq!((&clean_report["logs"][0]["effects"], &clean_report["logs"][0]["foreign"]), (&json!(8), &json!(1)));
 
-    let with_cc_id = with_cc["id"].as_str().unwrap();
+    let cc_id = cc_notification["id"].as_str().unwrap();
     inject_email(&relay, &format!("{}@example.com", message_key(&server, &ids[3])), true);
-    inject_email(&relay, &format!("{}@example.com", message_key(&server, with_cc_id)), true);
+    inject_email(&relay, &format!("{}@example.com", message_key(&server, cc_id)), true);
     let orphan_queue_id = inject_email(&relay, &format!("{}@example.com", "0".repeat(24)), true);
-    server.restart(&smtp_relay_config(&black_hole.url()));
+    server.restart(&smtp_relay_config(&discarding_relay.url()));
     let lost_id = send_and_wait(&server, "lost", &email_to("ann@example.com"));
     wait_until("the relay has processed all emails", TIMEOUT, || relay_finished(12));
     let (exit_code, report) = run_cli_json(&server, &args);
     let injected_problems =
-        [("duplicate", &*ids[3]), ("duplicate", with_cc_id), ("no_effect", &lost_id), ("no_intent", &orphan_queue_id)];
+        [("duplicate", &*ids[3]), ("duplicate", cc_id), ("no_effect", &lost_id), ("no_intent", &orphan_queue_id)];
     assert_eq!(
         (exit_code, summarize_findings(&report)),
         (3, injected_problems.map(|(kind, id)| format!("{kind} {id}")).into()),
         "{report}"
     );
-    let cc_finding =
-        expect_array(&report["findings"]).iter().find(|finding| finding["notification"] == with_cc_id).unwrap();
-    assert_eq!(cc_finding["delivery"], with_cc["deliveries"][0]["id"], "Ann's copy, not Li's");
+    let cc_finding = expect_array(&report["findings"]).iter().find(|finding| finding["notification"] == cc_id).unwrap();
+    assert_eq!(cc_finding["delivery"], cc_notification["deliveries"][0]["id"], "Ann's copy, not Li's");
     assert!(!report.to_string().contains('@'), "{report}");
 
     assert_both_reports_are_listed(&server);

@@ -15,16 +15,17 @@ use super::{Installation, TIMEOUT, email_to, id_of, path_of, record_exists};
 use crate::escalation::final_states;
 use crate::maintenance::run_cli_json;
 
-/// Starts a proxy to a local port. While the returned value is `true`, connections stay open and nothing is forwarded.
+/// Starts a proxy to a local port, and returns the proxy's port and a pause switch. While the switch is `true`,
+/// connections stay open and nothing is forwarded.
 fn start_pausable_proxy(runtime: &Runtime, target_port: u16) -> (u16, watch::Sender<bool>) {
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-    let (port, (sender, is_paused)) = (listener.local_addr().unwrap().port(), watch::channel(false));
+    let (port, (pause_sender, is_paused)) = (listener.local_addr().unwrap().port(), watch::channel(false));
     runtime.spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             tokio::spawn(forward(client, target_port, is_paused.clone()));
         }
     });
-    (port, sender)
+    (port, pause_sender)
 }
 
 async fn forward(mut client: TcpStream, target_port: u16, mut is_paused: watch::Receiver<bool>) {
@@ -106,7 +107,7 @@ fn a_wrong_database_is_refused_until_it_is_adopted() {
     assert_eq!(app.postgres.sql_in(&empty_database, "SELECT count(*) FROM belfry_records"), "1");
 }
 
-/// Backs up the server's data, and returns a function that restores it.
+/// Backs up all Redis keys, and returns a function that restores them.
 fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
     let keys: Vec<Vec<u8>> = redis.query(&["KEYS", "*"]);
     let values: Vec<Option<Vec<u8>>> = keys.iter().map(|key| redis.query_bytes(&[b"DUMP", key])).collect();
@@ -123,8 +124,8 @@ fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
 fn after_a_restore_moved_requests_are_still_duplicates_and_erased_records_stay_erased() {
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let (certificate, key) = (identity.cert.pem(), identity.signing_key.serialize_pem());
-    let hba = "host all postgres 127.0.0.1/32 trust\nhostssl all belfry 127.0.0.1/32 password\n";
-    let files = [("server.crt", certificate.as_str()), ("server.key", key.as_str()), ("pg_hba.conf", hba)];
+    let pg_hba_config = "host all postgres 127.0.0.1/32 trust\nhostssl all belfry 127.0.0.1/32 password\n";
+    let files = [("server.crt", certificate.as_str()), ("server.key", key.as_str()), ("pg_hba.conf", pg_hba_config)];
     let mut app = Installation::start_with(PostgresServer::start_with("ssl = on", &files));
     app.postgres.sql("CREATE USER belfry PASSWORD 'hunter2'; ALTER DATABASE postgres OWNER TO belfry");
     fs::write(app.server.dir.path().join("ca.pem"), &certificate).unwrap();

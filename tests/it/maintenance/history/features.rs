@@ -1,4 +1,4 @@
-//! Sinks and digests, which read records after they have ended.
+//! Tests that event sinks and digests can still read finished records that have moved to Postgres.
 
 use std::fs;
 
@@ -41,15 +41,15 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     app.enable_history("[classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 3\n");
     let server = &app.server;
     app.publish_template("activity", "{% for item in items %}{{ item.data.who }};{% endfor %}");
-    let item = |name: &str| -> Value {
+    let item_request = |name: &str| -> Value {
         json!({"class": "activity", "to": {"email": "ann@example.com"}, "template": "activity", "data": {"who": name}})
     };
-    let cancelled_item = server.post("/v1/notifications", "a", &item("a"));
+    let cancelled_item = server.post("/v1/notifications", "a", &item_request("a"));
     server.post(&format!("{}/cancel", path_of(&cancelled_item)), "cancel", &json!({"why": "a mistake"}));
     app.wait_until_all_moved();
     // A duplicate does not count as a digest item, so two more items fill the digest.
-    assert_eq!(app.full_response("a", &item("a")), cancelled_item);
-    let responses = ["b", "c"].map(|name| server.post("/v1/notifications", name, &item(name)));
+    assert_eq!(app.full_response("a", &item_request("a")), cancelled_item);
+    let responses = ["b", "c"].map(|name| server.post("/v1/notifications", name, &item_request(name)));
 
     let message = wait_until("the digest is sent", TIMEOUT, || app.outbox().pop());
     assert_eq!(message["message"]["text"], "b;c;\n");
@@ -57,5 +57,5 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     let digest = server.get(&format!("/v1/notifications/{}", message["notification"].as_str().unwrap()));
     assert_eq!(digest["gathered"], json!(responses.each_ref().map(id_of)));
     assert_eq!(server.get(&path_of(&responses[0]))["in_digests"], json!([digest["id"]]));
-    assert_eq!(app.full_response("b", &item("b")), responses[0]);
+    assert_eq!(app.full_response("b", &item_request("b")), responses[0]);
 }

@@ -33,9 +33,10 @@ impl Installation {
         Self { server: LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, ""), redis, postgres }
     }
 
-    /// Restarts the server with history. `sections` is appended to the configuration's `[engine]` section.
-    fn enable_history(&mut self, sections: &str) {
-        self.server.restart(&format!("{sections}\n[history]\nurl = '{}'\nmove_after = '0s'\n", self.postgres.url()));
+    /// Restarts the server with history. `extra_config` is appended to the configuration's `[engine]` section.
+    fn enable_history(&mut self, extra_config: &str) {
+        self.server
+            .restart(&format!("{extra_config}\n[history]\nurl = '{}'\nmove_after = '0s'\n", self.postgres.url()));
     }
 
     fn redis_record_count(&self) -> usize {
@@ -46,7 +47,7 @@ impl Installation {
         wait_until("Redis has no records", TIMEOUT, || (self.redis_record_count() == 0).then_some(()));
     }
 
-    /// Returns the status and the report once the erasure is done or refused.
+    /// Erases the recipient's data. Returns the HTTP status and the report once the erasure is done or refused.
     fn erase(&self, recipient: &str) -> (u16, Value) {
         wait_until("the erasure is done or refused", TIMEOUT, || {
             let (status, report) =
