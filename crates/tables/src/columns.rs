@@ -11,7 +11,7 @@ pub const MAX_COLUMNS: usize = 256;
 const MAX_COLUMN_NAME_BYTES: usize = 255;
 /// Column name prefix that makes a column ordinary data, even if the rest of its name matches a field.
 const DATA_PREFIX: &str = "data.";
-/// The target of a mapping that drops its column.
+/// The mapping target that excludes a column from the import, as in `Mobile=ignore`.
 const IGNORE_TARGET: &str = "ignore";
 
 /// Common names of the email column in contact exports.
@@ -71,7 +71,7 @@ pub struct Field {
     pub marks_header: bool,
 }
 
-/// What an import expects of a table.
+/// The columns that an import looks for, and the file layouts and row size that it accepts.
 #[derive(Debug)]
 pub struct Schema {
     pub fields: &'static [Field],
@@ -91,6 +91,7 @@ pub struct Schema {
 pub struct Column {
     /// The name in the file; empty if the column has none.
     pub name: String,
+    /// The name of the schema field that this column holds, if any.
     pub field: Option<&'static str>,
     /// The column's key in each row's data. `None` if the column is left out of the data, for example because its name
     /// is exactly that of a field.
@@ -127,7 +128,7 @@ impl Header {
     /// with other punctuation or spacing, and a synonym.
     #[must_use]
     pub fn new<'a>(line: u64, names: impl IntoIterator<Item = &'a str>, schema: &Schema, options: &Options) -> Self {
-        let names: Vec<String> = names.into_iter().map(clean_name).collect();
+        let names: Vec<String> = names.into_iter().map(to_single_line).collect();
         let normalized_names: Vec<String> = names.iter().map(|name| column_name::comparison_key(name)).collect();
         let mappings: Vec<Option<&ColumnMapping>> = normalized_names
             .iter()
@@ -170,6 +171,7 @@ impl Header {
         self.columns.iter().position(|column| column.field == Some(field))
     }
 
+    /// Checks the column count and name lengths, that no column is a duplicate, and that every mapped column exists.
     pub(crate) fn validate(&self, options: &Options) -> Result<(), TableError> {
         let header_error = |reason: String| Err(TableError::Header(format!("on line {} {reason}", self.line)));
         if self.columns.len() > MAX_COLUMNS {
@@ -179,12 +181,12 @@ impl Header {
             if column.name.len().max(column.data_name.as_ref().map_or(0, String::len)) > MAX_COLUMN_NAME_BYTES {
                 return header_error(format!("must have column names of at most {MAX_COLUMN_NAME_BYTES} bytes"));
             }
-            let is_duplicate_of = |earlier: &Column| {
-                (earlier.has_exact_field_name() && earlier.name.eq_ignore_ascii_case(&column.name))
-                    || (earlier.data_name.is_some() && earlier.data_name == column.data_name)
+            let is_duplicate_of = |earlier_column: &Column| {
+                (earlier_column.has_exact_field_name() && earlier_column.name.eq_ignore_ascii_case(&column.name))
+                    || (earlier_column.data_name.is_some() && earlier_column.data_name == column.data_name)
             };
-            if let Some(earlier) = self.columns[..index].iter().position(is_duplicate_of) {
-                let (name, first_column_number, second_column_number) = (&column.name, earlier + 1, index + 1);
+            if let Some(earlier_index) = self.columns[..index].iter().position(is_duplicate_of) {
+                let (name, first_column_number, second_column_number) = (&column.name, earlier_index + 1, index + 1);
                 return header_error(format!(
                     "has a duplicate column `{name}`: columns {first_column_number} and {second_column_number}"
                 ));
@@ -228,8 +230,8 @@ impl Schema {
     }
 }
 
-/// Puts a name on one line: spreadsheets wrap long names with line breaks.
-fn clean_name(name: &str) -> String {
+/// Replaces the line breaks in a column name with spaces. Spreadsheets use line breaks to wrap long names.
+fn to_single_line(name: &str) -> String {
     let parts: Vec<&str> = name.split(char::is_control).map(str::trim).filter(|part| !part.is_empty()).collect();
     parts.join(" ")
 }

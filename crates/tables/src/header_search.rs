@@ -10,6 +10,7 @@ const MAX_TITLE_ROWS: usize = 100;
 const SKIPPED_AS_TITLE_MESSAGE: &str =
     "is neither an email address nor a phone number with a country code, so it was skipped as a title";
 
+/// Examines a table's first rows in order until one is the header. The rows above the header are called titles.
 pub(crate) struct HeaderSearch {
     schema: &'static Schema,
     options: Options,
@@ -43,8 +44,8 @@ impl HeaderSearch {
         Header::new(row.line, row.cells(), self.schema, &self.options)
     }
 
-    /// Returns the header of a bare list, if one can start with this text.
-    pub fn start_bare_list(&self, line: u64, text: &str) -> Option<Header> {
+    /// Returns the header of a bare list, if the schema and the earlier rows allow one and `text` is an address.
+    pub fn try_start_bare_list(&self, line: u64, text: &str) -> Option<Header> {
         let field = self.schema.bare_list_field.filter(|_| !self.has_seen_multi_cell_row)?;
         let is_phone = phone::is_international(text) || (self.options.country.is_some() && phone::is_national(text));
         (email::is_one_address(text) || is_phone).then(|| Header::bare_list(line, field))
@@ -78,10 +79,10 @@ impl HeaderSearch {
     /// Counts a skipped title row, and fails once [`MAX_TITLE_ROWS`] is exceeded.
     pub fn skip_title(&mut self) -> Result<(), TableError> {
         self.title_row_count += 1;
-        if self.is_exhausted() { Err(self.missing_header_error()) } else { Ok(()) }
+        if self.has_too_many_titles() { Err(self.missing_header_error()) } else { Ok(()) }
     }
 
-    pub const fn is_exhausted(&self) -> bool {
+    pub const fn has_too_many_titles(&self) -> bool {
         self.title_row_count > MAX_TITLE_ROWS
     }
 

@@ -1,4 +1,4 @@
-//! Reads a table from a blocking stream, for imports that need only named cells.
+//! Reads a table from a blocking stream, for imports that handle only headers and rows, not raw JSON records.
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read};
@@ -21,17 +21,18 @@ pub struct Items<R> {
     schema: &'static Schema,
     options: Options,
     pending_items: VecDeque<Item>,
-    /// The member names of the latest JSON record; empty if it was a string.
-    last_json_keys: Option<Vec<String>>,
+    /// The member names of the latest JSON record; empty if that record was a string instead of an object.
+    last_member_names: Option<Vec<String>>,
 }
 
 impl<R: Read> Items<R> {
     #[must_use]
     pub fn new(source: R, schema: &'static Schema, options: &Options) -> Self {
         let (reader, options) = (TableReader::new(schema, options.clone()), options.clone());
-        Self { source: Some(source), reader, schema, options, pending_items: VecDeque::new(), last_json_keys: None }
+        Self { source: Some(source), reader, schema, options, pending_items: VecDeque::new(), last_member_names: None }
     }
 
+    /// Reads one chunk and queues its items. Puts `source` back unless the stream has ended or failed.
     fn read_chunk(&mut self, mut source: R) -> Result<(), TableError> {
         let (mut chunk, mut items) = ([0; CHUNK_BYTES], Vec::new());
         match source.read(&mut chunk) {
@@ -60,25 +61,27 @@ impl<R: Read> Items<R> {
     }
 
     fn add_json_record(&mut self, line: u64, text: &str) {
-        let (names, cells, bare_list_field): (Vec<String>, Vec<String>, _) = match serde_json::from_str::<Value>(text) {
-            Ok(Value::Object(members)) if !members.is_empty() => {
-                let (names, cells) = members.into_iter().map(|(name, value)| (name, to_cell(value))).unzip();
-                (names, cells, None)
-            }
-            Ok(Value::String(address)) if self.schema.bare_list_field.is_some() => {
-                (Vec::new(), vec![address], self.schema.bare_list_field)
-            }
-            _ => {
-                self.pending_items.push_back(Item::BadRow(LineProblem::new(line, "is not a JSON object with members")));
-                return;
-            }
-        };
-        if self.last_json_keys.as_ref() != Some(&names) {
+        let (member_names, cells, bare_list_field): (Vec<String>, Vec<String>, _) =
+            match serde_json::from_str::<Value>(text) {
+                Ok(Value::Object(members)) if !members.is_empty() => {
+                    let (member_names, cells) = members.into_iter().map(|(name, value)| (name, to_cell(value))).unzip();
+                    (member_names, cells, None)
+                }
+                Ok(Value::String(address)) if self.schema.bare_list_field.is_some() => {
+                    (Vec::new(), vec![address], self.schema.bare_list_field)
+                }
+                _ => {
+                    self.pending_items
+                        .push_back(Item::BadRow(LineProblem::new(line, "is not a JSON object with members")));
+                    return;
+                }
+            };
+        if self.last_member_names.as_ref() != Some(&member_names) {
             self.pending_items.push_back(Item::Header(match bare_list_field {
                 Some(field) => Header::bare_list(line, field),
-                None => Header::new(line, names.iter().map(String::as_str), self.schema, &self.options),
+                None => Header::new(line, member_names.iter().map(String::as_str), self.schema, &self.options),
             }));
-            self.last_json_keys = Some(names);
+            self.last_member_names = Some(member_names);
         }
         self.pending_items.push_back(Item::Row(Row::new(line, cells.iter().map(String::as_str))));
     }

@@ -1,8 +1,8 @@
 //! Reads imported tables: delimited text in any common encoding, Excel workbooks, JSON, and bare lists of
 //! addresses. Every import uses this reader, so all follow the same rules.
 //!
-//! [`TableReader`] takes a file in chunks and [`Items`] pulls one from a stream; both yield [`Item`]s. A [`Schema`]
-//! names the fields that an import looks for. Cells stay text, and [`values`] interprets them.
+//! [`TableReader`] is fed a file in chunks, and [`Items`] reads a file from a stream; both yield [`Item`]s. A
+//! [`Schema`] names the fields that an import looks for. Cells stay text, and [`values`] interprets them.
 //!
 //! No error or warning contains a cell's content.
 

@@ -7,13 +7,13 @@ use crate::item::Row;
 use crate::options::Options;
 use crate::values::{time, words};
 
-/// The name of an opt-out column is a prefix, a stem and an ending, as in `Has Opted Out Of Email`.
+/// The name of an opt-out column is a prefix, a stem and a suffix, as in `Has Opted Out Of Email`.
 const PREFIXES: &[&str] = &["", "is", "has", "email", "sms", "marketing", "global", "hsemail"];
 const OPT_OUT_STEMS: &[&str] =
     &["unsubscribed", "unsubscribe", "unsub", "optedout", "optout", "donotemail", "donotcontact", "abgemeldet"];
 const CONSENT_STEMS: &[&str] = &["subscribed", "optedin", "optin", "acceptsmarketing", "acceptsemailmarketing"];
-const TIME_ENDINGS: &[&str] = &["time", "date", "at", "on", "am"];
-const STATUS_NAMES: &[&str] = &[
+const TIME_SUFFIXES: &[&str] = &["time", "date", "at", "on", "am"];
+const STATUS_COLUMN_NAMES: &[&str] = &[
     "status",
     "emailstatus",
     "memberstatus",
@@ -42,29 +42,30 @@ enum OptOutFormat {
 impl OptOutFormat {
     fn from_column_name(name: &str) -> Option<Self> {
         let key = column_name::comparison_key(name);
-        if STATUS_NAMES.contains(&key.as_str()) {
+        if STATUS_COLUMN_NAMES.contains(&key.as_str()) {
             Some(Self::Status)
         } else if key == "cleantime"
-            || matches_name_pattern(&key, OPT_OUT_STEMS, |ending| TIME_ENDINGS.contains(&ending))
+            || matches_name_pattern(&key, OPT_OUT_STEMS, |suffix| TIME_SUFFIXES.contains(&suffix))
         {
             Some(Self::Time)
-        } else if matches_name_pattern(&key, OPT_OUT_STEMS, is_scope_ending) {
+        } else if matches_name_pattern(&key, OPT_OUT_STEMS, is_scope_suffix) {
             Some(Self::Flag)
         } else {
-            matches_name_pattern(&key, CONSENT_STEMS, is_scope_ending).then_some(Self::Consent)
+            matches_name_pattern(&key, CONSENT_STEMS, is_scope_suffix).then_some(Self::Consent)
         }
     }
 }
 
-fn matches_name_pattern(key: &str, stems: &[&str], is_ending: impl Fn(&str) -> bool) -> bool {
+/// Whether the normalised column name `key` consists of one of [`PREFIXES`], one of `stems` and a valid suffix.
+fn matches_name_pattern(key: &str, stems: &[&str], is_valid_suffix: impl Fn(&str) -> bool) -> bool {
     let mut unprefixed_keys = PREFIXES.iter().filter_map(|prefix| key.strip_prefix(*prefix));
-    unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_ending)))
+    unprefixed_keys.any(|rest| stems.iter().any(|stem| rest.strip_prefix(*stem).is_some_and(&is_valid_suffix)))
 }
 
 /// Whether the end of a column name is empty or only says what was opted out of, such as `email`. False for the `link`
 /// in `Unsubscribe link`.
-fn is_scope_ending(ending: &str) -> bool {
-    matches!(ending, "" | "all" | "email" | "sms") || ending.starts_with("from") || ending.starts_with("of")
+fn is_scope_suffix(suffix: &str) -> bool {
+    matches!(suffix, "" | "all" | "email" | "sms") || suffix.starts_with("from") || suffix.starts_with("of")
 }
 
 /// A column such as HubSpot's `Unsubscribed from all email` or Mailchimp's `Status`.
@@ -89,23 +90,23 @@ impl OptOutColumn {
     #[must_use]
     pub fn has_opted_out(self, row: &Row) -> Option<bool> {
         let cell = row.cell(self.index);
-        let boolean = || match cell {
+        let parse_as_boolean = || match cell {
             "1" => Some(true),
             "0" => Some(false),
             _ => words::parse_boolean(cell).or_else(|| words::parse_yes_or_no(cell)),
         };
-        let status = || {
+        let parse_as_status = || {
             let key = column_name::comparison_key(cell);
             let is_opted_out = OPTED_OUT_STATUSES.contains(&key.as_str());
             (is_opted_out || SUBSCRIBED_STATUSES.contains(&key.as_str())).then_some(is_opted_out)
         };
-        let timestamp = || time::read(cell).map(|_| true);
+        let parse_as_timestamp = || time::read(cell).map(|_| true);
         match self.format {
             OptOutFormat::Flag if cell.is_empty() || words::is_missing(cell) => Some(false),
-            OptOutFormat::Flag => boolean().or_else(status).or_else(timestamp),
-            OptOutFormat::Consent => boolean().map(|has_consented| !has_consented).or_else(status),
-            OptOutFormat::Time => timestamp(),
-            OptOutFormat::Status => status(),
+            OptOutFormat::Flag => parse_as_boolean().or_else(parse_as_status).or_else(parse_as_timestamp),
+            OptOutFormat::Consent => parse_as_boolean().map(|has_consented| !has_consented).or_else(parse_as_status),
+            OptOutFormat::Time => parse_as_timestamp(),
+            OptOutFormat::Status => parse_as_status(),
         }
     }
 }

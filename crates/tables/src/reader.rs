@@ -7,7 +7,7 @@ use crate::text::TextReader;
 use crate::workbook::{MAX_WORKBOOK_BYTES, Workbook};
 
 /// Number of leading bytes that decide the format and the encoding.
-const HEAD_BYTES: usize = 512;
+const FORMAT_DETECTION_BYTES: usize = 512;
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
 /// Signatures of formats that cannot be read, each with its explanation.
 const UNSUPPORTED_FORMATS: &[(&[u8], &str)] = &[
@@ -39,7 +39,7 @@ impl TableReader {
         Self { schema, options, state: ReaderState::DetectingFormat(Vec::new()) }
     }
 
-    /// Consumes the next chunk and appends the items that end in it.
+    /// Consumes the next chunk and appends every item that the chunk completes.
     ///
     /// # Errors
     /// The whole file is unreadable. Items that were already appended must not be used.
@@ -47,7 +47,7 @@ impl TableReader {
         match &mut self.state {
             ReaderState::DetectingFormat(head) => {
                 head.extend_from_slice(bytes);
-                if head.len() >= HEAD_BYTES { self.detect_format(items) } else { Ok(()) }
+                if head.len() >= FORMAT_DETECTION_BYTES { self.detect_format(items) } else { Ok(()) }
             }
             ReaderState::Text(reader) => reader.push(bytes, false, items),
             ReaderState::Workbook(buffered_file) if buffered_file.len() + bytes.len() > MAX_WORKBOOK_BYTES => {
@@ -84,7 +84,7 @@ impl TableReader {
         matches!(self.state, ReaderState::Workbook(_))
     }
 
-    /// Chooses the parser, unless that has been done, and gives it the bytes collected so far.
+    /// Chooses the parser and passes it the buffered bytes. Does nothing if a parser has already been chosen.
     fn detect_format(&mut self, items: &mut Vec<Item>) -> Result<(), TableError> {
         let ReaderState::DetectingFormat(bytes) = &mut self.state else { return Ok(()) };
         let bytes = std::mem::take(bytes);
@@ -96,7 +96,7 @@ impl TableReader {
             self.state = ReaderState::Workbook(Vec::new());
             return self.push(&bytes, items);
         }
-        let head = &bytes[..bytes.len().min(HEAD_BYTES)];
+        let head = &bytes[..bytes.len().min(FORMAT_DETECTION_BYTES)];
         let (reader, bom_length) = TextReader::new(head, self.schema, &self.options);
         self.state = ReaderState::Text(Box::new(reader));
         self.push(&bytes[bom_length..], items)

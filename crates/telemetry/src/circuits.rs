@@ -1,4 +1,4 @@
-//! Tracks the open circuits from telemetry events.
+//! Tracks which circuit breakers are open, based on telemetry events.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,8 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::UpstreamService;
 
-/// The open circuits. Bounded, because the engine limits its own circuits and reports each evicted one as closed.
+/// The open circuits, by provider and upstream service. The map is bounded, because the engine limits how many
+/// circuits it tracks and reports each evicted circuit as closed.
 pub(super) struct CircuitTracker {
     clock: Arc<dyn Clock>,
     open_circuits: Mutex<BTreeMap<(String, Option<UpstreamService>), OpenCircuit>>,
@@ -29,7 +30,7 @@ impl CircuitTracker {
 
     /// Whether the provider's own circuit is open, or the circuit for the operator's account or configured sender at
     /// that provider.
-    pub fn is_provider_open(&self, provider: &str) -> bool {
+    pub fn is_provider_circuit_open(&self, provider: &str) -> bool {
         self.lock().values().any(|circuit| circuit.provider == provider && circuit.service.is_none())
     }
 

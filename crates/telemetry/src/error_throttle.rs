@@ -34,8 +34,8 @@ impl ErrorLogThrottle {
     pub fn should_log(&self, event: &TelemetryEvent) -> bool {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         match event {
-            TelemetryEvent::StoreUnavailable { operation: _, error: reason } => {
-                let should_log = state.store_errors.should_log(reason.clone(), self.clock.monotonic());
+            TelemetryEvent::StoreUnavailable { operation: _, error } => {
+                let should_log = state.store_errors.should_log(error.clone(), self.clock.monotonic());
                 state.outage_logged |= should_log;
                 should_log
             }

@@ -15,15 +15,16 @@ type HistogramFamily<const N: usize> = Family<LabelSet<N>, Histogram, fn() -> Hi
 /// A duplicate that arrives after this fraction of the deduplication window came close to being treated as new.
 pub(super) const NEAR_WINDOW_END_FRACTION: f64 = 0.9;
 
-/// Declares, creates and registers the metric families in one place.
+/// Declares, creates and registers the metric families in one place. Each entry has the form
+/// `kind field: Type = constructor, "name", "help";`. The kind is `plain`, or `timed` if a unit follows the help text.
 macro_rules! families {
-    ($($kind:ident $field:ident: $type:ty = $make:expr, $name:literal, $help:literal $(, $unit:expr)?;)+) => {
+    ($($kind:ident $field:ident: $type:ty = $constructor:expr, $name:literal, $help:literal $(, $unit:expr)?;)+) => {
         pub(super) struct Families { $(pub(super) $field: $type),+ }
 
         impl Families {
             pub(super) fn register(registry: &mut Registry) -> Self {
                 $(
-                    let $field: $type = $make;
+                    let $field: $type = $constructor;
                     families!(@$kind registry, $field, $name, $help $(, $unit)?);
                 )+
                 Self { $($field),+ }

@@ -1,4 +1,4 @@
-//! Metrics and log lines for event sources and sinks, together called *flows*. Their names come from the configuration
+//! Metrics and log lines for event sources and sinks, together called *flows*. Flow names come from the configuration
 //! at startup.
 
 use std::collections::BTreeMap;
@@ -93,10 +93,12 @@ impl FlowTracker {
         let (metrics, side) = (&self.metrics[side as usize], side.name());
         let labels = [(side, name.to_owned())];
         match event {
-            FlowEvent::Connection { connection_number: number, error: Some(why) } => {
-                drop(flow.status.errors.insert(*number, why.clone()))
+            FlowEvent::Connection { connection_number, error: Some(error) } => {
+                drop(flow.status.errors.insert(*connection_number, error.clone()))
             }
-            FlowEvent::Connection { connection_number: number, error: None } => drop(flow.status.errors.remove(number)),
+            FlowEvent::Connection { connection_number, error: None } => {
+                drop(flow.status.errors.remove(connection_number))
+            }
             FlowEvent::Stats(broker_stats) => flow.status.stats = broker_stats.clone(),
             FlowEvent::Paused(paused) => {
                 if std::mem::replace(&mut flow.status.paused, *paused) != *paused {

@@ -22,7 +22,7 @@ pub(super) struct HistoryMetrics {
     failures: Family<[(&'static str, &'static str); 1], Counter>,
     backlog: Gauge,
     /// The last failure that was logged since records last moved.
-    last_failure: Mutex<Option<String>>,
+    last_logged_error: Mutex<Option<String>>,
 }
 
 impl HistoryMetrics {
@@ -55,7 +55,7 @@ impl HistoryMetrics {
             }
             HistoryEvent::Moved { count: records } => {
                 self.moved_records.inc_by(*records as u64);
-                *self.last_failure.lock().unwrap_or_else(PoisonError::into_inner) = None;
+                *self.last_logged_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
                 debug!(target: LOG_TARGET, fact = "history_moved", records, "moved records to the history store");
             }
             HistoryEvent::Restored { count } => {
@@ -64,11 +64,12 @@ impl HistoryMetrics {
             HistoryEvent::AnsweredFromTombstone { count } => {
                 self.tombstone_answers.inc_by(*count as u64);
             }
-            HistoryEvent::Measured { live_records, has_backlog } => self.record_progress(*live_records, *has_backlog),
+            HistoryEvent::Measured { live_records, has_backlog } => self.record_backlog(*live_records, *has_backlog),
             HistoryEvent::Failed { operation, error: why } => {
                 self.failures.get_or_create(&[("operation", *operation)]).inc();
-                let previous = self.last_failure.lock().unwrap_or_else(PoisonError::into_inner).replace(why.clone());
-                if previous.as_ref() != Some(why) {
+                let previous_error =
+                    self.last_logged_error.lock().unwrap_or_else(PoisonError::into_inner).replace(why.clone());
+                if previous_error.as_ref() != Some(why) {
                     warn!(target: LOG_TARGET, fact = "history_failed", operation, why, "background work on the history store failed and will be retried");
                 }
             }
@@ -98,7 +99,7 @@ impl HistoryMetrics {
         }
     }
 
-    fn record_progress(&self, live_records: u64, has_backlog: bool) {
+    fn record_backlog(&self, live_records: u64, has_backlog: bool) {
         self.live_records.set(i64::try_from(live_records).unwrap_or(i64::MAX));
         let (had_backlog, moved) = (self.backlog.set(has_backlog.into()) == 1, self.moved_records.get());
         if has_backlog {

@@ -34,7 +34,7 @@ pub(super) struct IncidentTracker(Mutex<ObservedEvents>);
 
 #[derive(Default)]
 struct ObservedEvents {
-    /// The time and summary of the latest event of each kind and provider.
+    /// Maps (kind, provider name or an empty string) to the (time, summary) of the latest such event.
     latest_events: BTreeMap<(IncidentKind, String), (MonotonicTime, String)>,
     certificate_expiries: BTreeMap<String, UnixMs>,
 }
@@ -45,7 +45,7 @@ impl IncidentTracker {
     }
 
     /// Clears the certificate expiry times; a reload reports them again.
-    pub fn clear_certificates(&self) {
+    pub fn clear_certificate_expiries(&self) {
         self.lock().certificate_expiries.clear();
     }
 
@@ -106,14 +106,18 @@ impl Recorder {
                 format!("Event processing for the {subject} may be interrupted."),
             ));
         }
-        let (mut observed, monotonic_now, now) = (self.incidents.lock(), self.clock.monotonic(), self.clock.now());
-        observed
+        let (mut observed_events, monotonic_now, now) =
+            (self.incidents.lock(), self.clock.monotonic(), self.clock.now());
+        observed_events
             .latest_events
             .retain(|_, (observed_at, _)| monotonic_now.saturating_sub(*observed_at) < INCIDENT_WINDOW);
         incidents.extend(
-            observed.latest_events.iter().map(|((kind, subject), (_, summary))| Incident::new(*kind, subject, summary)),
+            observed_events
+                .latest_events
+                .iter()
+                .map(|((kind, subject), (_, summary))| Incident::new(*kind, subject, summary)),
         );
-        for (provider, expires_at) in &observed.certificate_expiries {
+        for (provider, expires_at) in &observed_events.certificate_expiries {
             let summary = match expires_at.since(now).as_secs() / SECONDS_PER_DAY + 1 {
                 _ if *expires_at < now => format!("The certificate for {provider} has expired."),
                 days @ ..=CERTIFICATE_WARNING_DAYS => {

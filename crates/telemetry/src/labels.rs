@@ -8,7 +8,7 @@ use std::sync::Arc;
 use prometheus_client::encoding::{EncodeLabelValue, LabelValueEncoder};
 
 /// The label value for any name that is not configured.
-pub(super) const OTHER: Label = Label(LabelText::Fixed("other"));
+pub(super) const OTHER_LABEL: Label = Label(LabelText::Fixed("other"));
 
 /// The configured names that are allowed as label values.
 #[derive(Clone, Debug, Default)]
@@ -51,7 +51,7 @@ impl LabelNames {
 }
 
 fn label_or_other(names: &BTreeSet<Arc<str>>, name: &str) -> Label {
-    names.get(name).map_or(OTHER, |name| Label(LabelText::Configured(name.clone())))
+    names.get(name).map_or(OTHER_LABEL, |name| Label(LabelText::Configured(name.clone())))
 }
 
 /// A label's value.
@@ -105,10 +105,13 @@ pub(super) fn status_label(code: u16) -> Label {
         (503, "503"),
         (504, "504"),
     ];
-    KNOWN_STATUSES.iter().find(|(known_code, _)| *known_code == code).map_or(OTHER, |(_, text)| Label::from(*text))
+    KNOWN_STATUSES
+        .iter()
+        .find(|(known_code, _)| *known_code == code)
+        .map_or(OTHER_LABEL, |(_, text)| Label::from(*text))
 }
 
 pub(super) fn method_label(name: &str) -> Label {
     const KNOWN_METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
-    KNOWN_METHODS.into_iter().find(|known_method| *known_method == name).map_or(OTHER, Label::from)
+    KNOWN_METHODS.into_iter().find(|known_method| *known_method == name).map_or(OTHER_LABEL, Label::from)
 }

@@ -80,7 +80,7 @@ impl Recorder {
     /// Replaces the allowed label values after a configuration reload.
     pub fn set_label_names(&self, label_names: LabelNames) {
         self.circuits.retain_providers(|provider| label_names.has_provider(provider));
-        self.incidents.clear_certificates();
+        self.incidents.clear_certificate_expiries();
         self.metrics.set_label_names(label_names);
     }
 
@@ -90,7 +90,7 @@ impl Recorder {
         self.circuits.list_open()
     }
 
-    /// The event sources and sinks that this node runs.
+    /// Returns the status of each event source and sink that this node runs.
     #[must_use]
     pub fn flow_statuses(&self) -> FlowStatuses {
         self.metrics.flows.statuses()
@@ -140,7 +140,9 @@ impl TelemetrySink for Recorder {
                     let open_count = self.circuits.count_open_for_service(provider, service);
                     self.metrics.set_open_service_circuits(provider, service.name, open_count);
                 }
-                None => self.metrics.set_provider_circuit(provider, self.circuits.is_provider_open(provider)),
+                None => {
+                    self.metrics.set_provider_circuit_open(provider, self.circuits.is_provider_circuit_open(provider))
+                }
             }
         }
     }

@@ -70,8 +70,8 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::TaskPanicked { task } => {
             error!(target: ENGINE_TARGET, fact = "task_panicked", task, "a task panicked")
         }
-        TelemetryEvent::CircuitOpened { provider, service, reason: why, cause } => {
-            log_circuit_opened(provider, service.as_ref().map(|service| service.name), *why, *cause);
+        TelemetryEvent::CircuitOpened { provider, service, reason, cause } => {
+            log_circuit_opened(provider, service.as_ref().map(|service| service.name), *reason, *cause);
         }
         TelemetryEvent::CircuitClosed { provider, service } => {
             let service = service.as_ref().map(|service| service.name);
@@ -79,19 +79,16 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         }
         TelemetryEvent::Provider { provider, event: inner_event } => log_provider_event(provider, *inner_event),
         TelemetryEvent::RateLimitSet { provider, pace, warm_up_day } => log_rate_limit(provider, pace, *warm_up_day),
-        TelemetryEvent::RateShareChanged { provider, parts, total_parts: of } => {
-            info!(target: ENGINE_TARGET, fact = "pace_shared", provider, parts, of, "this node's share of the provider's rate limit changed");
+        TelemetryEvent::RateShareChanged { provider, parts, total_parts } => {
+            info!(target: ENGINE_TARGET, fact = "pace_shared", provider, parts, of = total_parts,
+                "this node's share of the provider's rate limit changed");
         }
         TelemetryEvent::Capped { cap, suppressed } => log_capped(cap, *suppressed),
         TelemetryEvent::Unsubscribed { class, resubscribed: is_resubscribe } => {
             log_unsubscribed(class, *is_resubscribe)
         }
-        TelemetryEvent::StoreUnavailable { operation: store_operation, error: why } => {
-            log_store_unavailable(store_operation, why)
-        }
-        TelemetryEvent::EndpointDisabled { tenant, name, reason: why } => {
-            log_endpoint_disabled(tenant, name, why.name())
-        }
+        TelemetryEvent::StoreUnavailable { operation, error } => log_store_unavailable(operation, error),
+        TelemetryEvent::EndpointDisabled { tenant, name, reason } => log_endpoint_disabled(tenant, name, reason.name()),
         TelemetryEvent::CodeChecked { reason } => {
             debug!(target: INTAKE_TARGET, fact = "code_checked", %reason, "a code was checked")
         }
@@ -101,7 +98,7 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::SmtpIn(inner_event) => crate::smtp_in::log_event(*inner_event),
         // Logged by the module that tracks the event's state, when that state changes.
         TelemetryEvent::Flow(..) | TelemetryEvent::Maintenance(_) | TelemetryEvent::Workflow(_) => {}
-        TelemetryEvent::Redrive { id, state, actor: by } => crate::flows::log_redrive(id, state, by.as_deref()),
+        TelemetryEvent::Redrive { id, state, actor } => crate::flows::log_redrive(id, state, actor.as_deref()),
         TelemetryEvent::StoreRecovered => {
             info!(target: STORE_TARGET, fact = "store_recovered", "the store is available again")
         }
@@ -109,12 +106,12 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::HeldAfterRestore { at, already_held: was_already_held } => {
             log_held_after_restore(*at, *was_already_held)
         }
-        TelemetryEvent::HoldReleased { actor: by, at } => log_hold_released(by, *at),
-        TelemetryEvent::HeldCancelled { actor: by, at, cancelled_count: cancelled } => {
-            log_held_cancelled(by, *at, *cancelled)
+        TelemetryEvent::HoldReleased { actor, at } => log_hold_released(actor, *at),
+        TelemetryEvent::HeldCancelled { actor, at, cancelled_count } => {
+            log_held_cancelled(actor, *at, *cancelled_count)
         }
-        TelemetryEvent::BulkCancelled { actor: by, cancelled_count: cancelled, in_flight_count: in_flight } => {
-            log_bulk_cancellation(by, *cancelled, *in_flight)
+        TelemetryEvent::BulkCancelled { actor, cancelled_count, in_flight_count } => {
+            log_bulk_cancellation(actor, *cancelled_count, *in_flight_count)
         }
         TelemetryEvent::Pause { pause, event: inner_event } => log_pause_event(pause, inner_event),
         TelemetryEvent::Schedule { schedule, event: inner_event } => schedules::log_event(schedule, inner_event),
@@ -130,17 +127,17 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::ShutdownRequested { signal } => {
             info!(target: SERVER_TARGET, fact = "end_asked", signal, "shutdown requested")
         }
-        TelemetryEvent::Draining { in_flight_count: calls, grace_period: grace } => log_draining(*calls, *grace),
-        TelemetryEvent::Stopped { duration: took, aborted_count: broken_off } => {
-            info!(target: SERVER_TARGET, fact = "stopped", took_ms = to_millis(*took), broken_off, "stopped");
+        TelemetryEvent::Draining { in_flight_count, grace_period } => log_draining(*in_flight_count, *grace_period),
+        TelemetryEvent::Stopped { duration, aborted_count: broken_off } => {
+            info!(target: SERVER_TARGET, fact = "stopped", took_ms = to_millis(*duration), broken_off, "stopped");
         }
-        // Logged where its metrics are updated.
+        // Logged by `MonitoringMetrics::observe`.
         TelemetryEvent::Monitoring(_) => {}
         TelemetryEvent::Reloaded => info!(target: CONFIG_TARGET, fact = "reloaded", "the configuration was reloaded"),
-        TelemetryEvent::ConfigWarning { key, message: what } => log_config_warning(key, what),
-        TelemetryEvent::ReloadRejected { problem } => log_reload_refused(problem),
-        TelemetryEvent::HttpResponded { route, method, status, duration: took } => {
-            log_http_response(route, method, *status, *took)
+        TelemetryEvent::ConfigWarning { key, message } => log_config_warning(key, message),
+        TelemetryEvent::ReloadRejected { problem } => log_reload_rejected(problem),
+        TelemetryEvent::HttpResponded { route, method, status, duration } => {
+            log_http_response(route, method, *status, *duration)
         }
     }
 }
@@ -162,12 +159,13 @@ fn log_config_warning(key: &str, what: &str) {
     warn!(target: CONFIG_TARGET, fact = "config_noted", key, what, "the configuration probably contains a mistake");
 }
 
-fn log_reload_refused(problem: &str) {
+fn log_reload_rejected(problem: &str) {
     error!(target: CONFIG_TARGET, fact = "reload_refused", problem, "the reload was rejected; the previous configuration remains in effect");
 }
 
-fn log_draining(calls: usize, grace: Duration) {
-    info!(target: SERVER_TARGET, fact = "draining", calls, grace_s = grace.as_secs(), "draining: no longer accepting requests or claiming deliveries");
+fn log_draining(calls: usize, grace_period: Duration) {
+    info!(target: SERVER_TARGET, fact = "draining", calls, grace_s = grace_period.as_secs(),
+        "draining: no longer accepting requests or claiming deliveries");
 }
 
 fn log_rate_limit(provider: &str, pace: &Pace, warm_up: Option<WarmUpDay>) {
@@ -244,9 +242,9 @@ fn log_provider_event(provider: &str, event: ProviderEvent) {
 
 fn log_certificate_expiry(
     provider: &str,
-    CertificateExpiry { expires_at: at, status: certificate_status }: CertificateExpiry,
+    CertificateExpiry { expires_at, status: certificate_status }: CertificateExpiry,
 ) {
-    let ends = format_timestamp(at);
+    let ends = format_timestamp(expires_at);
     match certificate_status {
         CertificateStatus::Expired => error!(target: ENGINE_TARGET, fact = "certificate_ends", provider, ends,
             "the client certificate for the provider has expired: install a new one and reload"),
@@ -257,8 +255,8 @@ fn log_certificate_expiry(
     }
 }
 
-fn log_http_response(route: &str, method: &str, status: u16, took: Duration) {
-    let took_ms = to_millis(took);
+fn log_http_response(route: &str, method: &str, status: u16, duration: Duration) {
+    let took_ms = to_millis(duration);
     if status >= 500 {
         warn!(target: HTTP_TARGET, fact = "http_answered", route, method, status, took_ms, "request failed");
     } else {
@@ -377,8 +375,8 @@ fn log_store_event(event: &StoreHealthEvent) {
     }
 }
 
-/// Logs at `warn` instead of `error` when just one of a provider's many services is unavailable. That is not a fault in
-/// Belfry, and anyone who registers an address can name such a service, so it must not page an operator.
+/// Logs at `warn` instead of `error` when just one of a provider's many services is unavailable. Such an outage is no
+/// fault in Belfry, and anyone who registers an address can name such a service, so it must not page an operator.
 fn log_circuit_opened(provider: &str, service: Option<&str>, reason: CircuitOpenReason, cause: ReasonCode) {
     let (reason_name, cause, hint) = (reason.name(), cause.name(), reason.hint());
     let is_unavailable = matches!(

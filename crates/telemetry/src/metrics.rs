@@ -87,8 +87,8 @@ impl Metrics {
         self.label_names.read().unwrap_or_else(PoisonError::into_inner).cap(name)
     }
 
-    fn set_depths(&self, depths: &QueueDepths, now: UnixMs) {
-        // A successful read shows that the store is up. This is the only recovery signal for a failure that happened
+    fn set_queue_depths(&self, depths: &QueueDepths, now: UnixMs) {
+        // Reading the depths shows that the store is up. This is the only recovery signal for a failure that happened
         // outside a worker loop.
         self.families.store_up.set(1);
         self.queue_depth.set(depths, now, &self.label_names.read().unwrap_or_else(PoisonError::into_inner));
@@ -107,16 +107,16 @@ impl Metrics {
     pub fn observe(&self, event: &TelemetryEvent) {
         let families = &self.families;
         match event {
-            TelemetryEvent::IntentAccepted { notification: _, class, delivery_count: deliveries } => {
-                self.count_accepted(class, *deliveries)
+            TelemetryEvent::IntentAccepted { notification: _, class, delivery_count } => {
+                self.count_accepted(class, *delivery_count)
             }
             TelemetryEvent::ClaimedAtAccept { count } => {
                 families.claimed_at_accept.inc_by(*count as u64);
             }
             // Counted only on the dashboard: template names would create too many label values.
             TelemetryEvent::TemplateUsed { .. } => {}
-            TelemetryEvent::DigestCreated { notification: _, class, item_count: items, part: _ } => {
-                self.count_digest(class, *items)
+            TelemetryEvent::DigestCreated { notification: _, class, item_count, part: _ } => {
+                self.count_digest(class, *item_count)
             }
             TelemetryEvent::DuplicateDetected { notification: _, hop, age, window } => {
                 self.count_duplicate(*hop, *age, *window)
@@ -186,7 +186,7 @@ impl Metrics {
             TelemetryEvent::Schedule { schedule: _, event: inner_event } => self.schedules.observe(inner_event),
             TelemetryEvent::SchedulesUnreadable { count } => self.schedules.count_unreadable(*count),
             TelemetryEvent::ActivePauses { count } => self.set_active_pauses(*count),
-            TelemetryEvent::DepthsMeasured { depths, at } => self.set_depths(depths, *at),
+            TelemetryEvent::DepthsMeasured { depths, at } => self.set_queue_depths(depths, *at),
             TelemetryEvent::Maintenance(inner_event) => self.maintenance.observe(inner_event),
             TelemetryEvent::Workflow(inner_event) => self.workflows.observe(inner_event),
             TelemetryEvent::Purged { contents, records, tombstones } => {
@@ -215,7 +215,8 @@ impl Metrics {
     }
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
-        // A history store failure does not count as an outage: sending continues, and it has its own gauge and alert.
+        // A history store failure does not count as an outage: sending continues, and the history store has its own
+        // gauge and alert.
         if HistoryFault::from_error(error).is_none() {
             self.families.store_up.set(0);
         }
@@ -227,7 +228,7 @@ impl Metrics {
     }
 
     /// Sets the gauge of the provider's own circuit. The circuits of its services have a separate gauge.
-    pub fn set_provider_circuit(&self, provider: &str, is_open: bool) {
+    pub fn set_provider_circuit_open(&self, provider: &str, is_open: bool) {
         self.families.circuit_open.get_or_create(&[("provider", self.provider_label(provider))]).set(is_open.into());
     }
 
@@ -251,14 +252,14 @@ impl Metrics {
             ProviderEvent::TokenRefused { rejection, is_stored_device: _ } => {
                 families.tokens_refused.get_or_create(&[provider, ("fault", rejection.name().into())]).inc();
             }
-            ProviderEvent::TokensRestored { token_count: tokens } => {
-                families.tokens_restored.get_or_create(&[provider]).inc_by(tokens as u64);
+            ProviderEvent::TokensRestored { token_count } => {
+                families.tokens_restored.get_or_create(&[provider]).inc_by(token_count as u64);
             }
             ProviderEvent::BounceIgnored { reason } => {
                 families.bounces_ignored.get_or_create(&[provider, ("why", reason.name().into())]).inc();
             }
-            ProviderEvent::BouncesLifted { suppression_count: suppressions } => {
-                families.bounces_lifted.get_or_create(&[provider]).inc_by(suppressions as u64);
+            ProviderEvent::BouncesLifted { suppression_count } => {
+                families.bounces_lifted.get_or_create(&[provider]).inc_by(suppression_count as u64);
             }
             ProviderEvent::Misconfigured { reason } => {
                 families.misconfigurations.get_or_create(&[provider, ("why", reason.name().into())]).inc();
@@ -311,9 +312,9 @@ impl Metrics {
 
     fn observe_store_event(&self, event: &StoreHealthEvent) {
         match event {
-            StoreHealthEvent::WritesLost { lost_notifications: lost, .. } => {
+            StoreHealthEvent::WritesLost { lost_notifications, .. } => {
                 self.families.store_rollbacks.inc();
-                self.families.lost_notifications.inc_by(lost.len() as u64);
+                self.families.lost_notifications.inc_by(lost_notifications.len() as u64);
             }
             StoreHealthEvent::Unreadable { .. } => {
                 self.families.unreadable_deliveries.inc();

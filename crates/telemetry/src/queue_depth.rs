@@ -61,11 +61,11 @@ impl DepthGauges {
         registry.register("held_after_restore", help, self.on_hold.clone());
     }
 
-    pub fn set(&self, depths: &QueueDepths, now: UnixMs, names: &LabelNames) {
+    pub fn set(&self, depths: &QueueDepths, now: UnixMs, label_names: &LabelNames) {
         let mut totals_by_lane: BTreeMap<LaneLabels, LaneTotals> = BTreeMap::new();
         for lane_depth in &depths.lanes {
             let priority = Label::from(lane_depth.lane.priority.name());
-            let labels = [("provider", names.provider(&lane_depth.lane.provider)), ("priority", priority)];
+            let labels = [("provider", label_names.provider(&lane_depth.lane.provider)), ("priority", priority)];
             totals_by_lane.entry(labels).or_default().add(lane_depth);
         }
         for (labels, totals) in &totals_by_lane {

@@ -39,6 +39,7 @@ impl RateLimitGauges {
         self.share.remove(&labels);
     }
 
+    /// Sets this node's share of the provider's rate limit to `parts / total_parts`.
     pub fn set_share(&self, provider: Label, parts: u32, total_parts: u32) {
         self.share.get_or_create(&[("provider", provider)]).set(f64::from(parts) / f64::from(total_parts.max(1)));
     }

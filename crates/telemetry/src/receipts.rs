@@ -9,8 +9,9 @@ use crate::lines::INTAKE_TARGET;
 
 pub(super) fn log_event(provider: &str, event: ReceiptEvent) {
     match event {
-        ReceiptEvent::Received(fate) => {
-            debug!(target: INTAKE_TARGET, fact = "mail_receipt", provider, fate = fate.name(), "an email receipt was received");
+        ReceiptEvent::Received(outcome) => {
+            debug!(target: INTAKE_TARGET, fact = "mail_receipt", provider, fate = outcome.name(),
+                "an email receipt was received");
         }
         // Logged only at `debug`, because anyone can send an unverified receipt.
         ReceiptEvent::Rejected(MailReceiptError::Unverified) => {
@@ -35,7 +36,7 @@ pub(super) fn log_event(provider: &str, event: ReceiptEvent) {
     }
 }
 
-pub(super) fn count_event(families: &Families, provider: (&'static str, Label), event: ReceiptEvent) {
+pub(super) fn count_event(families: &Families, provider_label: (&'static str, Label), event: ReceiptEvent) {
     let outcome = match event {
         ReceiptEvent::Received(outcome) => outcome.name(),
         ReceiptEvent::Rejected(MailReceiptError::Unverified) => "unverified",
@@ -43,9 +44,9 @@ pub(super) fn count_event(families: &Families, provider: (&'static str, Label), 
         ReceiptEvent::Rejected(MailReceiptError::ProviderUnavailable) => "sns_away",
         ReceiptEvent::Subscribed => "subscribed",
         ReceiptEvent::Mailbox(error) => {
-            families.mailbox_unavailable.get_or_create(&[provider]).set(error.is_some().into());
+            families.mailbox_unavailable.get_or_create(&[provider_label]).set(error.is_some().into());
             return;
         }
     };
-    families.mail_receipts.get_or_create(&[provider, ("fate", outcome.into())]).inc();
+    families.mail_receipts.get_or_create(&[provider_label, ("fate", outcome.into())]).inc();
 }

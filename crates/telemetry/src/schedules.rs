@@ -43,7 +43,7 @@ impl ScheduleMetrics {
                 self.count_runs("accepted", Some(*lateness), 1)
             }
             ScheduleEvent::Refused { lateness, .. } => self.count_runs("refused", Some(*lateness), 1),
-            ScheduleEvent::Missed { slot_count: slots, .. } => self.count_runs("missed", None, *slots),
+            ScheduleEvent::Missed { slot_count, .. } => self.count_runs("missed", None, *slot_count),
             // Operator actions are logged, and their requests are counted by the HTTP metrics.
             ScheduleEvent::Set { .. }
             | ScheduleEvent::Paused { .. }
@@ -93,8 +93,9 @@ pub(super) fn log_event(schedule: &ScheduleLabel, event: &ScheduleEvent) {
             warn!(target: LOG_TARGET, fact = "schedule_refused", tenant, environment, name, pointers,
                 "a scheduled notification was rejected; the schedule continues with its next run");
         }
-        ScheduleEvent::Missed { slot_count: slots, has_older_missed: and_older } => {
-            warn!(target: LOG_TARGET, fact = "schedule_missed", tenant, environment, name, slots, and_older,
+        ScheduleEvent::Missed { slot_count: slots, has_older_missed } => {
+            warn!(target: LOG_TARGET, fact = "schedule_missed", tenant, environment, name, slots,
+                and_older = has_older_missed,
                 "scheduled runs were skipped because no node was running");
         }
         ScheduleEvent::Finished => {

@@ -1,5 +1,5 @@
-//! Log lines and metrics for the SMTP integration. The reason for rejecting an email goes only to its sender, because
-//! it may quote the email's headers.
+//! Log lines and metrics for the inbound SMTP integration. The reason for rejecting an email is returned to its sender
+//! but never logged, because it may quote the email's headers.
 
 use belfry_core::observe::SmtpEvent;
 use prometheus_client::metrics::counter::Counter;

@@ -1,4 +1,4 @@
-//! Turns telemetry events into the dashboard's counters and annotations.
+//! Turns telemetry events into the dashboard's counters and annotations (notes about events such as a reload).
 
 use std::sync::{Mutex, PoisonError};
 
@@ -17,6 +17,7 @@ const DUPLICATE_AGE_BUCKETS: [u64; 9] = [1, 10, 60, 600, 3_600, 86_400, 3 * 86_4
 pub(super) struct TallyCollector(Mutex<Tally>);
 
 impl TallyCollector {
+    /// Returns the tally collected so far and resets it, except for the gauges.
     pub fn take(&self) -> Tally {
         self.with_tally(|tally| std::mem::replace(tally, Tally { gauges: tally.gauges.clone(), ..Tally::default() }))
     }
@@ -71,8 +72,8 @@ impl TallyCollector {
             TelemetryEvent::Provider { provider, event: ProviderEvent::RateLimitRemoved } => {
                 self.with_tally(|tally| tally.gauges.rate_limits.remove(provider));
             }
-            TelemetryEvent::Store(StoreHealthEvent::ClockSkew { skew_ms: ms }) => {
-                self.with_tally(|tally| tally.gauges.skew_ms = *ms)
+            TelemetryEvent::Store(StoreHealthEvent::ClockSkew { skew_ms }) => {
+                self.with_tally(|tally| tally.gauges.skew_ms = *skew_ms)
             }
             other_event => to_annotation(other_event).into_iter().for_each(|annotation| {
                 self.with_tally(|tally| {
@@ -87,6 +88,7 @@ impl TallyCollector {
     }
 }
 
+/// Returns the `(kind, text)` of the dashboard annotation for this event, if it has one.
 fn to_annotation(event: &TelemetryEvent) -> Option<(&'static str, String)> {
     Some(match event {
         TelemetryEvent::Started(startup_info) => ("start", format!("Belfry {} started.", startup_info.version)),

@@ -42,11 +42,11 @@ fn mix_bits(seed: u64) -> u64 {
     bits ^ (bits >> 27)
 }
 
-fn pick<T: Copy>(items: &[T], seed: u64) -> T {
+fn pick_by_seed<T: Copy>(items: &[T], seed: u64) -> T {
     items[(seed % items.len() as u64) as usize]
 }
 
-/// Returns, depending on `seed`, no service, a well-known one, or an unknown one with the generic name.
+/// Returns, depending on `seed`, no service, a well-known service, or an unknown service named `another`.
 fn upstream_service(seed: u64) -> Option<UpstreamService> {
     let name = if seed.is_multiple_of(2) { "known" } else { "another" };
     let is_well_known = seed.is_multiple_of(2);
@@ -60,13 +60,16 @@ fn upstream_service(seed: u64) -> Option<UpstreamService> {
 fn provider_event(variant_seed: u64, field_seed: u64) -> ProviderEvent {
     match variant_seed % 6 {
         0 => ProviderEvent::TokenRefused {
-            rejection: pick(TokenRejection::ALL, field_seed),
+            rejection: pick_by_seed(TokenRejection::ALL, field_seed),
             is_stored_device: field_seed.is_multiple_of(2),
         },
         1 => ProviderEvent::TokensRestored { token_count: 3 },
-        2 => ProviderEvent::Misconfigured { reason: pick(ReasonCode::ALL, field_seed) },
+        2 => ProviderEvent::Misconfigured { reason: pick_by_seed(ReasonCode::ALL, field_seed) },
         3 => ProviderEvent::BounceIgnored {
-            reason: pick(&[BounceIgnoredReason::RejectionSpike, BounceIgnoredReason::TooManySuppressions], field_seed),
+            reason: pick_by_seed(
+                &[BounceIgnoredReason::RejectionSpike, BounceIgnoredReason::TooManySuppressions],
+                field_seed,
+            ),
         },
         4 => ProviderEvent::Certificate(CertificateExpiry::new(UnixMs(2_000_000_000_000), UnixMs(0))),
         _ => ProviderEvent::RetryAfterCapped { requested: Duration::from_secs(field_seed % 1_000_000) },
@@ -80,10 +83,10 @@ fn random_event(event_index: u64) -> TelemetryEvent {
     let random_name =
         |seed: u64| if seed.is_multiple_of(3) { "receipt".to_owned() } else { format!("tenant text {seed}") };
     let duration = Duration::from_millis(field_seed % 1_000_000);
-    let outcome = pick(OutcomeKind::ALL, field_seed);
+    let outcome = pick_by_seed(OutcomeKind::ALL, field_seed);
     let notification = NotificationId(test_key(field_seed));
-    let hop = pick(EntryPoint::ALL, field_seed);
-    let reason = pick(
+    let hop = pick_by_seed(EntryPoint::ALL, field_seed);
+    let reason = pick_by_seed(
         &[CircuitOpenReason::CredentialsRejected, CircuitOpenReason::Unreachable, CircuitOpenReason::Throttled],
         detail_seed,
     );
@@ -100,7 +103,7 @@ fn random_event(event_index: u64) -> TelemetryEvent {
             notification,
             delivery: DeliveryId(test_key(variant_seed)),
             class: random_name(field_seed),
-            channel: pick(ChannelKind::ALL, detail_seed),
+            channel: pick_by_seed(ChannelKind::ALL, detail_seed),
             provider: random_name(detail_seed),
             telemetry: random_step_event(outcome, duration, field_seed, detail_seed),
         },
@@ -128,7 +131,7 @@ fn random_event(event_index: u64) -> TelemetryEvent {
         15 | 16 => schedules::schedule_event(random_name(field_seed), notification, detail_seed),
         _ => TelemetryEvent::HttpResponded {
             route: "/v1/notifications/{id}",
-            method: pick(&["GET", "POST", "BREW"], field_seed),
+            method: pick_by_seed(&["GET", "POST", "BREW"], field_seed),
             status: (detail_seed % 65_536) as u16,
             duration,
         },
@@ -136,15 +139,15 @@ fn random_event(event_index: u64) -> TelemetryEvent {
 }
 
 fn random_step_event(outcome: OutcomeKind, duration: Duration, field_seed: u64, detail_seed: u64) -> StepTelemetry {
-    let reason = pick(ReasonCode::ALL, detail_seed);
+    let reason = pick_by_seed(ReasonCode::ALL, detail_seed);
     match detail_seed % 7 {
         0 => StepTelemetry::Attempted { outcome, reason, duration },
         1 => StepTelemetry::Resent,
         2 => StepTelemetry::UnknownOutcome { reason },
-        3 => StepTelemetry::Ended { state: pick(StateName::ALL, field_seed), since_accept: duration },
+        3 => StepTelemetry::Ended { state: pick_by_seed(StateName::ALL, field_seed), since_accept: duration },
         4 => StepTelemetry::LeaseExpired { may_have_sent: field_seed.is_multiple_of(2) },
         5 => StepTelemetry::StaleReport { outcome },
-        _ => StepTelemetry::ReceiptApplied { kind: pick(ReceiptKind::ALL, field_seed) },
+        _ => StepTelemetry::ReceiptApplied { kind: pick_by_seed(ReceiptKind::ALL, field_seed) },
     }
 }
 
@@ -163,7 +166,7 @@ fn series_count_stays_bounded_for_arbitrary_events() {
         recorder.record(&random_event(index));
     }
     for index in 0..1_000 {
-        let lane = Lane::new(format!("gone provider {index}"), pick(Priority::ALL, index));
+        let lane = Lane::new(format!("gone provider {index}"), pick_by_seed(Priority::ALL, index));
         let depth = LaneDepth { lane, due: 1, waiting: 1, sending: 1, oldest_due_at: None };
         recorder.record(&TelemetryEvent::DepthsMeasured {
             depths: QueueDepths { lanes: vec![depth], ..QueueDepths::default() },
@@ -351,7 +354,7 @@ fn store_health_events_are_counted() {
 }
 
 #[test]
-fn depths_become_gauges_and_removed_lanes_disappear() {
+fn queue_depths_are_exported_as_gauges_and_removed_lanes_are_dropped() {
     let recorder = test_recorder();
     let lane_depth = |provider: &str, due_count, oldest_due_at| LaneDepth {
         lane: Lane::new(provider, Priority::High),
@@ -413,8 +416,8 @@ impl MakeWriter<'_> for LogBuffer {
     }
 }
 
-/// Returns the JSON log lines written while `record` runs. It runs twice, because a call site that another test hit
-/// first, without a subscriber, stays disabled until tracing's interest cache is rebuilt.
+/// Returns the JSON log lines written while `record` runs. `record` runs twice, because a call site that another test
+/// hit first, without a subscriber, stays disabled until tracing's interest cache is rebuilt.
 fn capture_logs(record: impl Fn()) -> Vec<serde_json::Value> {
     let buffer = LogBuffer::default();
     let layer = tracing_subscriber::fmt::layer().with_writer(buffer.clone()).json().flatten_event(true);
@@ -501,7 +504,7 @@ fn attempt_event(outcome: OutcomeKind, reason_code: ReasonCode) -> TelemetryEven
 }
 
 #[test]
-fn each_outcome_has_a_distinct_message_and_unknown_outcomes_say_so() {
+fn each_outcome_has_a_distinct_log_message_and_only_unknown_outcomes_mention_unknown() {
     let recorder = test_recorder();
     let log_lines = capture_logs(|| {
         OutcomeKind::ALL.iter().for_each(|outcome| recorder.record(&attempt_event(*outcome, ReasonCode::TryLater)));
@@ -510,8 +513,8 @@ fn each_outcome_has_a_distinct_message_and_unknown_outcomes_say_so() {
     let messages: Vec<_> = log_lines.iter().map(|line| line["message"].as_str().unwrap().to_owned()).collect();
     let distinct_messages: std::collections::BTreeSet<_> = messages.iter().collect();
     assert_eq!(distinct_messages.len(), OutcomeKind::ALL.len() + 1, "{messages:?}");
-    for (line, messages) in log_lines.iter().zip(&messages) {
-        assert_eq!(messages.contains("unknown"), line["outcome"] == "unknown", "{messages}");
+    for (line, message) in log_lines.iter().zip(&messages) {
+        assert_eq!(message.contains("unknown"), line["outcome"] == "unknown", "{message}");
         assert_eq!(line["notification"], NotificationId(test_key(1)).to_string());
         assert_eq!(line["delivery"], DeliveryId(test_key(2)).to_string());
     }

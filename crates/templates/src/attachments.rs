@@ -33,19 +33,19 @@ const MEDIA_TYPES: [(&str, &str); 14] = [
 
 fn media_type_from_name(file: &str) -> Option<&'static str> {
     let extension = file.rsplit_once('.')?.1.to_ascii_lowercase();
-    MEDIA_TYPES.iter().find(|(known, _)| *known == extension).map(|(_, media_type)| *media_type)
+    MEDIA_TYPES.iter().find(|(known_extension, _)| *known_extension == extension).map(|(_, media_type)| *media_type)
 }
 
 /// Returns an attachment's base64 content, from the template's own folder or else from the shared folder.
-fn find_content<'f>(files: &'f TemplateFiles, name: &str) -> Option<&'f String> {
+fn find_attachment_base64<'f>(files: &'f TemplateFiles, name: &str) -> Option<&'f String> {
     let own_content = files.files.get(&format!("{ATTACHMENTS}/{name}"));
     own_content.or_else(|| files.files.get(&format!("{SHARED}/{ATTACHMENTS}/{name}")))
 }
 
 /// Whether the file exists but was rejected on loading, which has already been reported.
 fn was_rejected(files: &TemplateFiles, name: &str) -> bool {
-    let is_local = files.refused.contains(&format!("{ATTACHMENTS}/{name}"));
-    is_local || files.refused.contains(&format!("{SHARED}/{ATTACHMENTS}/{name}"))
+    let is_rejected_in_own_folder = files.refused.contains(&format!("{ATTACHMENTS}/{name}"));
+    is_rejected_in_own_folder || files.refused.contains(&format!("{SHARED}/{ATTACHMENTS}/{name}"))
 }
 
 /// Validates the attachments listed in `meta.toml`.
@@ -57,7 +57,7 @@ pub fn validate_attachments(meta: &TemplateMeta, files: &TemplateFiles) -> Vec<S
     }
     for spec in &meta.attachments {
         let file = &spec.file;
-        match (find_content(files, file), resolve_media_type(spec)) {
+        match (find_attachment_base64(files, file), resolve_media_type(spec)) {
             (None, _) if was_rejected(files, file) => {}
             (None, _) => errors.push(format!("attachment `{file}`: {ATTACHMENTS}/{file} does not exist")),
             (Some(_), None) => errors.push(format!("attachment `{file}`: unknown file extension; set `content_type`")),
@@ -78,10 +78,10 @@ fn resolve_media_type(spec: &AttachmentSpec) -> Option<String> {
     spec.content_type.clone().or_else(|| media_type_from_name(&spec.file).map(str::to_owned))
 }
 
-/// Builds the attachment under the file name that the recipient sees. Its file was validated to exist on loading.
+/// Builds the attachment under `filename`, which the recipient sees. Loading has checked that `spec.file` exists.
 #[must_use]
 pub fn build_attachment(spec: &AttachmentSpec, filename: String, files: &TemplateFiles) -> Attachment {
-    let base64 = find_content(files, &spec.file).cloned().unwrap_or_default();
+    let base64 = find_attachment_base64(files, &spec.file).cloned().unwrap_or_default();
     Attachment { filename, content_type: resolve_media_type(spec).unwrap_or_default(), base64, cid: None }
 }
 
@@ -91,7 +91,7 @@ pub fn build_inline_image(name: &str, files: &TemplateFiles) -> Attachment {
     Attachment {
         filename: name.to_owned(),
         content_type: media_type_from_name(name).unwrap_or_default().to_owned(),
-        base64: find_content(files, name).cloned().unwrap_or_default(),
+        base64: find_attachment_base64(files, name).cloned().unwrap_or_default(),
         cid: Some(name.to_owned()),
     }
 }
@@ -102,11 +102,11 @@ fn find_cid_references(text: &str) -> Vec<(usize, Option<&str>)> {
     // URI schemes are case-insensitive (RFC 3986, 3.1).
     let text_without_tags = blank_template_tags(text, &template_tags).to_ascii_lowercase();
     let is_in_template_tag = |offset: usize| template_tags.iter().any(|tag| tag.range.contains(&offset));
-    let starts_value = |offset: usize| text_without_tags[..offset].ends_with(['"', '\'', '(', '=']);
+    let is_at_url_start = |offset: usize| text_without_tags[..offset].ends_with(['"', '\'', '(', '=']);
     let offsets = text_without_tags
         .match_indices("cid:")
         .map(|(offset, _)| offset)
-        .filter(|offset| starts_value(*offset) && !is_in_template_tag(*offset));
+        .filter(|offset| is_at_url_start(*offset) && !is_in_template_tag(*offset));
     offsets
         .map(|offset| {
             let name_start = offset + "cid:".len();
@@ -123,7 +123,7 @@ fn find_cid_references(text: &str) -> Vec<(usize, Option<&str>)> {
 fn page_dependencies(files: &TemplateFiles) -> BTreeMap<&String, BTreeSet<&String>> {
     let sources: BTreeMap<&String, &String> = files.template_sources().collect();
     let is_page = |path: &str| matches!(path.rsplit('/').next(), Some(HTML | MJML)) && !path.starts_with(SHARED);
-    let mut by_page = BTreeMap::new();
+    let mut dependencies_by_page = BTreeMap::new();
     for path in sources.keys().filter(|path| is_page(path)) {
         let mut dependencies = BTreeSet::new();
         let mut pending_paths = vec![*path];
@@ -136,9 +136,9 @@ fn page_dependencies(files: &TemplateFiles) -> BTreeMap<&String, BTreeSet<&Strin
                 );
             }
         }
-        by_page.insert(*path, dependencies);
+        dependencies_by_page.insert(*path, dependencies);
     }
-    by_page
+    dependencies_by_page
 }
 
 /// Returns the inline images of each HTML file, by path.
@@ -166,7 +166,7 @@ pub fn check_inline_images(files: &TemplateFiles) -> Vec<PageError> {
                 None => "the name of an inline image must be a literal: files are checked before any data is available"
                     .to_owned(),
                 Some(name) if was_rejected(files, name) => continue,
-                Some(name) if find_content(files, name).is_none() => {
+                Some(name) if find_attachment_base64(files, name).is_none() => {
                     format!("references `cid:{name}`, but {ATTACHMENTS}/{name} does not exist")
                 }
                 Some(name) if !media_type_from_name(name).is_some_and(|kind| kind.starts_with("image/")) => {
@@ -176,9 +176,9 @@ pub fn check_inline_images(files: &TemplateFiles) -> Vec<PageError> {
             };
             let line = text[..offset].matches('\n').count() + 1;
             let direct_location = SourceLocation { file: path.clone(), line };
-            let location = files.made.get(path).filter(|compiled| !compiled.lines.is_empty());
+            let compiled_mjml = files.made.get(path).filter(|compiled| !compiled.lines.is_empty());
             // Compiled MJML maps only the lines with template tags, so search the MJML source for the image.
-            let location = location.map_or(direct_location, |_| locate_in_mjml_source(files, path, name));
+            let location = compiled_mjml.map_or(direct_location, |_| locate_in_mjml_source(files, path, name));
             errors.push((location, message));
         }
     }

@@ -10,32 +10,34 @@ use minijinja::Value;
 use crate::json::{Json, MAX_DEPTH, validate};
 use crate::value::{NumberMode, from_json};
 
-static NO_BRAND: LazyLock<Value> = LazyLock::new(|| to_value(&Brand::default()));
+static EMPTY_BRAND_VALUE: LazyLock<Value> = LazyLock::new(|| to_value(&Brand::default()));
 
 /// Returns the template variable `belfry.brand`. It has the same members with and without a brand; those that are not
 /// set are `none`.
 pub fn template_value(brand: Option<&Brand>) -> Value {
-    brand.map_or_else(|| NO_BRAND.clone(), to_value)
+    brand.map_or_else(|| EMPTY_BRAND_VALUE.clone(), to_value)
 }
 
 fn to_value(brand: &Brand) -> Value {
-    let text = |text: Option<&str>| text.filter(|text| !text.is_empty()).map_or_else(|| Value::from(()), Value::from);
-    let address = |mailbox: Option<&Mailbox>| text(mailbox.map(|mailbox| mailbox.email.0.as_str()));
-    let color = |variant: fn(Color) -> Color| text(brand.color.map(|color| variant(color).to_string()).as_deref());
+    let text_value =
+        |text: Option<&str>| text.filter(|text| !text.is_empty()).map_or_else(|| Value::from(()), Value::from);
+    let address_value = |mailbox: Option<&Mailbox>| text_value(mailbox.map(|mailbox| mailbox.email.0.as_str()));
+    let color_value =
+        |variant: fn(Color) -> Color| text_value(brand.color.map(|color| variant(color).to_string()).as_deref());
     let data = validate(brand.data.as_deref().unwrap_or("{}"), MAX_DEPTH).map_or(Json::Null, Json::from);
     Value::from_pairs([
-        ("id", text(Some(brand.id.as_str()))),
-        ("name", text(Some(brand.name.as_str()))),
-        ("from", address(brand.from.as_ref())),
-        ("reply_to", address(brand.reply_to.as_ref())),
-        ("sms_from", text(brand.sms_from.as_deref())),
-        ("logo_url", text(brand.logo_url.as_deref())),
-        ("color", color(std::convert::identity)),
-        ("text_color", color(Color::text_color)),
-        ("link_color", color(Color::on_light)),
-        ("dark_link_color", color(Color::on_dark)),
-        ("footer", text(brand.footer.as_deref())),
-        // Use the engine's own number type, so that comparisons in templates are numeric.
+        ("id", text_value(Some(brand.id.as_str()))),
+        ("name", text_value(Some(brand.name.as_str()))),
+        ("from", address_value(brand.from.as_ref())),
+        ("reply_to", address_value(brand.reply_to.as_ref())),
+        ("sms_from", text_value(brand.sms_from.as_deref())),
+        ("logo_url", text_value(brand.logo_url.as_deref())),
+        ("color", color_value(std::convert::identity)),
+        ("text_color", color_value(Color::text_color)),
+        ("link_color", color_value(Color::on_light)),
+        ("dark_link_color", color_value(Color::on_dark)),
+        ("footer", text_value(brand.footer.as_deref())),
+        // Use the template engine's own number type, so that comparisons in templates are numeric.
         ("data", from_json(&data, NumberMode::Float).0),
     ])
 }

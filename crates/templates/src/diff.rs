@@ -21,7 +21,7 @@ const MAX_CHANGES: usize = 2_000;
 /// Context lines around a change.
 const CONTEXT_LINES: usize = 3;
 
-/// One part that renders differently.
+/// One part of a message, such as its subject or HTML, that renders differently after the change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartChange {
     pub template: String,
@@ -44,7 +44,7 @@ pub struct TemplateChanges {
 }
 
 /// Compares how template `name`, or every template, renders the data in `options`. Without data, both sides use the
-/// sample of `new_catalog`; the old template falls back to its own sample if it cannot render that one.
+/// sample of `new_catalog`; the old template falls back to its own sample if it cannot render the new sample.
 ///
 /// # Errors
 /// If `options` would be invalid in a request.
@@ -89,7 +89,7 @@ impl TemplateChanges {
         }
     }
 
-    /// Records a change for the part if its texts differ.
+    /// Records a change if the `(old, new)` `texts` of the part differ. `location` is `(template, locale, channel)`.
     fn compare_part(
         &mut self,
         location: (&str, Option<&str>, Option<ChannelKind>),
@@ -135,13 +135,13 @@ fn diff_template(
             let part_names: Vec<&'static str> = new_parts.iter().chain(&old_parts).map(|(part, _)| *part).collect();
             let mut seen_parts = BTreeSet::new();
             for part in part_names.into_iter().filter(|part| seen_parts.insert(*part)) {
-                let text = |rendered: &[(&str, String)]| {
+                let part_text = |rendered: &[(&str, String)]| {
                     rendered.iter().find(|(name, _)| *name == part).map(|(_, text)| text.clone()).unwrap_or_default()
                 };
                 changes.compare_part(
                     (name, Some(locale), Some(*channel)),
                     part,
-                    (&text(&old_parts), &text(&new_parts)),
+                    (&part_text(&old_parts), &part_text(&new_parts)),
                 );
             }
         }
@@ -155,24 +155,26 @@ struct TemplateSample<'c> {
     inputs: Option<RenderInputs>,
 }
 
+/// The `(part name, rendered text)` pairs of one message.
 type NamedParts = Vec<(&'static str, String)>;
 
 impl<'c> TemplateSample<'c> {
     fn new(catalog: &'c TemplateCatalog, name: &str, locale: &str, options: &PreviewOptions) -> Self {
-        let pinned = catalog.freeze(name, Some(locale)).ok();
-        let inputs = pinned.as_ref().and_then(|pinned| options.build_inputs(catalog, pinned));
-        Self { catalog, template_ref: pinned, inputs }
+        let pinned_template = catalog.freeze(name, Some(locale)).ok();
+        let inputs =
+            pinned_template.as_ref().and_then(|pinned_template| options.build_inputs(catalog, pinned_template));
+        Self { catalog, template_ref: pinned_template, inputs }
     }
 
     /// Renders the parts for a channel, with the data of `preferred_inputs`, or with this template's own sample if that
     /// data is absent or fails to render.
     fn render_parts(&self, channel: ChannelKind, preferred_inputs: Option<&RenderInputs>) -> NamedParts {
-        let has_channel = |pinned: &&TemplateRef| {
-            self.catalog.meta(&pinned.name).is_some_and(|meta| meta.channels.contains(&channel))
+        let has_channel = |pinned_template: &&TemplateRef| {
+            self.catalog.meta(&pinned_template.name).is_some_and(|meta| meta.channels.contains(&channel))
         };
-        let Some(pinned) = self.template_ref.as_ref().filter(has_channel) else { return Vec::new() };
+        let Some(pinned_template) = self.template_ref.as_ref().filter(has_channel) else { return Vec::new() };
         let rendered = preferred_inputs.and_then(|inputs| {
-            self.catalog.render(&with_template(pinned, inputs)?, channel, sample_slot(channel)).ok()
+            self.catalog.render(&inputs_with_template(pinned_template, inputs)?, channel, sample_slot(channel)).ok()
         });
         match rendered {
             Some(message) => message_parts(message),
@@ -182,13 +184,13 @@ impl<'c> TemplateSample<'c> {
 
     fn render_own_sample(&self, channel: ChannelKind) -> NamedParts {
         let Some(inputs) = &self.inputs else { return vec![("sample", "no sample data\n".to_owned())] };
-        let failure_parts = |problem: RenderError| vec![("failure", format!("{problem}\n"))];
+        let failure_parts = |error: RenderError| vec![("failure", format!("{error}\n"))];
         self.catalog.render(inputs, channel, sample_slot(channel)).map_or_else(failure_parts, message_parts)
     }
 }
 
 /// Returns a copy of `inputs` that uses the given template with the same data.
-fn with_template(template: &TemplateRef, inputs: &RenderInputs) -> Option<RenderInputs> {
+fn inputs_with_template(template: &TemplateRef, inputs: &RenderInputs) -> Option<RenderInputs> {
     let ContentSource::Template { data, cells, .. } = &inputs.source else { return None };
     let (template, data, cells) = (template.clone(), data.clone(), cells.clone());
     Some(RenderInputs { source: ContentSource::Template { template, data, envelope: None, cells }, ..inputs.clone() })

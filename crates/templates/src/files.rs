@@ -27,7 +27,7 @@ pub const SMS: &str = "sms.txt";
 pub const PUSH: &str = "push.json";
 /// The folder for attachments and inline images.
 pub const ATTACHMENTS: &str = "attachments";
-/// The file that marks a tenant's stored template and holds a hash of its source files. No author can use its name.
+/// The file that marks a tenant's stored template and holds a hash of its source files. The name is reserved.
 pub(crate) const SOURCE_HASH: &str = "_shared/.source";
 /// The files that are rendered.
 pub const PARTS: [&str; 6] = [SUBJECT, TEXT, HTML, MJML, SMS, PUSH];
@@ -63,18 +63,21 @@ impl TemplateFiles {
     /// The sample is excluded, since no message is rendered from it.
     #[must_use]
     pub fn version(&self) -> String {
-        let mut parts: Vec<&[u8]> = vec![self.name.as_bytes()];
+        let mut hash_inputs: Vec<&[u8]> = vec![self.name.as_bytes()];
         for (path, text) in self.render_sources() {
-            parts.push(path.as_bytes());
-            parts.push(text.as_bytes());
+            hash_inputs.push(path.as_bytes());
+            hash_inputs.push(text.as_bytes());
         }
-        format!("tpl_{}", derive_key(KeyKind::Template, &parts))
+        format!("tpl_{}", derive_key(KeyKind::Template, &hash_inputs))
     }
 
     /// Returns every file that messages are rendered from, in preprocessed form.
     fn render_sources(&self) -> BTreeMap<&String, &String> {
         let preprocessed = self.made.iter().map(|(path, preprocessed)| (path, &preprocessed.text));
-        let files = self.files.iter().filter(|(path, _)| !is_partial(path) && path.rsplit('/').next() != Some(SAMPLE));
+        let files = self
+            .files
+            .iter()
+            .filter(|(path, _)| !is_shared_mjml_partial(path) && path.rsplit('/').next() != Some(SAMPLE));
         // Preprocessed output replaces its source, which has the same path.
         files.chain(preprocessed).collect()
     }
@@ -85,7 +88,7 @@ impl TemplateFiles {
         let mut stored_files = Self { made: self.made.clone(), ..Self::new(self.name.clone(), BTreeMap::new()) };
         let mut blobs: Vec<AttachmentBlob> = Vec::new();
         for (path, text) in self.render_sources().into_iter().filter(|(path, _)| !self.made.contains_key(*path)) {
-            let Some(blob) = extract_attachment(path, text) else {
+            let Some(blob) = to_detached_blob(path, text) else {
                 stored_files.files.insert(path.clone(), text.clone());
                 continue;
             };
@@ -132,7 +135,7 @@ impl TemplateFiles {
 
 /// Decodes an attachment that is to be stored separately; lossless, since the base64 encoding is canonical. Returns
 /// `None` for short attachments, which stay inline.
-fn extract_attachment(path: &str, base64: &str) -> Option<AttachmentBlob> {
+fn to_detached_blob(path: &str, base64: &str) -> Option<AttachmentBlob> {
     let decoded = (is_attachment(path) && base64.len() >= MIN_DETACHED_BYTES).then(|| STANDARD.decode(base64).ok())?;
     decoded.map(AttachmentBlob::for_template)
 }
@@ -149,6 +152,6 @@ pub fn is_attachment(path: &str) -> bool {
 }
 
 /// Whether this is a shared MJML partial, which is no longer needed once the files that include it are compiled.
-fn is_partial(path: &str) -> bool {
+fn is_shared_mjml_partial(path: &str) -> bool {
     path.starts_with(SHARED) && mjml::is_mjml(path)
 }

@@ -15,7 +15,8 @@ use crate::cells::Cells;
 use crate::push::PushFormat;
 use crate::stored_attachments::InputAttachment;
 
-/// The address slot (position among a notification's addresses on one channel) of a delivery to the recipient's inbox.
+/// The address slot of a delivery to the recipient's inbox. A slot is the name of one of a notification's addresses,
+/// such as `cc/0` or `phone`.
 pub const INBOX_SLOT: &str = "recipient";
 
 /// Everything that a notification's messages are rendered from. Stored as one JSON string alongside the notification's
@@ -230,7 +231,7 @@ impl Destinations {
     #[must_use]
     pub fn slots(&self, channel: ChannelKind) -> Vec<(String, Address)> {
         let single_slot = |slot: &str, address: Option<&Address>| {
-            address.map(|target| (slot.to_owned(), target.clone())).into_iter().collect()
+            address.map(|address| (slot.to_owned(), address.clone())).into_iter().collect()
         };
         match channel {
             ChannelKind::Email => {
@@ -257,8 +258,8 @@ impl Destinations {
             ChannelKind::Sms => single_slot("phone", self.phone.as_ref()),
             ChannelKind::Webhook => {
                 let registered_endpoint =
-                    self.webhook.as_ref().filter(|target| target.0.starts_with(endpoint::ENDPOINT_PREFIX));
-                single_slot(registered_endpoint.map_or("webhook", |target| &target.0), self.webhook.as_ref())
+                    self.webhook.as_ref().filter(|address| address.0.starts_with(endpoint::ENDPOINT_PREFIX));
+                single_slot(registered_endpoint.map_or("webhook", |address| &address.0), self.webhook.as_ref())
             }
             ChannelKind::Chat => single_slot("chat", self.chat.as_ref()),
             ChannelKind::Inbox => {

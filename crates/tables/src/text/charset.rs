@@ -29,7 +29,7 @@ impl CharsetDecoder {
         Self { transcoded_from, is_known_utf8: declared_encoding.is_some(), first_windows_1252_line: None }
     }
 
-    /// Decodes the record at `line`, and appends a note when it reveals something about the file's encoding.
+    /// Decodes the record at `line`, and appends a note if the file turns out to be Windows-1252 or mixed.
     pub fn decode<'a>(
         &mut self,
         bytes: &'a [u8],
@@ -90,7 +90,7 @@ fn is_mostly_utf8(bytes: &[u8]) -> bool {
 /// other encodings then shows long runs of accents, or capitals and symbols inside words.
 fn is_western_text(text: &str) -> bool {
     let characters: Vec<char> = text.chars().collect();
-    let has_long_run = characters.split(char::is_ascii).any(|run| {
+    let has_long_non_ascii_run = characters.split(char::is_ascii).any(|run| {
         run.len() >= NON_WESTERN_RUN_LENGTH && run.iter().filter(|character| character.is_alphabetic()).count() > 1
     });
     let has_symbol_inside_word = |window: &[char]| {
@@ -98,6 +98,6 @@ fn is_western_text(text: &str) -> bool {
             !window[1].is_ascii() && !window[1].is_lowercase() && !"’‘´–—…·•®™\u{a0}\u{ad}".contains(window[1]);
         is_unexpected_character && window[0].is_alphabetic() && window[2].is_lowercase()
     };
-    let has_control = characters.iter().any(|character| ('\u{80}'..='\u{9f}').contains(character));
-    !has_long_run && !has_control && !characters.windows(3).any(has_symbol_inside_word)
+    let has_control_character = characters.iter().any(|character| ('\u{80}'..='\u{9f}').contains(character));
+    !has_long_non_ascii_run && !has_control_character && !characters.windows(3).any(has_symbol_inside_word)
 }

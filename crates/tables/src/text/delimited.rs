@@ -36,17 +36,17 @@ struct TitleSection {
 struct DataSection {
     splitter: CellSplitter,
     column_count: usize,
-    last_named_column: usize,
+    last_named_column_index: usize,
 }
 
 impl DelimitedParser {
     pub fn new(schema: &'static Schema, options: &Options) -> Self {
         let header_search = HeaderSearch::new(schema, options);
-        let titles =
+        let title_section =
             TitleSection { header_search, candidate_separators: SEPARATORS.to_vec(), first_damaged_line: None };
         Self {
             scanner: RecordScanner::new(&SEPARATORS, schema.max_row_bytes),
-            state: ParserState::BeforeHeader(Box::new(titles)),
+            state: ParserState::BeforeHeader(Box::new(title_section)),
         }
     }
 
@@ -76,14 +76,15 @@ impl DelimitedParser {
         }
         self.end_record(charset, items)?;
         match &self.state {
-            ParserState::BeforeHeader(titles) => Err(match titles.first_damaged_line {
+            ParserState::BeforeHeader(title_section) => Err(match title_section.first_damaged_line {
                 Some(line) => TableError::Header(format!("cannot be read: line {line} {STRAY_QUOTE_MESSAGE}")),
-                None => titles.header_search.missing_header_error(),
+                None => title_section.header_search.missing_header_error(),
             }),
             ParserState::AfterHeader(_) | ParserState::BareList => Ok(()),
         }
     }
 
+    /// Handles the record that the scanner has just completed: as a title, the header or a row.
     fn end_record(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
         let (scanner, line) = (&self.scanner, self.scanner.line);
         let text = scanner.record().and_then(|bytes| charset.decode(bytes, line, items));
@@ -93,21 +94,25 @@ impl DelimitedParser {
             (ParserState::BeforeHeader(_), Err(problem)) => {
                 return Err(TableError::Header(format!("cannot be read: line {line} {}", problem.message)));
             }
-            (ParserState::BeforeHeader(titles), Ok(text)) => match titles.try_read_header(scanner, &text)? {
-                None => new_separators = Some(titles.candidate_separators.clone()),
-                Some(header) => {
-                    new_separators = Some(Vec::from_iter(header.separator));
-                    let note = titles.header_search.skipped_address_note().filter(|_| header.is_bare_list);
-                    self.state = header.separator.map_or(ParserState::BareList, |byte| {
-                        ParserState::AfterHeader(DataSection::new(&header, byte))
-                    });
-                    let first_address = header.is_bare_list.then(|| bare_list_item(line, &text)).flatten();
-                    items.push(Item::Header(header));
-                    items.extend(note.into_iter().chain(first_address));
+            (ParserState::BeforeHeader(title_section), Ok(text)) => {
+                match title_section.try_read_header(scanner, &text)? {
+                    None => new_separators = Some(title_section.candidate_separators.clone()),
+                    Some(header) => {
+                        new_separators = Some(Vec::from_iter(header.separator));
+                        let note = title_section.header_search.skipped_address_note().filter(|_| header.is_bare_list);
+                        self.state = header.separator.map_or(ParserState::BareList, |separator| {
+                            ParserState::AfterHeader(DataSection::new(&header, separator))
+                        });
+                        let first_address = header.is_bare_list.then(|| parse_bare_list_line(line, &text)).flatten();
+                        items.push(Item::Header(header));
+                        items.extend(note.into_iter().chain(first_address));
+                    }
                 }
-            },
-            (ParserState::AfterHeader(table), Ok(text)) => items.extend(table.read_record(scanner, &text)?),
-            (ParserState::BareList, Ok(text)) => items.extend(bare_list_item(line, &text)),
+            }
+            (ParserState::AfterHeader(data_section), Ok(text)) => {
+                items.extend(data_section.read_record(scanner, &text)?)
+            }
+            (ParserState::BareList, Ok(text)) => items.extend(parse_bare_list_line(line, &text)),
             // An overlong multi-line record may contain other rows, because of an unclosed quote, so fail rather than
             // lose them silently.
             (_, Err(problem)) if scanner.quoted_line_break_count > 0 && !problem.is_corruption => {
@@ -135,15 +140,17 @@ impl TitleSection {
             return Ok(None);
         }
         if scanner.quoted_line_break_count == 0
-            && let Some(header) = self.header_search.start_bare_list(line, unwrap_lone_cell(text))
+            && let Some(header) = self.header_search.try_start_bare_list(line, unwrap_lone_cell(text))
         {
             return Ok(Some(header));
         }
         if scanner.has_stray_quote && scanner.quoted_line_break_count > 0 {
             return Err(unclosed_quote_error(line));
         }
-        let candidate_rows =
-            self.candidate_separators.iter().map(|byte| (*byte, CellSplitter::new(*byte).split(line, text)));
+        let candidate_rows = self
+            .candidate_separators
+            .iter()
+            .map(|separator| (*separator, CellSplitter::new(*separator).split(line, text)));
         let best_candidate =
             candidate_rows.max_by_key(|(_, row)| (self.header_search.count_matched_fields(row), row.cell_ends.len()));
         let Some((separator, row)) = best_candidate else { return Ok(None) };
@@ -157,8 +164,12 @@ impl TitleSection {
 
 impl DataSection {
     fn new(header: &Header, separator: u8) -> Box<Self> {
-        let last_named_column = header.columns.iter().rposition(|column| !column.name.is_empty()).unwrap_or(0);
-        Box::new(Self { splitter: CellSplitter::new(separator), column_count: header.columns.len(), last_named_column })
+        let last_named_column_index = header.columns.iter().rposition(|column| !column.name.is_empty()).unwrap_or(0);
+        Box::new(Self {
+            splitter: CellSplitter::new(separator),
+            column_count: header.columns.len(),
+            last_named_column_index,
+        })
     }
 
     /// Reads one record. Returns `None` if all its cells are empty, as in the trailing rows that spreadsheets write.
@@ -173,7 +184,7 @@ impl DataSection {
                 line,
                 format!("has {} cells, but the header has {}", row.cell_ends.len(), self.column_count),
             ),
-            Some(last_filled_column) if last_filled_column > self.last_named_column => {
+            Some(last_filled_column) if last_filled_column > self.last_named_column_index => {
                 LineProblem::new(line, "has data after the last named column")
             }
             Some(_) => {
@@ -209,7 +220,7 @@ fn unwrap_lone_cell(text: &str) -> &str {
 }
 
 /// Reads one line of a bare list. Returns `None` for a comment or a line of separators.
-fn bare_list_item(line: u64, text: &str) -> Option<Item> {
+fn parse_bare_list_line(line: u64, text: &str) -> Option<Item> {
     let address = unwrap_lone_cell(text);
     if address.is_empty() || (address.starts_with('#') && (address.starts_with("# ") || !address.contains('@'))) {
         return None;

@@ -6,6 +6,7 @@ use crate::values::{email, phone};
 /// Whether every line after the first of a multi-line record looks like a row of a table with `column_count` columns.
 pub(super) fn has_joined_rows(record: &str, separator: u8, column_count: usize) -> bool {
     let mut lines = record.lines().filter(|line| !line.trim().is_empty());
+    // Returns, for each cell of a line, whether the cell is an address.
     let address_flags_of = |line: &str| -> Vec<bool> {
         let cells = line.split(char::from(separator)).map(|cell| cell.trim().trim_matches('"'));
         cells.map(|cell| email::is_one_address(cell) || phone::is_international(cell)).collect()

@@ -1,7 +1,7 @@
 //! Splits JSON files into records without parsing them, so that an array of any length is read in constant memory.
 
 use super::charset::CharsetDecoder;
-use super::scanner::{RecordScanner, check_length, row_too_long_problem};
+use super::scanner::{RecordScanner, check_fatal_length, row_too_long_problem};
 use crate::columns::Schema;
 use crate::item::{Item, LineProblem, TableError};
 
@@ -40,6 +40,7 @@ impl JsonLayout {
     }
 }
 
+/// Decodes a record and appends it to `items` as JSON text or as a bad row. Blank records are skipped.
 fn add_record(record: Result<&[u8], LineProblem>, line: u64, charset: &mut CharsetDecoder, items: &mut Vec<Item>) {
     match record.and_then(|bytes| charset.decode(bytes, line, items)) {
         Ok(text) if text.trim().is_empty() => {}
@@ -75,7 +76,7 @@ impl JsonLinesParser {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum JsonPosition {
+enum ScanState {
     BeforeArray,
     BetweenRecords,
     InRecord,
@@ -87,7 +88,7 @@ enum JsonPosition {
 /// Reads every layout except [`JsonLayout::Lines`], by matching brackets.
 pub(super) struct JsonValuesParser {
     layout: JsonLayout,
-    position: JsonPosition,
+    state: ScanState,
     line: u64,
     /// The current record without its line breaks and indentation.
     record: Vec<u8>,
@@ -96,23 +97,22 @@ pub(super) struct JsonValuesParser {
     record_length: usize,
     bracket_depth: usize,
     /// Whether the current record is the rest of an envelope, such as its paging links, rather than a row.
-    is_trailer: bool,
+    is_envelope_trailer: bool,
     max_record_bytes: usize,
 }
 
 impl JsonValuesParser {
     pub fn new(layout: JsonLayout, max_record_bytes: usize) -> Self {
-        let position =
-            if layout == JsonLayout::Sequence { JsonPosition::BetweenRecords } else { JsonPosition::BeforeArray };
+        let state = if layout == JsonLayout::Sequence { ScanState::BetweenRecords } else { ScanState::BeforeArray };
         Self {
             layout,
-            position,
+            state,
             line: 1,
             record: Vec::new(),
             record_line: 1,
             record_length: 0,
             bracket_depth: 0,
-            is_trailer: false,
+            is_envelope_trailer: false,
             max_record_bytes,
         }
     }
@@ -131,11 +131,11 @@ impl JsonValuesParser {
                 } else {
                     Ok(&self.record[..])
                 };
-                if std::mem::take(&mut self.is_trailer) {
-                    self.position = JsonPosition::AfterArray;
+                if std::mem::take(&mut self.is_envelope_trailer) {
+                    self.state = ScanState::AfterArray;
                 } else {
                     add_record(record, line, charset, items);
-                    self.position = JsonPosition::BetweenRecords;
+                    self.state = ScanState::BetweenRecords;
                 }
                 self.record.clear();
                 self.record_length = 0;
@@ -148,29 +148,27 @@ impl JsonValuesParser {
     /// Consumes one byte and returns whether it ends a record.
     fn advance(&mut self, byte: u8) -> Result<bool, TableError> {
         let is_space = byte.is_ascii_whitespace();
-        match (self.position, byte) {
-            (JsonPosition::BeforeArray, b'[') => self.position = JsonPosition::BetweenRecords,
-            (JsonPosition::BeforeArray, _) | (JsonPosition::BetweenRecords, b',') => {}
-            (JsonPosition::BetweenRecords | JsonPosition::AfterArray, _) if is_space => {}
-            (JsonPosition::AfterArray, b'{') if self.layout == JsonLayout::Envelope => {
-                self.position = JsonPosition::BeforeArray
+        match (self.state, byte) {
+            (ScanState::BeforeArray, b'[') => self.state = ScanState::BetweenRecords,
+            (ScanState::BeforeArray, _) | (ScanState::BetweenRecords, b',') => {}
+            (ScanState::BetweenRecords | ScanState::AfterArray, _) if is_space => {}
+            (ScanState::AfterArray, b'{') if self.layout == JsonLayout::Envelope => self.state = ScanState::BeforeArray,
+            (ScanState::AfterArray, _) => return Err(self.syntax_error("has text after the end of the array")),
+            (ScanState::BetweenRecords, b']') if self.layout == JsonLayout::Envelope => {
+                (self.state, self.bracket_depth, self.is_envelope_trailer) = (ScanState::InRecord, 1, true);
             }
-            (JsonPosition::AfterArray, _) => return Err(self.syntax_error("has text after the end of the array")),
-            (JsonPosition::BetweenRecords, b']') if self.layout == JsonLayout::Envelope => {
-                (self.position, self.bracket_depth, self.is_trailer) = (JsonPosition::InRecord, 1, true);
-            }
-            (JsonPosition::BetweenRecords, b']') => self.position = JsonPosition::AfterArray,
-            (JsonPosition::BetweenRecords, b'{' | b'[' | b'"') => {
-                (self.position, self.record_line) = (JsonPosition::InRecord, self.line);
+            (ScanState::BetweenRecords, b']') => self.state = ScanState::AfterArray,
+            (ScanState::BetweenRecords, b'{' | b'[' | b'"') => {
+                (self.state, self.record_line) = (ScanState::InRecord, self.line);
                 return self.advance_in_record(byte);
             }
-            (JsonPosition::BetweenRecords, _) => return Err(self.syntax_error("has a record that is not an object")),
-            (JsonPosition::InRecord, _) if is_space && self.record.last() == Some(&b' ') => {}
-            (JsonPosition::InRecord, _) if is_space => return self.advance_in_record(b' '),
-            (JsonPosition::InString | JsonPosition::AfterBackslash, b'\r' | b'\n') => {
+            (ScanState::BetweenRecords, _) => return Err(self.syntax_error("has a record that is not an object")),
+            (ScanState::InRecord, _) if is_space && self.record.last() == Some(&b' ') => {}
+            (ScanState::InRecord, _) if is_space => return self.advance_in_record(b' '),
+            (ScanState::InString | ScanState::AfterBackslash, b'\r' | b'\n') => {
                 return Err(self.syntax_error("has a string that is not closed"));
             }
-            (JsonPosition::InRecord | JsonPosition::InString | JsonPosition::AfterBackslash, _) => {
+            (ScanState::InRecord | ScanState::InString | ScanState::AfterBackslash, _) => {
                 return self.advance_in_record(byte);
             }
         }
@@ -179,26 +177,24 @@ impl JsonValuesParser {
 
     fn advance_in_record(&mut self, byte: u8) -> Result<bool, TableError> {
         self.record_length += 1;
-        check_length(self.record_length, self.max_record_bytes, self.record_line)?;
+        check_fatal_length(self.record_length, self.max_record_bytes, self.record_line)?;
         if self.record_length <= self.max_record_bytes {
             self.record.push(byte);
         }
-        match (self.position, byte) {
-            (JsonPosition::AfterBackslash, _) | (JsonPosition::InRecord, b'"') => {
-                self.position = JsonPosition::InString
-            }
-            (JsonPosition::InString, b'\\') => self.position = JsonPosition::AfterBackslash,
-            (JsonPosition::InString, b'"') => self.position = JsonPosition::InRecord,
-            (JsonPosition::InRecord, b'{' | b'[') => self.bracket_depth += 1,
-            (JsonPosition::InRecord, b'}' | b']') => self.bracket_depth = self.bracket_depth.saturating_sub(1),
+        match (self.state, byte) {
+            (ScanState::AfterBackslash, _) | (ScanState::InRecord, b'"') => self.state = ScanState::InString,
+            (ScanState::InString, b'\\') => self.state = ScanState::AfterBackslash,
+            (ScanState::InString, b'"') => self.state = ScanState::InRecord,
+            (ScanState::InRecord, b'{' | b'[') => self.bracket_depth += 1,
+            (ScanState::InRecord, b'}' | b']') => self.bracket_depth = self.bracket_depth.saturating_sub(1),
             _ => {}
         }
-        Ok(self.position == JsonPosition::InRecord && self.bracket_depth == 0)
+        Ok(self.state == ScanState::InRecord && self.bracket_depth == 0)
     }
 
     pub fn finish(&self) -> Result<(), TableError> {
-        match (self.layout, self.position) {
-            (JsonLayout::Sequence, JsonPosition::BetweenRecords) | (_, JsonPosition::AfterArray) => Ok(()),
+        match (self.layout, self.state) {
+            (JsonLayout::Sequence, ScanState::BetweenRecords) | (_, ScanState::AfterArray) => Ok(()),
             _ => Err(self.syntax_error("is the last, but a bracket is still open; the file may be cut off")),
         }
     }

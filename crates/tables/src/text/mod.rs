@@ -20,7 +20,7 @@ use json::{JsonLayout, JsonLinesParser, JsonValuesParser};
 const TRANSCODE_BUFFER_BYTES: usize = 4096;
 
 pub(crate) struct TextReader {
-    /// Converts a file that is known not to be UTF-8.
+    /// Converts the file to UTF-8, if it is known to have another encoding.
     transcoder: Option<Decoder>,
     charset: CharsetDecoder,
     parser: Parser,

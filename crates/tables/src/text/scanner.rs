@@ -8,7 +8,7 @@ use crate::item::{LineProblem, TableError};
 const FATAL_LENGTH_FACTOR: usize = 32;
 
 /// Fails once a record is far past the size limit.
-pub(super) fn check_length(length: usize, max_bytes: usize, line: u64) -> Result<(), TableError> {
+pub(super) fn check_fatal_length(length: usize, max_bytes: usize, line: u64) -> Result<(), TableError> {
     if length <= max_bytes * FATAL_LENGTH_FACTOR {
         return Ok(());
     }
@@ -27,7 +27,7 @@ pub(super) fn unclosed_quote_error(line: u64) -> TableError {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CellState {
-    /// Only spaces so far.
+    /// The cell is empty or has only spaces so far.
     Start,
     Unquoted,
     Quoted,
@@ -111,13 +111,14 @@ impl RecordScanner {
         let is_content = |byte: &&u8| **byte != b' ' || self.separators.contains(&b' ');
         let (first_content_byte, last_content_byte) =
             (plain_bytes.iter().find(is_content), plain_bytes.iter().rfind(is_content));
-        let is_closed = matches!(self.cell_state, CellState::AfterQuote | CellState::Closed);
-        self.has_stray_quote |= is_closed && first_content_byte.is_some_and(|byte| !self.separators.contains(byte));
+        let is_after_closing_quote = matches!(self.cell_state, CellState::AfterQuote | CellState::Closed);
+        self.has_stray_quote |=
+            is_after_closing_quote && first_content_byte.is_some_and(|byte| !self.separators.contains(byte));
         self.cell_state = match last_content_byte {
             _ if self.cell_state == CellState::Quoted => CellState::Quoted,
             Some(byte) if self.separators.contains(byte) => CellState::Start,
             Some(_) => CellState::Unquoted,
-            None if is_closed => CellState::Closed,
+            None if is_after_closing_quote => CellState::Closed,
             None => self.cell_state,
         };
         self.append(plain_bytes)
@@ -148,7 +149,7 @@ impl RecordScanner {
         if self.record_length <= self.max_bytes {
             self.record_bytes.extend_from_slice(bytes);
         }
-        check_length(self.record_length, self.max_bytes, self.line)
+        check_fatal_length(self.record_length, self.max_bytes, self.line)
     }
 
     /// Returns the current record, unless it is too long.

@@ -38,9 +38,11 @@ pub fn is_one_address(text: &str) -> bool {
     }
     let cleaned = clean(text);
     let address = without_name(&cleaned);
-    // A separator outside a quoted display name is the end of another cell.
+    // A separator outside a quoted display name means that the text is several cells, not one address.
     let text_after_quoted_name = cleaned.strip_prefix('"').and_then(|rest| rest.split_once('"')).map(|(_, rest)| rest);
     let has_separator = text_after_quoted_name.unwrap_or(&cleaned).contains([',', ';', '|', '\t']);
-    let is_plain = !has_separator && !address.contains(|c: char| c.is_whitespace() || c == ':' || c == '"');
-    is_plain && address.split_once('@').is_some_and(|(local, domain)| !local.is_empty() && domain.contains('.'))
+    let has_only_address_characters =
+        !has_separator && !address.contains(|c: char| c.is_whitespace() || c == ':' || c == '"');
+    has_only_address_characters
+        && address.split_once('@').is_some_and(|(local, domain)| !local.is_empty() && domain.contains('.'))
 }

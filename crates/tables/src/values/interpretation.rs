@@ -39,7 +39,7 @@ impl<T: PartialEq, C: Copy + PartialEq> Interpretation<T, C> {
     }
 }
 
-/// What the cells of one column reveal about its convention.
+/// Infers a column's convention, such as its decimal mark or date order, from the cells seen so far.
 #[derive(Clone, Debug)]
 pub struct ConventionEvidence<C> {
     implied_convention: Option<C>,

@@ -51,7 +51,7 @@ pub fn parse(text: &str) -> Option<Cow<'_, str>> {
     if is_language_tag(text) {
         return Some(Cow::Borrowed(text));
     }
-    // Also drops the region of `German (Austria)`, and the further choices of an Accept-Language list.
+    // Also drops the region of `German (Austria)`, and all but the first entry of an Accept-Language list.
     let language = text.split(['.', '@', '(', ',', ';']).next().unwrap_or_default().trim();
     if is_language_tag(language) && (language.contains(['_', '-']) || !text.contains('@')) {
         return Some(Cow::Owned(language.replace('_', "-")));

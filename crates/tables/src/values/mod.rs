@@ -31,6 +31,6 @@ pub fn unwrap_cell(text: &str) -> &str {
 /// Replaces the full-width digits and punctuation of East Asian keyboards with their ASCII forms.
 fn to_half_width(text: &str) -> Cow<'_, str> {
     const FULL_WIDTH_OFFSET: u32 = '０' as u32 - '0' as u32;
-    let convert = |c: char| ('！'..='～').contains(&c).then(|| char::from_u32(u32::from(c) - FULL_WIDTH_OFFSET))?;
-    if text.is_ascii() { Cow::Borrowed(text) } else { text.chars().map(|c| convert(c).unwrap_or(c)).collect() }
+    let to_ascii = |c: char| ('！'..='～').contains(&c).then(|| char::from_u32(u32::from(c) - FULL_WIDTH_OFFSET))?;
+    if text.is_ascii() { Cow::Borrowed(text) } else { text.chars().map(|c| to_ascii(c).unwrap_or(c)).collect() }
 }

@@ -28,9 +28,9 @@ pub fn read(text: &str) -> Option<Interpretation<String, DecimalMark>> {
     let (mantissa, exponent) = split_exponent(unsigned_text).unwrap_or((unsigned_text, ""));
     let exponent_mark = if exponent.is_empty() { "" } else { "e" };
     Interpretation::from_conventions([DecimalMark::Point, DecimalMark::Comma], |mark| {
-        let (whole, fraction) = split_mantissa(mantissa, mark, exponent.is_empty())?;
+        let (integer_part, fraction) = split_mantissa(mantissa, mark, exponent.is_empty())?;
         let point = if fraction.is_empty() { "" } else { "." };
-        Some(format!("{sign}{whole}{point}{fraction}{exponent_mark}{exponent}"))
+        Some(format!("{sign}{integer_part}{point}{fraction}{exponent_mark}{exponent}"))
     })
 }
 
@@ -40,6 +40,7 @@ pub fn is_scientific(text: &str) -> bool {
     matches!(text.as_bytes(), [.., b'E' | b'e', b'+', _] | [.., b'E' | b'e', b'+', _, _]) && read(text).is_some()
 }
 
+/// Returns the sign (`-` or an empty string), and the text without its sign or currency symbol.
 fn split_sign(text: &str) -> (&'static str, &str) {
     fn strip_currency(text: &str) -> &str {
         text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '$' | '€' | '£' | '¥' | '￥'))
@@ -65,18 +66,19 @@ fn is_digits(text: &str) -> bool {
 }
 
 /// Returns the digits before the decimal mark, without leading zeros, and those after it.
-fn split_mantissa(text: &str, mark: DecimalMark, allows_groups: bool) -> Option<(String, &str)> {
+fn split_mantissa(text: &str, mark: DecimalMark, allows_digit_groups: bool) -> Option<(String, &str)> {
     let (decimal_char, group_char) = if mark == DecimalMark::Point { ('.', ',') } else { (',', '.') };
-    let (whole, fraction) = match text.split_once(decimal_char) {
+    let (integer_part, fraction) = match text.split_once(decimal_char) {
         Some((_, "")) => return None,
         Some(parts) => parts,
         None => (text, ""),
     };
-    let groups: Vec<&str> = whole.split(|c: char| c == group_char || THOUSANDS_SEPARATORS.contains(&c)).collect();
+    let groups: Vec<&str> =
+        integer_part.split(|c: char| c == group_char || THOUSANDS_SEPARATORS.contains(&c)).collect();
     let has_valid_grouping = match groups.as_slice() {
         // Middle groups may have two digits, as in the Indian format `12,34,567`.
         [first_group, middle_groups @ .., last_group] => {
-            allows_groups
+            allows_digit_groups
                 && (1..=3).contains(&first_group.len())
                 && !first_group.starts_with('0')
                 && middle_groups.iter().all(|digits| (2..=3).contains(&digits.len()))

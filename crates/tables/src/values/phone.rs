@@ -29,7 +29,7 @@ impl Country {
     }
 }
 
-/// Returns whether the number starts with a plus sign, and its digits. `None` if it contains anything but digits and
+/// Returns `(has_plus, digits)` for a phone number. `None` if the text contains anything but digits and
 /// punctuation, or has too few or too many digits.
 fn extract_digits(text: &str) -> Option<(bool, String)> {
     let text = to_half_width(unwrap_cell(text));
@@ -78,12 +78,12 @@ pub fn parse(text: &str, country: Option<Country>) -> Result<String, &'static st
     if has_plus {
         return Ok(format!("+{digits}"));
     }
-    let parse_valid = |country: Option<Id>, text: &str| {
+    let to_valid_e164 = |country: Option<Id>, text: &str| {
         let parsed = phonenumber::parse(country, text).ok().filter(phonenumber::is_valid)?;
         Some(parsed.format().mode(Mode::E164).to_string())
     };
-    let national_number = country.and_then(|Country(id)| parse_valid(Some(id), &digits));
-    let parsed = national_number.or_else(|| parse_valid(None, &format!("+{}", digits.strip_prefix("00")?)));
+    let national_number = country.and_then(|Country(id)| to_valid_e164(Some(id), &digits));
+    let parsed = national_number.or_else(|| to_valid_e164(None, &format!("+{}", digits.strip_prefix("00")?)));
     parsed.ok_or(if country.is_some() {
         "is not a valid number in the default country"
     } else {

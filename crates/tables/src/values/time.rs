@@ -35,7 +35,7 @@ pub enum DateOrder {
     MonthFirst,
 }
 
-/// A point in time, as precise as the cell gives it. It displays in ISO 8601 form.
+/// A date or time, with only as much detail as the cell contains. `Display` writes it in ISO 8601 form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CellTime {
     Day(Date),
@@ -110,25 +110,29 @@ fn parse_date(text: &str, order: DateOrder) -> Option<Date> {
     let words: Vec<&str> = words
         .filter(|word| !matches!(*word, "" | "at" | "of") && find_name_position(&WEEKDAYS, word).is_none())
         .collect();
-    let [first, second, third] = words[..] else { return None };
-    let month = |word: &str| find_name_position(&MONTHS, word).or_else(|| parse_digits(word));
+    let [first_word, second_word, third_word] = words[..] else { return None };
+    let parse_month = |word: &str| find_name_position(&MONTHS, word).or_else(|| parse_digits(word));
     let is_month_name = |word: &str| find_name_position(&MONTHS, word).is_some();
-    let (year, month, day) = if first.len() == 4 && parse_digits::<i16>(first).is_some() {
-        (first, month(second)?, third)
-    } else if is_month_name(first) {
-        (third, month(first)?, second)
-    } else if is_month_name(second) {
-        (third, month(second)?, first)
+    let (year, month, day) = if first_word.len() == 4 && parse_digits::<i16>(first_word).is_some() {
+        (first_word, parse_month(second_word)?, third_word)
+    } else if is_month_name(first_word) {
+        (third_word, parse_month(first_word)?, second_word)
+    } else if is_month_name(second_word) {
+        (third_word, parse_month(second_word)?, first_word)
     } else if text.contains('.') {
         // Dates with dots always start with the day. Short ones such as 1.2.10 are more often version numbers, and are
         // rejected.
-        (third, month(second).filter(|_| third.len() == 4 || first.len() + second.len() == 4)?, first)
+        (
+            third_word,
+            parse_month(second_word).filter(|_| third_word.len() == 4 || first_word.len() + second_word.len() == 4)?,
+            first_word,
+        )
     } else if !text.contains(['/', '-']) {
         return None;
     } else if order == DateOrder::DayFirst {
-        (third, month(second)?, first)
+        (third_word, parse_month(second_word)?, first_word)
     } else {
-        (third, month(first)?, second)
+        (third_word, parse_month(first_word)?, second_word)
     };
     let year = match (year.len(), parse_digits::<i16>(year)?) {
         (4, year) => year,

@@ -1,6 +1,6 @@
 //! The words that spreadsheets and databases write for true, false, a missing value and an error.
 
-/// Words for true. Excel writes these and [`FALSE_WORDS`] in the user's language.
+/// The word for true in several languages, since Excel writes booleans in the user's language.
 const TRUE_WORDS: &[&str] =
     &["true", "wahr", "vrai", "verdadero", "verdadeiro", "vero", "waar", "sant", "sand", "prawda"];
 const FALSE_WORDS: &[&str] = &["false", "falsch", "faux", "falso", "onwaar", "falskt", "falsk", "usann", "fałsz"];

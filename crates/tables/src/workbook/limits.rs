@@ -13,12 +13,12 @@ const MIB: u64 = 1024 * 1024;
 /// Maximum size of a workbook file.
 pub const MAX_WORKBOOK_BYTES: usize = 16 * 1024 * 1024;
 /// Maximum decompressed size of all parts (the files in the ZIP archive) together.
-const MAX_EXPANDED_BYTES: u64 = 128 * MIB;
+const MAX_DECOMPRESSED_BYTES: u64 = 128 * MIB;
 /// Maximum decompressed size of the non-sheet parts (mainly shared strings), which may be loaded into memory whole.
-const MAX_LOADED_BYTES: u64 = 24 * MIB;
-/// Maximum size of one cell's XML, and of any other tag or text in a sheet. The library holds each in memory whole.
+const MAX_IN_MEMORY_BYTES: u64 = 24 * MIB;
+/// Maximum size of one cell's XML, and of any other tag or text in a sheet. The parser loads each of them whole.
 const MAX_CELL_BYTES: u64 = MIB;
-const MAX_SHEET_DEPTH: usize = 32;
+const MAX_SHEET_XML_DEPTH: usize = 32;
 const MAX_PARTS: usize = 2_000;
 /// Limits on the count and size of XML elements in `styles.xml`: the parser copies a font and number format into every
 /// cell style.
@@ -30,15 +30,19 @@ fn too_large_error(description: &str) -> TableError {
 }
 
 pub(super) fn check_size_limits(file: &[u8]) -> Result<(), TableError> {
-    check_custom_size_limits(file, MAX_EXPANDED_BYTES, MAX_LOADED_BYTES)
+    check_custom_size_limits(file, MAX_DECOMPRESSED_BYTES, MAX_IN_MEMORY_BYTES)
 }
 
-fn check_custom_size_limits(file: &[u8], max_expanded_bytes: u64, max_loaded_bytes: u64) -> Result<(), TableError> {
+fn check_custom_size_limits(
+    file: &[u8],
+    max_decompressed_bytes: u64,
+    max_in_memory_bytes: u64,
+) -> Result<(), TableError> {
     let mut archive = ZipArchive::new(Cursor::new(file)).map_err(|_| damaged_workbook_error())?;
     if archive.len() > MAX_PARTS {
         return Err(too_large_error(&format!("more than {MAX_PARTS} parts")));
     }
-    let (mut expanded_bytes, mut loaded_bytes, mut has_sheet) = (0_u64, 0_u64, false);
+    let (mut decompressed_bytes, mut in_memory_bytes, mut has_sheet) = (0_u64, 0_u64, false);
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(|_| damaged_workbook_error())?;
         let name = part.name().map_err(|_| damaged_workbook_error())?.to_ascii_lowercase().replace('\\', "/");
@@ -47,10 +51,10 @@ fn check_custom_size_limits(file: &[u8], max_expanded_bytes: u64, max_loaded_byt
         let is_streamed = is_sheet
             && !["styles.xml", "sharedstrings.xml", "workbook.xml"].iter().any(|suffix| name.ends_with(suffix));
         has_sheet |= is_sheet;
-        let remaining_bytes = (max_expanded_bytes - expanded_bytes).min(if is_streamed {
+        let remaining_bytes = (max_decompressed_bytes - decompressed_bytes).min(if is_streamed {
             u64::MAX
         } else {
-            max_loaded_bytes - loaded_bytes
+            max_in_memory_bytes - in_memory_bytes
         });
         let (mut part, mut styles_xml) = (part.take(remaining_bytes + 1), Vec::new());
         let check_result = if is_streamed {
@@ -62,15 +66,15 @@ fn check_custom_size_limits(file: &[u8], max_expanded_bytes: u64, max_loaded_byt
         };
         let part_bytes = remaining_bytes + 1 - part.limit();
         if part_bytes > remaining_bytes {
-            let (max_total_mib, max_loaded_mib) = (max_expanded_bytes / MIB, max_loaded_bytes / MIB);
+            let (max_total_mib, max_loaded_mib) = (max_decompressed_bytes / MIB, max_in_memory_bytes / MIB);
             return Err(too_large_error(&format!(
                 "more than {max_total_mib} MiB of content or {max_loaded_mib} MiB of text and images"
             )));
         }
         check_result?;
         check_styles(&styles_xml)?;
-        expanded_bytes += part_bytes;
-        loaded_bytes += if is_streamed { 0 } else { part_bytes };
+        decompressed_bytes += part_bytes;
+        in_memory_bytes += if is_streamed { 0 } else { part_bytes };
     }
     if has_sheet {
         return Ok(());
@@ -89,7 +93,7 @@ fn check_sheet(xml: impl Read) -> Result<(), TableError> {
             return Err(too_large_error("a cell that is too large"));
         }
         match event.map_err(|_| damaged_workbook_error())? {
-            Event::Start(_) if depth == MAX_SHEET_DEPTH => return Err(damaged_workbook_error()),
+            Event::Start(_) if depth == MAX_SHEET_XML_DEPTH => return Err(damaged_workbook_error()),
             Event::Start(tag) => {
                 if cell_depth.is_none() && tag.local_name().into_inner() == "c" {
                     cell_depth = Some(depth);
@@ -142,9 +146,12 @@ mod tests {
 
     #[test]
     fn the_cell_size_limit_covers_all_text_elements_of_a_cell() {
-        let piece = format!("<t>{}</t>", "x".repeat(300_000));
-        assert_eq!(check_sheet(format!("<row>{}</row>", format!("<c>{piece}</c>").repeat(4)).as_bytes()), Ok(()));
-        let one_cell = format!("<row><c>{}</c></row>", piece.repeat(4));
+        let text_element = format!("<t>{}</t>", "x".repeat(300_000));
+        assert_eq!(
+            check_sheet(format!("<row>{}</row>", format!("<c>{text_element}</c>").repeat(4)).as_bytes()),
+            Ok(())
+        );
+        let one_cell = format!("<row><c>{}</c></row>", text_element.repeat(4));
         assert_eq!(check_sheet(one_cell.as_bytes()), Err(too_large_error("a cell that is too large")));
     }
 }

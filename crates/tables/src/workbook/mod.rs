@@ -99,7 +99,7 @@ impl Workbook {
         while let Some(item) = rows.next_item()? {
             let Item::Row(row) = item else { continue };
             if let Some(address) = only_non_empty_cell(&row)
-                && let Some(header) = header_search.start_bare_list(row.line, address)
+                && let Some(header) = header_search.try_start_bare_list(row.line, address)
             {
                 let first_row = Item::Row(Row::new(row.line, [address]));
                 return Ok(Ok((header, header_search.skipped_address_note().into_iter().chain([first_row]).collect())));
@@ -107,7 +107,7 @@ impl Workbook {
             match header_search.try_as_header(&row) {
                 Ok(None) => {}
                 Ok(Some(header)) => return Ok(Ok((header, Vec::new()))),
-                Err(_) if header_search.is_exhausted() => break,
+                Err(_) if header_search.has_too_many_titles() => break,
                 Err(invalid_header) => return Err(invalid_header),
             }
         }
@@ -115,7 +115,7 @@ impl Workbook {
     }
 }
 
-/// A header, and the items that were read with it.
+/// A header, and the items already read while finding it: a bare list's first row and any note about skipped lines.
 type FoundHeader = (Header, Vec<Item>);
 
 fn only_non_empty_cell(row: &Row) -> Option<&str> {

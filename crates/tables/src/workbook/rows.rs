@@ -40,6 +40,7 @@ impl<'w, 'f> SheetRows<'w, 'f> {
         }
     }
 
+    /// Returns the sheet's next cell that has content.
     fn read_cell(&mut self) -> Result<Option<SheetCell>, TableError> {
         while !self.is_done {
             let Some((raw_cell, style)) = self.cells.next_cell_with_style_id().map_err(|_| damaged_workbook_error())?
@@ -47,9 +48,9 @@ impl<'w, 'f> SheetRows<'w, 'f> {
                 self.is_done = true;
                 break;
             };
-            let format = self.cells.styles().get(style).and_then(|style| style.number_format.as_ref());
-            let format = format.map_or("", |format| format.format_code.as_str());
-            let text = cell::to_text(raw_cell.get_value(), format, self.decimal_mark);
+            let number_format = self.cells.styles().get(style).and_then(|style| style.number_format.as_ref());
+            let number_format = number_format.map_or("", |number_format| number_format.format_code.as_str());
+            let text = cell::to_text(raw_cell.get_value(), number_format, self.decimal_mark);
             let (row, column) = raw_cell.get_position();
             // Clamp to one column past the limit, which is enough to detect a header that is too wide.
             let column = usize::try_from(column).unwrap_or(usize::MAX).min(MAX_COLUMNS);

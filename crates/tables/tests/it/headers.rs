@@ -1,4 +1,4 @@
-//! Finding the header and understanding its columns.
+//! Header detection, and matching of columns to fields.
 
 use belfry_tables::{Column, Item, Options};
 
@@ -33,7 +33,7 @@ fn rows_above_the_header_are_skipped() {
 }
 
 #[test]
-fn an_exact_name_beats_a_synonym_and_other_columns_are_data() {
+fn exact_name_takes_precedence_over_synonym_and_other_columns_are_data() {
     let default_options = Options::default();
     assert_eq!(
         describe_columns("ID ,Email Address,Time Zone,City", &default_options),
@@ -51,7 +51,7 @@ fn an_exact_name_beats_a_synonym_and_other_columns_are_data() {
 }
 
 #[test]
-fn a_mapping_overrides_any_name() {
+fn explicit_mapping_overrides_automatic_column_matching() {
     let mapping_options = options(&[("map", "work mail=email,Vorname=first_name,Mobile=ignore")]);
     assert_eq!(
         describe_columns("email,Work-Mail,Vorname,Mobile", &mapping_options),
@@ -86,7 +86,7 @@ fn a_bad_first_address_of_a_bare_list_is_not_skipped_silently() {
 
 #[test]
 fn an_unusable_header_is_explained_without_quoting_an_address() {
-    for (file, cause) in [
+    for (file, expected_message) in [
         ("1,mia@example.org\n", "column 2 of line 1 holds an address"),
         ("\"1\",\"mia@example.org\"\n", "column 2 of line 1 holds an address"),
         ("Kontakt,Name\nmia@example.org,\n", "column 1 of line 2 holds an address"),
@@ -98,6 +98,6 @@ fn an_unusable_header_is_explained_without_quoting_an_address() {
         ("\"id\"x,email\n", "line 1 has unexpected characters after a closing quote"),
     ] {
         let message = read_error_message(file);
-        assert!(message.contains(cause) && !message.contains('@'), "{file:?}: {message}");
+        assert!(message.contains(expected_message) && !message.contains('@'), "{file:?}: {message}");
     }
 }

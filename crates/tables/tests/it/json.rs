@@ -18,14 +18,14 @@ fn records_are_found_in_every_layout() {
 }
 
 #[test]
-fn a_damaged_array_is_rejected_whole() {
-    for (file, cause) in [
+fn malformed_json_array_rejects_the_whole_file() {
+    for (file, expected_message) in [
         ("[{\"a\":1},\n{\"a\":2}", "line 2 is the last, but a bracket is still open"),
         ("[{\"a\":\"x},\n{\"a\":2}]", "line 1 has a string that is not closed"),
         ("[{\"a\":1}] x", "has text after the end of the array"),
         ("[{\"a\":1}, 2]", "has a record that is not an object"),
     ] {
-        assert!(read_error_message(file).contains(cause), "{}", read_error_message(file));
+        assert!(read_error_message(file).contains(expected_message), "{}", read_error_message(file));
     }
 }
 

@@ -24,12 +24,13 @@ proptest! {
         separator in select(vec![',', ';', '\t', '|']),
         line_end in select(vec!["\n", "\r\n", "\r"]),
         title in select(vec!["", "Members", "# a, b; c"]),
-        quotes_all: bool,
+        quote_all_cells: bool,
         encoding in 0..4,
     ) {
         let rows: Vec<Vec<String>> = table.into_iter().map(|cells| [vec!["1".to_owned()], cells].concat()).collect();
-        let mut lines = vec![title.to_owned(), write_row(&["ID", "a", "b"].map(String::from), separator, quotes_all)];
-        lines.extend(rows.iter().map(|cells| write_row(cells, separator, quotes_all)));
+        let mut lines =
+            vec![title.to_owned(), write_row(&["ID", "a", "b"].map(String::from), separator, quote_all_cells)];
+        lines.extend(rows.iter().map(|cells| write_row(cells, separator, quote_all_cells)));
         let text = lines.join(line_end);
         let text_with_bom = format!("\u{feff}{text}");
         let file = match encoding {
@@ -62,18 +63,24 @@ proptest! {
         fraction in "[0-9]{1,4}",
     ) {
         for (mark, group, decimal) in [(DecimalMark::Point, ",", "."), (DecimalMark::Comma, ".", ","), (DecimalMark::Comma, " ", ",")] {
-            let read = number::read(&format!("{}{decimal}{fraction}", groups.join(group)));
-            prop_assert_eq!(read.and_then(|reading| reading.resolve(Some(mark))), Some(format!("{}.{fraction}", groups.concat())));
+            let parsed = number::read(&format!("{}{decimal}{fraction}", groups.join(group)));
+            prop_assert_eq!(
+                parsed.and_then(|parsed| parsed.resolve(Some(mark))),
+                Some(format!("{}.{fraction}", groups.concat()))
+            );
         }
     }
 
     #[test]
-    fn any_cell_gives_a_valid_value_or_none(text in "[-+0-9:./, tTzeE'()@<>åa]{0,24}") {
-        if let Some(digits) = number::read(&text).and_then(|reading| reading.resolve(Some(DecimalMark::Point))) {
+    fn cell_parsers_return_a_valid_value_or_none_for_any_text(text in "[-+0-9:./, tTzeE'()@<>åa]{0,24}") {
+        if let Some(digits) = number::read(&text).and_then(|parsed| parsed.resolve(Some(DecimalMark::Point))) {
             prop_assert!(digits.parse::<f64>().is_ok());
         }
-        if let Some(moment) = time::read(&text).and_then(|reading| reading.resolve(None)) {
-            prop_assert_eq!(time::read(&moment.to_string()).and_then(|reading| reading.resolve(None)), Some(moment));
+        if let Some(cell_time) = time::read(&text).and_then(|parsed| parsed.resolve(None)) {
+            prop_assert_eq!(
+                time::read(&cell_time.to_string()).and_then(|parsed| parsed.resolve(None)),
+                Some(cell_time)
+            );
         }
         if let Some(name) = zone::parse(&text) {
             prop_assert_eq!(zone::parse(&name), Some(name.clone()));

@@ -8,7 +8,7 @@ use super::{
 };
 
 #[test]
-fn every_usual_dialect_gives_the_same_cells() {
+fn common_csv_dialects_parse_to_the_same_cells() {
     for file in [
         "id,email,price\n7,mia@example.org,\"1,5\"\n",
         "id;email;price\r\n7;mia@example.org;1,5\r\n;;\r\n",
@@ -113,13 +113,13 @@ fn other_and_mixed_encodings_are_corruption_unless_the_encoding_is_specified() {
 
 #[test]
 fn the_error_for_an_unsupported_format_names_the_format() {
-    for (file, cause) in [
+    for (file, expected_message) in [
         (&b"\xd0\xcf\x11\xe0\xa1\xb1"[..], "an .xls workbook"),
         (b"\x1f\x8b\x08", "gzip"),
         (b"%PDF-1.7", "PDF"),
         (b"\xff\xfe\0\0i\0\0\0", "UTF-32"),
         (b"", "the file is empty"),
     ] {
-        assert!(read_error_message(file).contains(cause), "{}", read_error_message(file));
+        assert!(read_error_message(file).contains(expected_message), "{}", read_error_message(file));
     }
 }

@@ -6,7 +6,7 @@ use belfry_tables::values::time::{self, DateOrder};
 use belfry_tables::values::{email, locale, words, zone};
 
 #[test]
-fn numbers_keep_their_digits() {
+fn number_formats_are_normalised_without_losing_digits() {
     for (text, expected) in [
         ("5", "5"),
         ("01234", "1234"),
@@ -25,7 +25,11 @@ fn numbers_keep_their_digits() {
         ("1.25E+02", "1.25e+02"),
         ("￥１，２３４．５０", "1234.50"),
     ] {
-        assert_eq!(number::read(text).and_then(|reading| reading.resolve(None)).as_deref(), Some(expected), "{text}");
+        assert_eq!(
+            number::read(text).and_then(|interpretation| interpretation.resolve(None)).as_deref(),
+            Some(expected),
+            "{text}"
+        );
     }
     for text in ["", "-", ".", "1.", "12E5", "1.2.3", "1,2,3", "12 34", "5%", "about 5", "NaN", "2027-03-04"] {
         assert_eq!(number::read(text), None, "{text}");
@@ -36,7 +40,7 @@ fn numbers_keep_their_digits() {
 }
 
 #[test]
-fn the_usual_date_forms_are_read() {
+fn common_date_formats_are_parsed() {
     let parse_to_iso = |text: &str, order| Some(time::read(text)?.resolve(order)?.to_string());
     for (texts, expected) in [
         (&["2027-05-06", "2027/5/6", "06.05.2027", "6 May 2027", "Thu, May 6th, 2027", "06-May-27"][..], "2027-05-06"),
@@ -76,12 +80,12 @@ fn punctuation_is_removed_from_phone_numbers() {
     for text in ["070-123 45 67", "0046701234567", "46701234567", "701234567.0"] {
         assert_eq!(phone::parse(text, Country::parse("se")).as_deref(), Ok("+46701234567"), "{text}");
     }
-    for (text, cause) in [
+    for (text, expected_message) in [
         ("070-123 45 67", "no country code"),
         ("4,67012E+10", "Excel has lost digits"),
         ("+46 8 123 456 x12", "extension"),
     ] {
-        assert!(phone::parse(text, None).unwrap_err().contains(cause), "{text}");
+        assert!(phone::parse(text, None).unwrap_err().contains(expected_message), "{text}");
     }
     assert_eq!(Country::parse("Sweden"), None);
 }
@@ -102,7 +106,7 @@ fn prefixes_and_separators_are_removed_from_email_addresses() {
 }
 
 #[test]
-fn locales_and_zones_get_their_standard_names() {
+fn locales_and_time_zones_are_converted_to_standard_names() {
     for (text, expected_tag) in [
         ("pt_BR", Some("pt_BR")),
         ("sv_SE.UTF-8", Some("sv-SE")),

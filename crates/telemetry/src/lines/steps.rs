@@ -1,4 +1,4 @@
-//! Log lines for the steps of a delivery.
+//! Log lines for a delivery's state transitions (steps). The parent module explains the log field names.
 
 use belfry_domain::delivery::StateName;
 use belfry_domain::outcome::OutcomeKind;
@@ -26,8 +26,8 @@ macro_rules! step_line {
 
 pub(super) fn log_step(fields: &DeliveryLogFields<'_>, event: &StepTelemetry) {
     match event {
-        StepTelemetry::Attempted { outcome, reason: why, duration: took } => {
-            let took_ms = to_millis(*took);
+        StepTelemetry::Attempted { outcome, reason: why, duration } => {
+            let took_ms = to_millis(*duration);
             let message = describe_attempt(*outcome, *why);
             if *outcome == OutcomeKind::Accepted {
                 step_line!(debug, fields, "attempted", %outcome, %why, took_ms, "{message}");

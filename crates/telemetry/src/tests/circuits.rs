@@ -37,7 +37,7 @@ fn open_circuits_are_listed_until_they_close() {
 }
 
 #[test]
-fn the_operators_account_and_senders_count_as_the_provider_and_a_requests_sender_does_not() {
+fn account_and_configured_sender_circuits_mark_the_provider_open_but_request_sender_circuits_do_not() {
     use belfry_core::observe::incidents::IncidentKind;
     use belfry_core::ports::provider::UpstreamService;
 

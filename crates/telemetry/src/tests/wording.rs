@@ -10,7 +10,7 @@ use super::*;
 fn log_messages() {
     let attempt_events = OutcomeKind::ALL.iter().map(|outcome| attempt_event(*outcome, ReasonCode::TryLater));
     let mut events: Vec<TelemetryEvent> = (0..3_000).map(random_event).chain(attempt_events).collect();
-    // Use a realistic reason: the misconfiguration message quotes it, and most random ones never occur there.
+    // The misconfiguration message quotes its reason, so replace the random reason with one that really occurs.
     for event in &mut events {
         if let TelemetryEvent::Provider { event: ProviderEvent::Misconfigured { reason }, .. } = event {
             *reason = ReasonCode::PolicyRefused;

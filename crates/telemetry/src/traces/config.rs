@@ -59,7 +59,7 @@ impl TracesConfig {
         comparison_key(self) == comparison_key(other)
     }
 
-    /// Returns each invalid key with what is expected.
+    /// Returns a `(configuration key, error message)` pair for each invalid setting.
     pub fn validate(&self) -> Vec<(String, String)> {
         let is_valid_url = |text: &String| {
             let uri = text.parse::<Uri>().ok().filter(|_| !text.contains(['@', '?', '#']));
@@ -79,7 +79,7 @@ impl TracesConfig {
             ),
             (self.ca.is_some() && self.root_certificates().next().is_none(), "ca_file", "contains no PEM certificate"),
         ];
-        let failed = checks.into_iter().filter(|(failed, ..)| *failed);
-        failed.map(|(_, key, message)| (format!("traces.{key}"), message.to_owned())).collect()
+        let failed_checks = checks.into_iter().filter(|(is_invalid, ..)| *is_invalid);
+        failed_checks.map(|(_, key, message)| (format!("traces.{key}"), message.to_owned())).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Exports spans to the collector: OTLP over HTTP, in batches, from a dedicated thread. Callers never wait for it.
+//! Exports spans to the collector: OTLP over HTTP, in batches, from a dedicated thread. Callers never wait for exports.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -80,7 +80,7 @@ impl TraceExporter {
     /// Starts the exporter. Blocks, so it must not be called on an async runtime thread.
     pub fn start(
         config: &TracesConfig,
-        (url, node): (String, &str),
+        (url, node_id): (String, &str),
         telemetry: Weak<dyn TelemetrySink>,
     ) -> Result<Self, TracesError> {
         let otlp_exporter = opentelemetry_otlp::SpanExporter::builder()
@@ -98,7 +98,7 @@ impl TraceExporter {
             CountingExporter { otlp_exporter, queue_tracker: queue_tracker.clone() },
             batch_config.with_scheduled_delay(EXPORT_INTERVAL).build(),
         );
-        let attributes = [("service.version", env!("CARGO_PKG_VERSION")), ("service.instance.id", node)];
+        let attributes = [("service.version", env!("CARGO_PKG_VERSION")), ("service.instance.id", node_id)];
         // The builder also adds the attributes from OTEL_RESOURCE_ATTRIBUTES.
         let resource = Resource::builder()
             .with_service_name(config.service.clone())
@@ -107,6 +107,7 @@ impl TraceExporter {
         Ok(Self { processor, queue_tracker })
     }
 
+    /// Queues a finished span for export, or drops it and reports the drop if the queue is full.
     pub fn push(&self, span: SpanData) {
         let try_reserve = |queued_count: usize| (queued_count < MAX_QUEUED_SPANS).then_some(queued_count + 1);
         match self.queue_tracker.queued_count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve) {
@@ -115,7 +116,7 @@ impl TraceExporter {
         }
     }
 
-    /// Flushes and stops the exporter, blocking. Failures are already reported by the export itself.
+    /// Blocks while it flushes and stops the exporter. Ignores errors, because `CountingExporter` reports them.
     pub fn shutdown(&self) {
         self.processor.shutdown_with_timeout(SHUTDOWN_TIMEOUT).ok();
     }

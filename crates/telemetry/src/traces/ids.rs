@@ -4,8 +4,8 @@
 use belfry_domain::{DeliveryId, NotificationId, sha256};
 use opentelemetry::trace::{SpanContext, SpanId, TraceFlags, TraceId, TraceState};
 
-/// Derives the root span of a new trace from `parts`.
-pub fn derive_root(parts: &[&[u8]]) -> SpanContext {
+/// Derives the trace id and span id of a new trace's root span by hashing `parts`.
+pub fn derive_root_context(parts: &[&[u8]]) -> SpanContext {
     let hash = sha256(parts.concat());
     let trace_id = TraceId::from_bytes(std::array::from_fn(|index| hash[index]));
     sampled_context(trace_id, SpanId::from_bytes(std::array::from_fn(|index| hash[16 + index])))
@@ -28,21 +28,26 @@ pub fn caller_context(traceparent: Option<&str>) -> Option<SpanContext> {
     flags.is_sampled().then(|| sampled_context(trace_id, span_id))
 }
 
+/// Returns the context of the span in which a notification was accepted. It joins the caller's trace, if sampled.
 pub fn accept_context(id: NotificationId, traceparent: Option<&str>) -> SpanContext {
-    with_parent(caller_context(traceparent).as_ref(), derive_root(&[b"accept", id.0.as_bytes()]))
+    with_parent(caller_context(traceparent).as_ref(), derive_root_context(&[b"accept", id.0.as_bytes()]))
 }
 
+/// Returns the context of the span for one claim of a delivery. `fence` is that claim's fencing token.
 pub fn claim_context(id: DeliveryId, fence: u64) -> SpanContext {
-    derive_root(&[b"claim", id.0.as_bytes(), &fence.to_be_bytes()])
+    derive_root_context(&[b"claim", id.0.as_bytes(), &fence.to_be_bytes()])
 }
 
-/// Returns the attempt's span. The fence identifies it, because a claim makes at most one provider call.
+/// Returns the context of an attempt's span. The fence identifies the attempt, as a claim makes at most one call.
 pub fn attempt_context(id: DeliveryId, fence: u64) -> SpanContext {
-    with_parent(Some(&claim_context(id, fence)), derive_root(&[b"attempt", id.0.as_bytes(), &fence.to_be_bytes()]))
+    with_parent(
+        Some(&claim_context(id, fence)),
+        derive_root_context(&[b"attempt", id.0.as_bytes(), &fence.to_be_bytes()]),
+    )
 }
 
 /// Maps the id to a sampling value in `[0, 1)` that is the same on every node. Uses the id's last bytes, which are a
-/// hash; the first ones determine its shard.
+/// hash, because the first bytes determine the notification's shard.
 pub fn sampling_value(id: NotificationId) -> f64 {
     let bytes = id.0.as_bytes();
     f64::from(u32::from_be_bytes([bytes[8], bytes[9], bytes[10], bytes[11]])) / (f64::from(u32::MAX) + 1.0)

@@ -34,10 +34,10 @@ pub(super) struct Traces {
 /// A span's operation: the first word of its name, its `messaging.operation.type`, and its kind.
 type SpanOperation = (&'static str, &'static str, SpanKind);
 
-const ACCEPT: SpanOperation = ("accept", "create", SpanKind::Producer);
-const CLAIM: SpanOperation = ("claim", "process", SpanKind::Consumer);
-const ATTEMPT: SpanOperation = ("attempt", "send", SpanKind::Client);
-const RECEIPT: SpanOperation = ("receipt", "process", SpanKind::Consumer);
+const ACCEPT_OPERATION: SpanOperation = ("accept", "create", SpanKind::Producer);
+const CLAIM_OPERATION: SpanOperation = ("claim", "process", SpanKind::Consumer);
+const ATTEMPT_OPERATION: SpanOperation = ("attempt", "send", SpanKind::Client);
+const RECEIPT_OPERATION: SpanOperation = ("receipt", "process", SpanKind::Consumer);
 
 impl Recorder {
     /// Starts exporting traces, if an endpoint is configured. Blocks, so it must not be called on an async runtime
@@ -45,10 +45,10 @@ impl Recorder {
     ///
     /// # Errors
     /// Returns [`TracesError`] if the exporter cannot be built.
-    pub fn start_traces(self: &Arc<Self>, config: &TracesConfig, node: &str) -> Result<(), TracesError> {
+    pub fn start_traces(self: &Arc<Self>, config: &TracesConfig, node_id: &str) -> Result<(), TracesError> {
         let Some(url) = config.url() else { return Ok(()) };
         let telemetry: Weak<Self> = Arc::downgrade(self);
-        let exporter = TraceExporter::start(config, (url, node), telemetry as Weak<dyn TelemetrySink>)?;
+        let exporter = TraceExporter::start(config, (url, node_id), telemetry as Weak<dyn TelemetrySink>)?;
         let scope = InstrumentationScope::builder("belfry").with_version(env!("CARGO_PKG_VERSION")).build();
         self.traces.get_or_init(|| Traces { exporter, sample_ratio: config.sample, scope, clock: self.clock.clone() });
         Ok(())
@@ -101,7 +101,7 @@ impl Traces {
         }
     }
 
-    fn delivery_span(
+    fn build_delivery_span(
         &self,
         operation: SpanOperation,
         delivery: &Delivery,
@@ -140,14 +140,14 @@ impl Tracer for Traces {
                 &accepted_at.0.to_be_bytes(),
                 traceparent.as_deref().unwrap_or("").as_bytes(),
             ];
-            ids::with_parent(caller_context.as_ref(), ids::derive_root(&parts))
+            ids::with_parent(caller_context.as_ref(), ids::derive_root_context(&parts))
         };
         let (context, original_traceparent) = match outcome {
             AcceptResult::Created => (ids::accept_context(*id, traceparent.as_deref()), None),
             AcceptResult::Duplicate(record) => (duplicate_context(), Some(record.notification.traceparent.as_deref())),
             AcceptResult::Tombstoned(_) => (duplicate_context(), None),
         };
-        let mut span = self.build_span(ACCEPT, class, context, *accepted_at);
+        let mut span = self.build_span(ACCEPT_OPERATION, class, context, *accepted_at);
         if let Some(caller_context) = &caller_context {
             (span.parent_span_id, span.parent_span_is_remote) = (caller_context.span_id(), true);
         }
@@ -171,7 +171,12 @@ impl Tracer for Traces {
             return;
         }
         let Claim { delivery, notification, token, .. } = claim;
-        let mut span = self.delivery_span(CLAIM, delivery, ids::claim_context(delivery.id, token.fence), started_at);
+        let mut span = self.build_delivery_span(
+            CLAIM_OPERATION,
+            delivery,
+            ids::claim_context(delivery.id, token.fence),
+            started_at,
+        );
         // A digest is created internally and has no accept span.
         if notification.entry_point != EntryPoint::Digest {
             let accept_context = ids::accept_context(notification.id, notification.traceparent.as_deref());
@@ -191,7 +196,8 @@ impl Tracer for Traces {
         }
         let (delivery, fence, reason) = (&claim.delivery, claim.token.fence, outcome.reason().code.name());
         let started_at = self.clock.now().minus(duration);
-        let mut span = self.delivery_span(ATTEMPT, delivery, ids::attempt_context(delivery.id, fence), started_at);
+        let mut span =
+            self.build_delivery_span(ATTEMPT_OPERATION, delivery, ids::attempt_context(delivery.id, fence), started_at);
         span.parent_span_id = ids::claim_context(delivery.id, fence).span_id();
         span.attributes.extend([
             KeyValue::new("belfry.attempt", i64::from(delivery.attempts) + 1),
@@ -210,8 +216,8 @@ impl Tracer for Traces {
         if !self.is_sampled(delivery.notification, None) {
             return;
         }
-        let context = ids::derive_root(&[b"receipt", delivery.id.0.as_bytes(), &delivery.rev.to_be_bytes()]);
-        let mut span = self.delivery_span(RECEIPT, delivery, context, self.clock.now());
+        let context = ids::derive_root_context(&[b"receipt", delivery.id.0.as_bytes(), &delivery.rev.to_be_bytes()]);
+        let mut span = self.build_delivery_span(RECEIPT_OPERATION, delivery, context, self.clock.now());
         let last_attempt_fence = delivery.timeline.entries.iter().rev().find_map(|entry| {
             if let TimelineEvent::Attempt { claim, .. } = &entry.event { Some(claim.fence) } else { None }
         });

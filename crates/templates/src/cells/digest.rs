@@ -7,22 +7,22 @@ use minijinja::value::{Enumerator, Object, Value, merge_maps};
 use super::{Cell, find_column};
 
 /// The member of a digest's data that lists its items.
-pub(super) const ITEMS: &str = "items";
+pub(super) const ITEMS_KEY: &str = "items";
 /// The member of an item that holds its data.
-pub(super) const DATA: &str = "data";
+pub(super) const DATA_KEY: &str = "data";
 
 /// Returns the list of items, in which each item's data consists of that item's cells.
 pub(super) fn bind_items(items: &Value, rows: &[Vec<Arc<Cell>>]) -> Value {
-    let bind = |(index, item): (usize, Value)| {
+    let bind_item = |(index, item): (usize, Value)| {
         let Some(cells) = rows.get(index).filter(|cells| !cells.is_empty()) else { return item };
-        let data = ItemData { members: item.get_attr(DATA).unwrap_or_default(), cells: cells.clone() };
-        merge_maps([item, Value::from_pairs([(DATA, Value::from_object(data))])])
+        let data = ItemData { members: item.get_attr(DATA_KEY).unwrap_or_default(), cells: cells.clone() };
+        merge_maps([item, Value::from_pairs([(DATA_KEY, Value::from_object(data))])])
     };
-    Value::from(items.try_iter().into_iter().flatten().enumerate().map(bind).collect::<Vec<_>>())
+    Value::from(items.try_iter().into_iter().flatten().enumerate().map(bind_item).collect::<Vec<_>>())
 }
 
-/// The data of a digest item. A column can be looked up by any spelling of its name, but iteration yields only the
-/// original spelling.
+/// The data of a digest item. A column can be looked up ignoring case and spacing, or by a synonym, but iteration
+/// yields only the original names.
 #[derive(Debug)]
 struct ItemData {
     members: Value,

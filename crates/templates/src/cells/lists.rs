@@ -9,7 +9,7 @@ use super::BoundCells;
 use super::operators::{CONDITION_FILTER, compare_order, input_conversion, to_number, typed_value};
 use crate::strict_filters::ensure_defined;
 
-const ATTRIBUTE: &str = "attribute";
+const ATTRIBUTE_OPTION: &str = "attribute";
 
 type Arguments = Rest<ValueOrKwargs>;
 
@@ -39,6 +39,7 @@ pub(super) fn register(env: &mut Environment<'static>) {
     );
 }
 
+/// Returns the test named in a `select` or `reject` call, or else the test that evaluates a cell as a condition.
 fn test_or_default(test: Option<String>) -> Cow<'static, str> {
     test.map_or(Cow::Borrowed(CONDITION_FILTER), Cow::Owned)
 }
@@ -56,7 +57,7 @@ impl KeyedItems {
         let (cells, mut items) = (BoundCells::from_state(state)?, Vec::new());
         for item in list.try_iter()? {
             let keys: Vec<Value> = match paths {
-                Some(paths) => paths.split(',').map(|path| follow_path(&item, path.trim())).collect(),
+                Some(paths) => paths.split(',').map(|path| value_at_path(&item, path.trim())).collect(),
                 None => vec![item.clone()],
             };
             state.consume_fuel(keys.len() as u64)?;
@@ -85,8 +86,8 @@ impl KeyedItems {
         }
         let key_count = self.0.first().map_or(1, |(_, keys)| keys.len());
         let positions: Vec<String> = (1..=key_count).map(|position| position.to_string()).collect();
-        let mut pairs = vec![(ATTRIBUTE, Value::from(positions.join(",")))];
-        for name in options.args().filter(|name| *name != ATTRIBUTE) {
+        let mut pairs = vec![(ATTRIBUTE_OPTION, Value::from(positions.join(",")))];
+        for name in options.args().filter(|name| *name != ATTRIBUTE_OPTION) {
             pairs.push((name, options.peek::<Value>(name)?));
         }
         Ok((Value::from(entries), pairs.into_iter().collect()))
@@ -94,22 +95,21 @@ impl KeyedItems {
 }
 
 /// Returns the item's value at a dotted path such as `data.points`.
-fn follow_path(item: &Value, path: &str) -> Value {
-    let step = |parent: Value, name: &str| match name.parse::<usize>() {
+fn value_at_path(item: &Value, path: &str) -> Value {
+    let get_child = |parent: Value, name: &str| match name.parse::<usize>() {
         Ok(index) => parent.get_item_by_index(index),
         Err(_) => parent.get_attr(name),
     };
-    path.split('.').try_fold(item.clone(), step).unwrap_or_default()
+    path.split('.').try_fold(item.clone(), get_child).unwrap_or_default()
 }
 
 /// The `sort` filter. Numbers come before text, as in the engine's own filter.
 fn sort(state: &State, list: Value, options: Kwargs) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE)?)? else {
+    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
         return filters::sort(state, list, options);
     };
     let cells = BoundCells::from_state(state)?;
-    // Compare each key with itself, which fails only for a key that cannot be ordered at all, such as an ambiguous
-    // date.
+    // To reject keys that cannot be ordered at all, such as an ambiguous date, compare each key with itself.
     let to_key = |key: &Value| compare_order(&cells, key, key).map(|_| typed_value(&cells, key));
     let (entries, options) = keyed_items.to_arguments(&options, to_key)?;
     let items = filters::sort(state, entries, options)?.try_iter()?.map(|entry| entry.get_item_by_index(0));
@@ -123,7 +123,7 @@ fn min_or_max(
     options: Kwargs,
     filter: fn(&State, Value, Kwargs) -> Result<Value, Error>,
 ) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE)?)? else {
+    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
         return filter(state, list, options);
     };
     let cells = BoundCells::from_state(state)?;
@@ -136,7 +136,8 @@ fn min_or_max(
 }
 
 fn sum(state: &State, list: Value, path: Option<&str>, start: Option<Value>, options: Kwargs) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, path.or(options.peek::<Option<&str>>(ATTRIBUTE)?))? else {
+    let Some(keyed_items) = KeyedItems::new(state, &list, path.or(options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?))?
+    else {
         return filters::sum(state, list, path, start, options);
     };
     let (entries, options) = keyed_items.to_arguments(&options, |key| to_number(state, key.clone()))?;

@@ -65,11 +65,11 @@ impl Cells {
 
     /// Returns the cells of each item in a digest's data.
     fn extract_item_cells(&self, members: &[(String, Json)]) -> Vec<Vec<Arc<Cell>>> {
-        let Some((_, Json::List(items))) = members.iter().find(|(name, _)| name == digest::ITEMS) else {
+        let Some((_, Json::List(items))) = members.iter().find(|(name, _)| name == digest::ITEMS_KEY) else {
             return Vec::new();
         };
         let rows = items.iter().zip(&self.items).enumerate();
-        rows.map(|(index, (item, item_cells))| match (item.get(digest::DATA), item_cells) {
+        rows.map(|(index, (item, item_cells))| match (item.get(digest::DATA_KEY), item_cells) {
             (Some(Json::Object(members)), Some(item_cells)) => item_cells.extract_cells(members, Some(index)),
             _ => Vec::new(),
         })
@@ -133,7 +133,7 @@ impl Cell {
 
     /// Returns the cell's JSON pointer in the message's data.
     fn pointer(&self) -> String {
-        let row_pointer = self.item_index.map(|index| format!("/{}/{index}/{}", digest::ITEMS, digest::DATA));
+        let row_pointer = self.item_index.map(|index| format!("/{}/{index}/{}", digest::ITEMS_KEY, digest::DATA_KEY));
         child_pointer(&row_pointer.unwrap_or_default(), &self.column)
     }
 }
@@ -161,7 +161,7 @@ impl BoundCells {
         global.and_then(|(_, value)| value.downcast_object()).ok_or_else(|| ErrorKind::InvalidOperation.into())
     }
 
-    /// Returns the cell whose string is the very same allocation as `value`. A string that is only equal to a cell's
+    /// Returns the cell whose string is the same allocation as `value`. A string that is only equal to a cell's
     /// text does not match.
     fn find(&self, value: &Value) -> Option<&Cell> {
         let text = value.as_str()?;
@@ -169,6 +169,7 @@ impl BoundCells {
         (cell.text.len() == text.len()).then_some(cell)
     }
 
+    /// Saves the failure for [`CellContext::explain_error`], and returns a generic error that aborts the render.
     fn record_failure(&self, cell: Option<&Cell>, reason: &'static str) -> Error {
         let message = cell.map_or_else(|| reason.to_owned(), |cell| format!("the column `{}` {reason}", cell.column));
         let failure = CellFailure { message, pointer: cell.map(Cell::pointer) };
@@ -181,7 +182,7 @@ impl BoundCells {
 pub(crate) struct CellContext {
     pub environment: Environment<'static>,
     cells: Arc<BoundCells>,
-    /// The variables that are cells: the columns, and the template's other spellings of their names.
+    /// The variables that are cells: the columns, and template variables that match a column by a similar name.
     variables: Vec<(String, Value)>,
     /// In a digest, the cells of each item.
     items: Vec<Vec<Arc<Cell>>>,
@@ -212,9 +213,9 @@ impl CellContext {
     }
 
     /// Replaces the plain strings in the template's variables with the cells.
-    pub fn bind<'c>(&'c self, values: &mut BTreeMap<&'c str, Value>) {
-        values.extend(self.variables.iter().map(|(name, value)| (name.as_str(), value.clone())));
-        if let Some(items) = values.get_mut(digest::ITEMS).filter(|_| !self.items.is_empty()) {
+    pub fn bind<'c>(&'c self, template_variables: &mut BTreeMap<&'c str, Value>) {
+        template_variables.extend(self.variables.iter().map(|(name, value)| (name.as_str(), value.clone())));
+        if let Some(items) = template_variables.get_mut(digest::ITEMS_KEY).filter(|_| !self.items.is_empty()) {
             *items = digest::bind_items(items, &self.items);
         }
     }

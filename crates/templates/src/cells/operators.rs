@@ -23,11 +23,13 @@ pub(super) const MAYBE_NUMBER_FILTER: &str = "cell_maybe_number";
 pub(super) const TERM_FILTER: &str = "cell_term";
 pub(super) const TIME_FILTER: &str = "cell_time";
 
-const NOT_A_NUMBER: &str = "is not a number in this row, but the template uses it as one";
-const EMPTY_NUMBER: &str = "is empty in this row, but the template uses it as a number; test it with `if` first";
-const TEXT_AND_NUMBER: &str = "compares text with a number; convert the text with `|int` or `|float` first";
-const AMBIGUOUS_DATE: &str = "has a date whose day and month could be swapped; set the date_order option to dmy or mdy";
-const NOT_A_DATE: &str =
+const NOT_A_NUMBER_MESSAGE: &str = "is not a number in this row, but the template uses it as one";
+const EMPTY_NUMBER_MESSAGE: &str =
+    "is empty in this row, but the template uses it as a number; test it with `if` first";
+const TEXT_AND_NUMBER_MESSAGE: &str = "compares text with a number; convert the text with `|int` or `|float` first";
+const AMBIGUOUS_DATE_MESSAGE: &str =
+    "has a date whose day and month could be swapped; set the date_order option to dmy or mdy";
+const NOT_A_DATE_MESSAGE: &str =
     "is a number in this row, but the template uses it as a date; in a spreadsheet, format the column as a date";
 /// The template engine charges one unit of fuel (its work budget) for this many bytes.
 const BYTES_PER_FUEL_UNIT: usize = 64;
@@ -51,7 +53,7 @@ pub(super) fn register(env: &mut Environment<'static>) {
     });
     env.add_filter(NUMBER_FILTER, to_number);
     env.add_filter(MAYBE_NUMBER_FILTER, to_number_if_possible);
-    env.add_filter(TERM_FILTER, to_term);
+    env.add_filter(TERM_FILTER, to_sum_term);
     env.add_filter(TIME_FILTER, to_time);
     for (operator, names) in COMPARISON_TESTS {
         for name in names {
@@ -99,9 +101,9 @@ impl Cell {
 
     fn missing_number_reason(&self) -> &'static str {
         if self.text.is_empty() || matches!(self.parsed_value, Some(CellValue::Missing)) {
-            EMPTY_NUMBER
+            EMPTY_NUMBER_MESSAGE
         } else {
-            NOT_A_NUMBER
+            NOT_A_NUMBER_MESSAGE
         }
     }
 }
@@ -118,6 +120,7 @@ pub(super) fn typed_value(cells: &BoundCells, value: &Value) -> Value {
     }
 }
 
+/// Evaluates a chained comparison given as a list: `a < b <= c` is `[a, "<", b, "<=", c]`.
 fn compare_chain(state: &State, chain: Value) -> Result<bool, Error> {
     let chain: Vec<Value> = chain.try_iter()?.collect();
     for comparison in chain.windows(3).step_by(2) {
@@ -154,23 +157,23 @@ fn compare(state: &State, left: &Value, operator: &str, right: &Value) -> Result
     })
 }
 
-/// Orders two values by their types. Fails if text is compared with a number, where the engine would silently put the
-/// text last.
+/// Orders two values, using the typed value of each cell. Fails if text is compared with a number, where the
+/// template engine would silently put the text last.
 pub(super) fn compare_order(cells: &BoundCells, left: &Value, right: &Value) -> Result<std::cmp::Ordering, Error> {
     let is_text = |value: &Value| value.kind() == ValueKind::String;
-    let operand = |value: &Value, other: &Value| {
+    let to_comparable = |value: &Value, other: &Value| {
         let typed = typed_value(cells, value);
         // A comparison with a string that is not a cell is a comparison of text.
         if is_text(other) && cells.find(other).is_none() && !is_text(&typed) { value.clone() } else { typed }
     };
-    let (left_typed, right_typed) = (operand(left, right), operand(right, left));
+    let (left_typed, right_typed) = (to_comparable(left, right), to_comparable(right, left));
     for (value, typed, other) in [(left, &left_typed, &right_typed), (right, &right_typed, &left_typed)] {
         let cell = cells.find(value);
         if cell.is_some_and(|cell| cell.parsed_value == Some(CellValue::AmbiguousDate)) {
-            return Err(cells.record_failure(cell, AMBIGUOUS_DATE));
+            return Err(cells.record_failure(cell, AMBIGUOUS_DATE_MESSAGE));
         }
         if is_text(typed) && other.kind() == ValueKind::Number {
-            let reason = cell.map_or(TEXT_AND_NUMBER, Cell::missing_number_reason);
+            let reason = cell.map_or(TEXT_AND_NUMBER_MESSAGE, Cell::missing_number_reason);
             return Err(cells.record_failure(cell, reason));
         }
     }
@@ -199,23 +202,24 @@ fn to_number_if_possible(state: &State, value: Value) -> Result<Value, Error> {
     Ok(cells.find(&value).and_then(|cell| cell.to_number(NumberMode::Exact)).unwrap_or(value))
 }
 
-fn to_term(state: &State, value: Value, sum_variables: Rest<Value>) -> Result<Value, Error> {
+fn to_sum_term(state: &State, value: Value, sum_variables: Rest<Value>) -> Result<Value, Error> {
     let cells = BoundCells::from_state(state)?;
-    let joins_text =
+    let is_concatenation =
         sum_variables.iter().any(|other| other.as_str().is_some() && !typed_value(&cells, other).is_number());
-    if joins_text { Ok(value) } else { to_number_if_possible(state, value) }
+    if is_concatenation { Ok(value) } else { to_number_if_possible(state, value) }
 }
 
+/// Converts a cell to the input of a date filter. A number with 10 or 13 integer digits is a Unix timestamp.
 fn to_time(state: &State, value: Value) -> Result<Value, Error> {
     let cells = BoundCells::from_state(state)?;
     let Some(cell) = cells.find(&value) else { return Ok(value) };
     match &cell.parsed_value {
         Some(CellValue::Time(time)) => Ok(local_time_value(time).unwrap_or_else(|| Value::from(time.as_str()))),
-        Some(CellValue::AmbiguousDate) => Err(cells.record_failure(Some(cell), AMBIGUOUS_DATE)),
+        Some(CellValue::AmbiguousDate) => Err(cells.record_failure(Some(cell), AMBIGUOUS_DATE_MESSAGE)),
         Some(CellValue::Number(number)) => {
             let integer_digits = number.split('.').next().filter(|digits| matches!(digits.len(), 10 | 13));
             let unix_time = integer_digits.and_then(|digits| digits.parse::<i64>().ok());
-            unix_time.map(Value::from).ok_or_else(|| cells.record_failure(Some(cell), NOT_A_DATE))
+            unix_time.map(Value::from).ok_or_else(|| cells.record_failure(Some(cell), NOT_A_DATE_MESSAGE))
         }
         _ => Ok(value),
     }

@@ -25,7 +25,7 @@ pub(super) fn rewrite(source: &str, syntax: &SyntaxConfig) -> Option<String> {
     let tokens = spans.map(|span| (span.start_offset as usize, span.end_offset as usize)).collect();
     let mut rewriter = Rewriter { source, tokens, edits: Vec::new() };
     rewriter.visit_statement(&tree);
-    rewriter.apply()
+    rewriter.apply_edits()
 }
 
 /// Removes the inserted conversions from a piece of rewritten source.
@@ -50,7 +50,7 @@ struct Rewriter<'s> {
 }
 
 impl Rewriter<'_> {
-    fn apply(mut self) -> Option<String> {
+    fn apply_edits(mut self) -> Option<String> {
         if self.edits.is_empty() {
             return None;
         }
@@ -109,7 +109,7 @@ impl Rewriter<'_> {
 
     fn visit_and_convert(&mut self, expression: &Expr<'_>, filter: &str) {
         self.visit(expression);
-        self.convert(expression, filter);
+        self.insert_conversion(expression, filter);
     }
 
     fn visit(&mut self, expression: &Expr<'_>) {
@@ -139,14 +139,14 @@ impl Rewriter<'_> {
                 let has_base = node.args.iter().any(|argument| matches!(argument, CallArg::Kwarg("base", _)));
                 let conversion = input_conversion(node.name, node.args.len(), has_base);
                 if let (Some(input), Some(conversion)) = (&node.expr, conversion) {
-                    self.convert(input, conversion);
+                    self.insert_conversion(input, conversion);
                 }
                 self.visit_arguments(&node.args);
             }
             Expr::Test(node) => {
                 self.visit(&node.expr);
                 if matches!(node.name, "odd" | "even" | "divisibleby") {
-                    self.convert(&node.expr, NUMBER_FILTER);
+                    self.insert_conversion(&node.expr, NUMBER_FILTER);
                 }
                 self.visit_arguments(&node.args);
             }
@@ -172,10 +172,10 @@ impl Rewriter<'_> {
         }
     }
 
-    fn visit_binary(&mut self, whole: &Expr<'_>, operator: BinOpKind, [left, right]: [&Expr<'_>; 2]) {
+    fn visit_binary(&mut self, binary_expression: &Expr<'_>, operator: BinOpKind, [left, right]: [&Expr<'_>; 2]) {
         use BinOpKind::{Add, Concat, Div, Eq, FloorDiv, Gt, Gte, In, Lt, Lte, Mul, Ne, Pow, Rem, ScAnd, ScOr, Sub};
         match operator {
-            Eq | Ne | Lt | Lte | Gt | Gte | In => self.visit_comparison(whole.span(), &[left, right]),
+            Eq | Ne | Lt | Lte | Gt | Gte | In => self.visit_comparison(binary_expression.span(), &[left, right]),
             ScAnd | ScOr => {
                 self.visit_and_convert(left, CONDITION_FILTER);
                 self.visit(right);
@@ -184,7 +184,7 @@ impl Rewriter<'_> {
                 self.visit_and_convert(left, NUMBER_FILTER);
                 self.visit_and_convert(right, NUMBER_FILTER);
             }
-            Add => self.visit_sum(whole),
+            Add => self.visit_sum(binary_expression),
             Concat => {
                 self.visit(left);
                 self.visit(right);
@@ -197,12 +197,12 @@ impl Rewriter<'_> {
         let mut terms = Vec::new();
         collect_terms(sum, &mut terms);
         terms.iter().for_each(|term| self.visit(term));
-        if terms.iter().any(|term| is_text(term)) {
+        if terms.iter().any(|term| is_always_text(term)) {
             return;
         }
         let variables = terms.iter().filter_map(|term| if let Expr::Var(node) = term { Some(node.id) } else { None });
         let filter = format!("{TERM_FILTER}({})", variables.take(MAX_CHECKED_TERMS).collect::<Vec<_>>().join(", "));
-        terms.iter().for_each(|term| self.convert(term, &filter));
+        terms.iter().for_each(|term| self.insert_conversion(term, &filter));
     }
 
     /// Rewrites a comparison as a call of the compare filter. The parser's `span` begins at the token before the
@@ -211,7 +211,7 @@ impl Rewriter<'_> {
         operands.iter().for_each(|operand| self.visit(operand));
         let first_token_index = self.tokens.partition_point(|(start, _)| *start <= span.start_offset as usize);
         let operators: Option<Vec<Edit>> =
-            operands[..operands.len() - 1].iter().map(|operand| self.operator_after(operand)).collect();
+            operands[..operands.len() - 1].iter().map(|operand| self.operator_edit_after(operand)).collect();
         let (Some(&(start, _)), Some(operators)) = (self.tokens.get(first_token_index), operators) else { return };
         self.edits.push(Edit { start, end: start, text: "(".into() });
         self.edits.extend(operators);
@@ -219,7 +219,7 @@ impl Rewriter<'_> {
     }
 
     /// Returns the edit that turns the operator after `operand` into a string item of the compare filter's input.
-    fn operator_after(&self, operand: &Expr<'_>) -> Option<Edit> {
+    fn operator_edit_after(&self, operand: &Expr<'_>) -> Option<Edit> {
         let next_token_index = self.tokens.partition_point(|(start, _)| *start < operand.span().end_offset as usize);
         let mut tokens =
             self.tokens[next_token_index..].iter().filter(|(start, end)| &self.source[*start..*end] != ")");
@@ -233,20 +233,23 @@ impl Rewriter<'_> {
     }
 
     /// Applies `filter` to each part of the expression whose value may be a cell and may become the result.
-    fn convert(&mut self, expression: &Expr<'_>, filter: &str) {
+    fn insert_conversion(&mut self, expression: &Expr<'_>, filter: &str) {
         match expression {
             Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) | Expr::Call(_) => {
                 self.insert(expression.span().end_offset, format!("|{filter}"));
             }
             Expr::IfExpr(node) => {
-                [&node.true_expr].into_iter().chain(&node.false_expr).for_each(|branch| self.convert(branch, filter));
+                [&node.true_expr]
+                    .into_iter()
+                    .chain(&node.false_expr)
+                    .for_each(|branch| self.insert_conversion(branch, filter));
             }
             Expr::BinOp(node) if matches!(node.op, BinOpKind::ScAnd | BinOpKind::ScOr) => {
                 // The left side has already been converted to a condition.
                 if filter != CONDITION_FILTER {
-                    self.convert(&node.left, filter);
+                    self.insert_conversion(&node.left, filter);
                 }
-                self.convert(&node.right, filter);
+                self.insert_conversion(&node.right, filter);
             }
             _ => {}
         }
@@ -264,12 +267,12 @@ fn collect_terms<'e, 'a>(expression: &'e Expr<'a>, terms: &mut Vec<&'e Expr<'a>>
 }
 
 /// Whether an expression always evaluates to text, regardless of the data.
-fn is_text(expression: &Expr<'_>) -> bool {
+fn is_always_text(expression: &Expr<'_>) -> bool {
     match expression {
         Expr::Const(node) => node.value.as_str().is_some(),
         Expr::BinOp(node) => matches!(node.op, BinOpKind::Concat),
         Expr::Filter(node) => !NON_TEXT_FILTERS.contains(&node.name),
-        Expr::IfExpr(node) => is_text(&node.true_expr) || node.false_expr.as_ref().is_some_and(is_text),
+        Expr::IfExpr(node) => is_always_text(&node.true_expr) || node.false_expr.as_ref().is_some_and(is_always_text),
         Expr::Slice(_) => true,
         _ => false,
     }

@@ -17,7 +17,7 @@ pub(super) const RECIPIENT_MEMBERS: [&str; 4] = ["id", "locale", "time_zone", "a
 const MAX_TOKENS: usize = 200;
 const MAX_NESTING: usize = 8;
 /// The allowed filters: those whose result is never much larger than their input.
-const FILTERS: [&str; 16] = [
+const ALLOWED_FILTERS: [&str; 16] = [
     "abs", "bool", "count", "default", "first", "float", "int", "last", "length", "lower", "max", "min", "round",
     "string", "trim", "upper",
 ];
@@ -46,7 +46,9 @@ pub fn check_expressions(workflow: &Workflow) -> Vec<DefinitionError> {
             .chain(step.text_template().map(|expression| (ExpressionKind::Text, expression)));
         for (kind, (field, text)) in expressions {
             let check_path = |path: &String| check_variable(path, kind, &workflow.steps[..index]);
-            if let Err(problem) = variables_of(text, kind).and_then(|paths| paths.iter().try_for_each(check_path)) {
+            if let Err(problem) =
+                parse_variable_paths(text, kind).and_then(|paths| paths.iter().try_for_each(check_path))
+            {
                 errors.push(DefinitionError::in_step(index, &step.name, field, problem));
             }
         }
@@ -55,7 +57,7 @@ pub fn check_expressions(workflow: &Workflow) -> Vec<DefinitionError> {
 }
 
 /// Checks the syntax, and returns the variables as dotted paths.
-fn variables_of(text: &str, kind: ExpressionKind) -> Result<BTreeSet<String>, String> {
+fn parse_variable_paths(text: &str, kind: ExpressionKind) -> Result<BTreeSet<String>, String> {
     if kind == ExpressionKind::Condition && text.trim_start().starts_with("{{") {
         return Err("a condition is written without braces, such as \"data.total > 100\"".to_owned());
     }
@@ -74,16 +76,18 @@ fn variables_of(text: &str, kind: ExpressionKind) -> Result<BTreeSet<String>, St
     }
 }
 
+/// Rejects statements, multiplication, unknown filters, `default` or `defined` on a recipient's field, and expressions
+/// that exceed the token or nesting limit.
 fn check_tokens(template: &str) -> Result<(), String> {
     let (mut depth, mut follows_pipe, mut follows_dot, mut follows_recipient) = (0_usize, false, false, false);
     // Text that cannot be tokenized also fails in the parser, which reports the reason.
-    for (count, (token, _)) in tokenize(template, false, syntax()).map_while(Result::ok).enumerate() {
+    for (token_index, (token, _)) in tokenize(template, false, syntax()).map_while(Result::ok).enumerate() {
         match token {
             Token::BlockStart => return Err("cannot contain `{% … %}` statements".to_owned()),
             // Multiplying a string or a list repeats it, which could produce a huge value.
             Token::Mul | Token::Pow => return Err("cannot use `*` or `**`; put the result in the data".to_owned()),
-            Token::Ident(name) if follows_pipe && !FILTERS.contains(&name) => {
-                return Err(format!("unknown filter `{name}`; available filters: {}", FILTERS.join(", ")));
+            Token::Ident(name) if follows_pipe && !ALLOWED_FILTERS.contains(&name) => {
+                return Err(format!("unknown filter `{name}`; available filters: {}", ALLOWED_FILTERS.join(", ")));
             }
             Token::Ident("default" | "defined" | "undefined") if follows_recipient && !follows_dot => {
                 return Err("what is not set on a recipient is `none`; use `is none` or `or`".to_owned());
@@ -92,7 +96,7 @@ fn check_tokens(template: &str) -> Result<(), String> {
             Token::ParenClose | Token::BracketClose | Token::BraceClose => depth = depth.saturating_sub(1),
             _ => {}
         }
-        if count >= MAX_TOKENS || depth > MAX_NESTING {
+        if token_index >= MAX_TOKENS || depth > MAX_NESTING {
             return Err(format!(
                 "is too complex: the limits are {MAX_TOKENS} tokens and {MAX_NESTING} levels of brackets"
             ));
@@ -116,38 +120,39 @@ fn check_variable(path: &str, kind: ExpressionKind, earlier_steps: &[Step]) -> R
         ["steps", step, fact] => check_step_fact(step, fact, earlier_steps),
         ["steps", ..] => Err("expected `steps.NAME.sent`, `.delivered`, `.seen` or `.failed`".to_owned()),
         ["recipient", member, ..] if !RECIPIENT_MEMBERS.contains(member) => {
-            Err(unknown_name("recipient field", member, &RECIPIENT_MEMBERS))
+            Err(unknown_name_message("recipient field", member, &RECIPIENT_MEMBERS))
         }
         [name @ ("actor" | "brand"), _, ..] => Err(format!("`{name}` is an id and has no fields")),
         [name @ ("items" | "count"), ..] if !follows_batch => Err(format!("`{name}` exists only after a `batch` step")),
-        [name, ..] if !VARIABLES.contains(name) => Err(unknown_name("variable", name, &VARIABLES)),
+        [name, ..] if !VARIABLES.contains(name) => Err(unknown_name_message("variable", name, &VARIABLES)),
         _ => Ok(()),
     }
 }
 
+/// Checks `steps.<name>.<fact>`, where `fact` must be `sent`, `delivered`, `seen` or `failed`.
 fn check_step_fact(name: &str, fact: &str, earlier_steps: &[Step]) -> Result<(), String> {
     let is_send = |step: &Step| matches!(step.kind, StepKind::Send(_));
     let Some(position) = earlier_steps.iter().position(|step| step.name == name && is_send(step)) else {
         let names: Vec<&str> =
             earlier_steps.iter().filter(|step| is_send(step)).map(|step| step.name.as_str()).collect();
-        return Err(format!("`{name}` is not an earlier `send` step{}", hint(name, &names)));
+        return Err(format!("`{name}` is not an earlier `send` step{}", suggestion_suffix(name, &names)));
     };
     if earlier_steps[position..].iter().any(is_batch) {
         return Err(format!("`steps.{name}` differs for each item of the batch; use it in the batch's `drop_if`"));
     }
     let facts = SendFact::ALL.map(SendFact::name);
-    if facts.contains(&fact) { Ok(()) } else { Err(unknown_name("step field", fact, &facts)) }
+    if facts.contains(&fact) { Ok(()) } else { Err(unknown_name_message("step field", fact, &facts)) }
 }
 
 fn is_batch(step: &Step) -> bool {
     matches!(step.kind, StepKind::Batch(_))
 }
 
-fn unknown_name(category: &str, name: &str, known_names: &[&str]) -> String {
-    format!("unknown {category} `{name}`{}", hint(name, known_names))
+fn unknown_name_message(category: &str, name: &str, known_names: &[&str]) -> String {
+    format!("unknown {category} `{name}`{}", suggestion_suffix(name, known_names))
 }
 
-fn hint(name: &str, known_names: &[&str]) -> String {
+fn suggestion_suffix(name: &str, known_names: &[&str]) -> String {
     match closest_match(name, known_names.iter().copied()) {
         Some(closest) => format!("; did you mean `{closest}`?"),
         None if known_names.is_empty() => String::new(),

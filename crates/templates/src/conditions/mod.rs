@@ -40,7 +40,7 @@ pub struct RunVariables<'a> {
     pub actor: Option<&'a str>,
     /// The brand's id.
     pub brand: Option<&'a str>,
-    /// The items of the batch that this run continues, as a JSON list. If absent, the run itself is the only item.
+    /// After a `batch` step, the batch's items as a JSON list. If absent, the run itself is the only item.
     pub items: Option<&'a str>,
 }
 
@@ -60,13 +60,13 @@ impl<'a> RunEvaluator<'a> {
         let RunVariables { data, recipient, actor, brand, .. } = self.variables;
         let text_or_none = |text: Option<&str>| text.map_or_else(|| Value::from(()), Value::from);
         match name {
-            "data" => self.data.get_or_init(|| parse(data)).clone(),
+            "data" => self.data.get_or_init(|| parse_json_value(data)).clone(),
             "recipient" => recipient_value(recipient, paths),
             "actor" => text_or_none(actor),
             "brand" => text_or_none(brand),
-            "steps" => Value::from(steps.iter().map(step_member).collect::<BTreeMap<String, Value>>()),
-            "items" => parse(&self.items_json()),
-            "count" => Value::from(self.count()),
+            "steps" => Value::from(steps.iter().map(step_facts_entry).collect::<BTreeMap<String, Value>>()),
+            "items" => parse_json_value(&self.items_json()),
+            "count" => Value::from(self.item_count()),
             _ => Value::UNDEFINED,
         }
     }
@@ -76,8 +76,8 @@ impl<'a> RunEvaluator<'a> {
         items.map_or_else(|| format!(r#"[{{"data":{data},"actor":{}}}]"#, serde_json::json!(actor)), str::to_owned)
     }
 
-    fn count(&self) -> usize {
-        self.variables.items.map_or(1, |items| parse(items).len().unwrap_or(0))
+    fn item_count(&self) -> usize {
+        self.variables.items.map_or(1, |items| parse_json_value(items).len().unwrap_or(0))
     }
 
     /// Returns the variables available to a step's `key` or `until`. They are the same at every evaluation, so a key
@@ -85,19 +85,20 @@ impl<'a> RunEvaluator<'a> {
     fn text_context(&self, template: &str) -> ExpressionContext {
         let RunVariables { data, actor, brand, .. } = self.variables;
         let (actor, brand) = (serde_json::json!(actor), serde_json::json!(brand));
-        let batch = if template.contains("items") || template.contains("count") {
-            format!(r#","items":{},"count":{}"#, self.items_json(), self.count())
+        let batch_members = if template.contains("items") || template.contains("count") {
+            format!(r#","items":{},"count":{}"#, self.items_json(), self.item_count())
         } else {
             String::new()
         };
-        ExpressionContext::from_json(&format!(r#"{{"data":{data},"actor":{actor},"brand":{brand}{batch}}}"#))
+        ExpressionContext::from_json(&format!(r#"{{"data":{data},"actor":{actor},"brand":{brand}{batch_members}}}"#))
     }
 }
 
 impl Evaluator for RunEvaluator<'_> {
     fn condition(&self, expression: &str, steps: &[StepFacts<'_>]) -> Result<bool, EvaluationError> {
-        let compiled =
-            ENVIRONMENT.compile_expression_owned(expression.to_owned()).map_err(|error| invalid_value(error.kind()))?;
+        let compiled = ENVIRONMENT
+            .compile_expression_owned(expression.to_owned())
+            .map_err(|error| invalid_value_error(error.kind()))?;
         let paths = compiled.undeclared_variables(true);
         let names = check::VARIABLES.into_iter().filter(|name| expression.contains(name));
         let context: BTreeMap<String, Value> =
@@ -108,21 +109,21 @@ impl Evaluator for RunEvaluator<'_> {
             value.is_none_or(|value| value.is_undefined())
         };
         compiled.eval(context.clone()).map(|value| value.is_true()).map_err(|error| match error.kind() {
-            ErrorKind::UndefinedError => missing_value(paths.into_iter().filter(is_missing).min(), "missing"),
+            ErrorKind::UndefinedError => missing_value_error(paths.into_iter().filter(is_missing).min(), "missing"),
             ErrorKind::OutOfFuel => {
                 EvaluationError { code: RunError::TooExpensive, problem: "takes too many operations".to_owned() }
             }
-            kind => invalid_value(kind),
+            kind => invalid_value_error(kind),
         })
     }
 
     fn text(&self, template: &str) -> Result<String, EvaluationError> {
         let context = self.text_context(template);
-        context.render(template).map_err(invalid_value)?.ok_or_else(|| {
+        context.render(template).map_err(invalid_value_error)?.ok_or_else(|| {
             let paths = template_variables(template);
             let is_unusable = |path: &String| context.render(&format!("{{{{ {path} }}}}")) == Ok(None);
             let path = paths.unwrap_or_default().into_iter().filter(is_unusable).min();
-            missing_value(path, "missing, empty, or neither text nor a number")
+            missing_value_error(path, "missing, empty, or neither text nor a number")
         })
     }
 }
@@ -132,24 +133,24 @@ fn template_variables(template: &str) -> Result<HashSet<String>, minijinja::Erro
     Environment::new().template_from_str(template).map(|compiled| compiled.undeclared_variables(true))
 }
 
-fn missing_value(path: Option<String>, state: &str) -> EvaluationError {
+fn missing_value_error(path: Option<String>, state: &str) -> EvaluationError {
     let subject = path.map_or_else(|| "a value".to_owned(), |path| format!("`{path}`"));
     EvaluationError { code: RunError::MissingValue, problem: format!("{subject} is {state}") }
 }
 
-/// Builds an error from the kind of the template engine's error only, because its detail can quote a value.
-fn invalid_value(kind: impl std::fmt::Display) -> EvaluationError {
+/// Builds an error that names only the kind of the template engine's error, because the detail can quote a value.
+fn invalid_value_error(kind: impl std::fmt::Display) -> EvaluationError {
     EvaluationError { code: RunError::InvalidValue, problem: format!("cannot be evaluated with these values: {kind}") }
 }
 
-fn step_member(step: &StepFacts<'_>) -> (String, Value) {
+fn step_facts_entry(step: &StepFacts<'_>) -> (String, Value) {
     let facts =
         SendFact::ALL.into_iter().zip(step.values).map(|(fact, value)| (fact.name().to_owned(), Value::from(value)));
     (step.name.to_owned(), Value::from(facts.collect::<BTreeMap<String, Value>>()))
 }
 
 /// Parses JSON into a template value. Fractions become floats, so that they compare with the numbers in a condition.
-fn parse(json: &str) -> Value {
+fn parse_json_value(json: &str) -> Value {
     let Ok(json) = validate(json, MAX_DEPTH) else { return Value::UNDEFINED };
     let convert = |json: Json| from_json(&json, NumberMode::Float).0;
     if json.as_str().len() <= MIN_LARGE_DATA_BYTES {
@@ -172,5 +173,5 @@ fn recipient_value(json: Option<&str>, paths: &HashSet<String>) -> Value {
     for name in check::RECIPIENT_MEMBERS {
         recipient.entry(name).or_insert(serde_json::Value::Null);
     }
-    parse(&serde_json::Value::Object(recipient).to_string())
+    parse_json_value(&serde_json::Value::Object(recipient).to_string())
 }

@@ -17,7 +17,7 @@ pub fn is_clutter(name: &str, is_dir: bool) -> bool {
     // A folder named `readme` is a template.
     let is_document = !is_dir && (stem.eq_ignore_ascii_case("readme") || DOCUMENT_STEMS.contains(&stem));
     let name = name.to_ascii_lowercase();
-    // Emacs and Microsoft Office keep these beside an open file.
+    // Microsoft Office (`~$name`) and Emacs (`#name#`) create these temporary files beside an open file.
     let is_editor_file = name.starts_with("~$") || (name.starts_with('#') && name.ends_with('#'));
     is_editor_file
         || is_document

@@ -91,25 +91,29 @@ impl FolderContents {
             }
             // An empty folder is a template too, and is reported as incomplete.
             self.files_mut(&name);
-            FolderLoader { template: &name, contents: self, skipped: &mut skipped_files }.read(&dir.join(&name), "");
+            FolderLoader { template: &name, contents: self, skipped_files: &mut skipped_files }
+                .read(&dir.join(&name), "");
         }
         // Load a skipped file, such as `README.txt`, if a template refers to it: attachments and shared files may have
         // any name.
         for SkippedFile { template, name, path, disk_path } in skipped_files {
             // A reference to a shared text file puts its name in quotes. Requiring the closing quote ignores mentions
             // in comments.
-            let is_quoted = |quote: char| self.mentions(&template, &format!("{name}{quote}"));
-            let is_used =
-                if is_attachment(&path) { self.mentions(&template, &name) } else { is_quoted('"') || is_quoted('\'') };
+            let is_quoted = |quote: char| self.is_name_mentioned(&template, &format!("{name}{quote}"));
+            let is_used = if is_attachment(&path) {
+                self.is_name_mentioned(&template, &name)
+            } else {
+                is_quoted('"') || is_quoted('\'')
+            };
             if is_used {
-                FolderLoader { template: &template, contents: self, skipped: &mut Vec::new() }
+                FolderLoader { template: &template, contents: self, skipped_files: &mut Vec::new() }
                     .read_file(&disk_path, path);
             }
         }
     }
 
     /// Whether `name` occurs in any text file that can use the files in `folder`.
-    fn mentions(&self, folder: &str, name: &str) -> bool {
+    fn is_name_mentioned(&self, folder: &str, name: &str) -> bool {
         let dependent_templates = self.templates.iter().filter(|(template, _)| folder == SHARED || *template == folder);
         let mut texts = dependent_templates.flat_map(|(_, files)| files).chain(&self.shared);
         texts.any(|(path, text)| !is_attachment(path) && text.contains(name))
@@ -161,7 +165,7 @@ struct SkippedFile {
 struct FolderLoader<'a> {
     template: &'a str,
     contents: &'a mut FolderContents,
-    skipped: &'a mut Vec<SkippedFile>,
+    skipped_files: &'a mut Vec<SkippedFile>,
 }
 
 impl FolderLoader<'_> {
@@ -169,22 +173,22 @@ impl FolderLoader<'_> {
     fn read(&mut self, dir: &Path, prefix: &str) {
         let entries = match list_dir(dir) {
             Ok(entries) => entries,
-            Err(error) => return self.report(prefix, format!("cannot be read: {error}")),
+            Err(error) => return self.report_error(prefix, format!("cannot be read: {error}")),
         };
         for (name, is_dir) in entries {
             let (path, disk_path) = (format!("{prefix}{name}"), dir.join(&name));
             if is_clutter(&name, is_dir) {
                 if !is_dir && (self.template == SHARED || is_attachment(&path)) {
-                    self.skipped.push(SkippedFile { template: self.template.to_owned(), name, path, disk_path });
+                    self.skipped_files.push(SkippedFile { template: self.template.to_owned(), name, path, disk_path });
                 }
             } else if self.files().len() >= MAX_FILES {
-                return self.report(&path, format!("a template can have at most {MAX_FILES} files"));
+                return self.report_error(&path, format!("a template can have at most {MAX_FILES} files"));
             } else if !is_dir {
                 self.read_file(&disk_path, path);
             } else if prefix.is_empty() && (self.template != SHARED || name == ATTACHMENTS) {
                 self.read(&disk_path, &format!("{name}/"));
             } else {
-                self.report(&path, "a folder is not allowed here");
+                self.report_error(&path, "a folder is not allowed here");
             }
         }
     }
@@ -204,7 +208,7 @@ impl FolderLoader<'_> {
             Ok(content) => {
                 self.files().insert(path, content);
             }
-            Err(message) => self.report(&path, message),
+            Err(message) => self.report_error(&path, message),
         }
     }
 
@@ -225,7 +229,7 @@ impl FolderLoader<'_> {
         Ok(base64)
     }
 
-    fn report(&mut self, file: &str, message: impl Into<String>) {
+    fn report_error(&mut self, file: &str, message: impl Into<String>) {
         self.contents.problems.push(template_error(self.template, file, message));
     }
 }

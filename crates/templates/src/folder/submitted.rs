@@ -26,12 +26,12 @@ pub fn read_folder(dir: &Path) -> Result<BTreeMap<String, FilesByPath>, Vec<Temp
     if !contents.problems.is_empty() {
         return Err(contents.problems);
     }
-    let with_shared = |name: &String| {
+    let with_shared_files = |name: &String| {
         let mut files = contents.own_files(name)?;
         files.extend(referenced_shared_files(&files, &contents.shared));
         Some((name.clone(), files))
     };
-    Ok(contents.templates.keys().filter_map(with_shared).collect())
+    Ok(contents.templates.keys().filter_map(with_shared_files).collect())
 }
 
 /// Returns the template files under `dir` that can be read, keyed by their path relative to `dir`.
@@ -60,21 +60,21 @@ impl FolderContents {
 /// Returns the `shared` files that `files` refer to, directly or indirectly, but do not contain. They are keyed by
 /// their path in a template.
 pub(crate) fn referenced_shared_files(files: &FilesByPath, shared: &FilesByPath) -> FilesByPath {
-    let mut referenced = FilesByPath::new();
-    let mut unsearched: Vec<&String> =
+    let mut referenced_files = FilesByPath::new();
+    let mut texts_to_search: Vec<&String> =
         files.iter().filter(|(path, _)| !is_attachment(path)).map(|(_, text)| text).collect();
-    while let Some(text) = unsearched.pop() {
+    while let Some(text) = texts_to_search.pop() {
         for (shared_path, content) in shared {
             // An attachment is referred to by its name alone.
             let name = shared_path.rsplit('/').next().unwrap_or_default();
             let path = format!("{SHARED}/{shared_path}");
-            if !files.contains_key(&path) && !referenced.contains_key(&path) && text.contains(name) {
-                unsearched.extend(Some(content).filter(|_| !is_attachment(&path)));
-                referenced.insert(path, content.clone());
+            if !files.contains_key(&path) && !referenced_files.contains_key(&path) && text.contains(name) {
+                texts_to_search.extend(Some(content).filter(|_| !is_attachment(&path)));
+                referenced_files.insert(path, content.clone());
             }
         }
     }
-    referenced
+    referenced_files
 }
 
 /// Validates and normalises files submitted through the API, by the same rules as files read from disk.
@@ -123,17 +123,17 @@ fn check_submitted_path(path: &str) -> Result<(), String> {
 }
 
 fn normalize_content(path: &str, content: &str) -> Result<String, String> {
-    let too_large = |limit: u64| Err(format!("is larger than {} KiB", limit / 1024));
+    let too_large_error = |limit: u64| Err(format!("is larger than {} KiB", limit / 1024));
     if !is_attachment(path) {
         let text = normalize_text(content.strip_prefix('\u{feff}').unwrap_or(content));
-        return if text.len() as u64 > MAX_FILE_BYTES { too_large(MAX_FILE_BYTES) } else { Ok(text) };
+        return if text.len() as u64 > MAX_FILE_BYTES { too_large_error(MAX_FILE_BYTES) } else { Ok(text) };
     }
     // Remove white space, because the `base64` command wraps its output into lines.
     let base64: String = content.split_ascii_whitespace().collect();
     match STANDARD.decode(&base64) {
         Err(_) => Err("must be base64, because it is an attachment".to_owned()),
         Ok(bytes) if bytes.is_empty() => Err("is empty".to_owned()),
-        Ok(bytes) if bytes.len() as u64 > MAX_ATTACHMENT_BYTES => too_large(MAX_ATTACHMENT_BYTES),
+        Ok(bytes) if bytes.len() as u64 > MAX_ATTACHMENT_BYTES => too_large_error(MAX_ATTACHMENT_BYTES),
         Ok(_) => Ok(base64),
     }
 }

@@ -6,7 +6,7 @@ use super::GrammarError;
 use crate::language::syntax;
 use crate::page::tags::{TemplateTagKind, find_template_tags};
 
-const ADVICE: &str = "if it is CSS, write `{ #` with a space, or put the CSS between {% raw %} and {% endraw %}";
+const CSS_ADVICE: &str = "if it is CSS, write `{ #` with a space, or put the CSS between {% raw %} and {% endraw %}";
 
 /// Locates the comment that `text` does not close. The engine reports only the end of the file.
 pub(super) fn unclosed_comment_error(text: &str) -> GrammarError {
@@ -15,12 +15,12 @@ pub(super) fn unclosed_comment_error(text: &str) -> GrammarError {
     let search_start = tokens_end.max(text.rfind("#}").unwrap_or(0));
     let start =
         text.get(search_start..).and_then(|rest| rest.find("{#")).map_or(text.len(), |offset| search_start + offset);
-    let message = format!("`{{#` begins a comment that is never closed with `#}}`; {ADVICE}");
+    let message = format!("`{{#` begins a comment that is never closed with `#}}`; {CSS_ADVICE}");
     GrammarError { line: line_at(text, start), message, column: 0 }
 }
 
-/// Finds a comment that begins inside a `<style>` and ends after it. A later, real comment has closed it, and
-/// everything in between would be missing from the email.
+/// Finds a comment that begins inside a `<style>` and ends after it. This happens when a `{#` in CSS is closed by
+/// the `#}` of a later, real comment; everything in between would be missing from the email.
 #[must_use]
 pub fn find_css_parsed_as_comment(text: &str) -> Option<GrammarError> {
     if !text.contains("{#") {
@@ -28,12 +28,14 @@ pub fn find_css_parsed_as_comment(text: &str) -> Option<GrammarError> {
     }
     let tag = find_template_tags(text).into_iter().find(|tag| {
         let source = text[tag.range.clone()].to_ascii_lowercase();
-        let leaves_style = source.split_once("</style").is_some_and(|(css, _)| !css.contains("<style"));
+        let ends_after_style_element = source.split_once("</style").is_some_and(|(css, _)| !css.contains("<style"));
         let starts_like_selector = source.strip_prefix("{#").is_some_and(|rest| rest.starts_with(char::is_alphabetic));
-        tag.kind == TemplateTagKind::CommentOrRaw && starts_like_selector && leaves_style
+        tag.kind == TemplateTagKind::CommentOrRaw && starts_like_selector && ends_after_style_element
     })?;
-    let message =
-        format!("`{{#` begins a comment that hides everything up to line {}; {ADVICE}", line_at(text, tag.range.end));
+    let message = format!(
+        "`{{#` begins a comment that hides everything up to line {}; {CSS_ADVICE}",
+        line_at(text, tag.range.end)
+    );
     Some(GrammarError { line: line_at(text, tag.range.start), message, column: 0 })
 }
 

@@ -8,13 +8,14 @@ use minijinja::value::{Value, ValueKind};
 use super::literals::{self, FilterCall};
 use super::{BoundNames, GrammarError, TemplateProvenance, child_statements, is_filter, is_test};
 
-/// What an expression's value can be, ordered by how much storing it could let a value grow or nest.
+/// The inferred type of an expression. Later variants are riskier to store in a variable, because repeated assignments
+/// could build a huge or deeply nested value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ExprKind {
     Text,
     /// A string, number, boolean or null.
     Scalar,
-    /// Any value from the data or from a variable; no larger than it already was.
+    /// Any existing value from the data or from a variable. Storing it creates nothing larger.
     Any,
     /// A lazy view of a list from the data or from a variable (a slice, for example), which adds a layer of
     /// indirection.
@@ -47,13 +48,14 @@ const NUMBER_FILTERS: [&str; 8] = ["abs", "bool", "count", "float", "int", "leng
 const ITEM_FILTERS: [&str; 5] = ["attr", "first", "last", "max", "min"];
 
 pub(super) struct GrammarChecker<'n> {
+    /// The names that the template binds, and may therefore call.
     pub names: &'n BoundNames,
     pub errors: Vec<GrammarError>,
     pub provenance: TemplateProvenance,
 }
 
 impl GrammarChecker<'_> {
-    fn report(&mut self, span: Span, message: impl Into<String>) {
+    fn report_error(&mut self, span: Span, message: impl Into<String>) {
         self.errors.push(GrammarError::at(span, message));
     }
 
@@ -105,7 +107,7 @@ impl GrammarChecker<'_> {
     fn check_storable(&mut self, expression: &Expr<'_>, max_kind: ExprKind) {
         let kind = self.infer_kind(expression);
         if kind > max_kind {
-            self.report(expression.span(), not_storable_message(kind));
+            self.report_error(expression.span(), not_storable_message(kind));
         }
     }
 
@@ -119,7 +121,7 @@ impl GrammarChecker<'_> {
             },
             Expr::Slice(node) => {
                 [&node.start, &node.stop, &node.step].into_iter().flatten().for_each(|child| self.check_expr(child));
-                self.check_view(&node.expr)
+                self.check_sliced_expr(&node.expr)
             }
             Expr::UnaryOp(node) => {
                 self.check_expr(&node.expr);
@@ -173,10 +175,10 @@ impl GrammarChecker<'_> {
         if all_constant { ExprKind::Any } else { ExprKind::CollectionLiteral }
     }
 
-    fn check_view(&mut self, expression: &Expr<'_>) -> ExprKind {
+    fn check_sliced_expr(&mut self, expression: &Expr<'_>) -> ExprKind {
         match self.infer_kind(expression) {
             ExprKind::Sum => {
-                self.report(expression.span(), not_storable_message(ExprKind::Sum));
+                self.report_error(expression.span(), not_storable_message(ExprKind::Sum));
                 ExprKind::View
             }
             kind @ (ExprKind::Text | ExprKind::CollectionLiteral) => kind,
@@ -222,16 +224,16 @@ impl GrammarChecker<'_> {
         }
     }
 
-    /// Checks a comparison operand and returns its kind for reuse. Otherwise a nested comparison chain would be visited
-    /// twice per nesting level.
+    /// Checks a comparison operand and returns its kind and span. Callers reuse the result, because inferring it again
+    /// would visit a nested comparison chain twice per nesting level.
     fn check_operand(&mut self, expression: &Expr<'_>) -> (ExprKind, Span) {
         (self.infer_kind(expression), expression.span())
     }
 
     fn check_comparison(&mut self, left: (ExprKind, Span), right: (ExprKind, Span), is_membership: bool) {
-        for (operand, other) in [(left, right), (right, left)] {
-            if operand.0 == ExprKind::Sum && (is_membership || other.0 > ExprKind::Scalar) {
-                self.report(operand.1, not_storable_message(ExprKind::Sum));
+        for ((kind, span), (other_kind, _)) in [(left, right), (right, left)] {
+            if kind == ExprKind::Sum && (is_membership || other_kind > ExprKind::Scalar) {
+                self.report_error(span, not_storable_message(ExprKind::Sum));
             }
         }
     }
@@ -241,7 +243,7 @@ impl GrammarChecker<'_> {
         let input_kind = filter.expr.as_ref().map_or(ExprKind::Text, |node| self.infer_kind(node));
         let max_arg_kind = self.check_arguments(&filter.args, ExprKind::Any);
         if !is_filter(name) {
-            self.report(span, format!("unknown filter `{name}`"));
+            self.report_error(span, format!("unknown filter `{name}`"));
             return ExprKind::Any;
         }
         let literal_input = filter.expr.as_ref().and_then(as_constant);
@@ -250,13 +252,13 @@ impl GrammarChecker<'_> {
             self.check_indirect_call(name, &filter.args, span);
         }
         if matches!(name, "map" | "sum") && !filter.args.iter().all(|node| is_constant_scalar(argument_expr(node))) {
-            self.report(span, format!("`{name}` accepts only string and number literals, not variables"));
+            self.report_error(span, format!("`{name}` accepts only string and number literals, not variables"));
         }
         if NUMBER_FILTERS.contains(&name) {
             return ExprKind::Scalar;
         }
         if input_kind == ExprKind::Sum && name != "default" && name != "d" {
-            self.report(span, not_storable_message(ExprKind::Sum));
+            self.report_error(span, not_storable_message(ExprKind::Sum));
             return ExprKind::Any;
         }
         match name {
@@ -269,7 +271,7 @@ impl GrammarChecker<'_> {
             _ if ITEM_FILTERS.contains(&name) => ExprKind::Any,
             _ if TEXT_FILTERS.contains(&name) => {
                 if input_kind == ExprKind::CollectionLiteral {
-                    self.report(span, not_storable_message(ExprKind::CollectionLiteral));
+                    self.report_error(span, not_storable_message(ExprKind::CollectionLiteral));
                 }
                 ExprKind::Text
             }
@@ -290,9 +292,9 @@ impl GrammarChecker<'_> {
                 .map_or(&[][..], |position| &args[position + 1..]);
             self.check_literal_args(FilterCall { filter: name, input: None, span }, remaining_args);
         } else if filter == "map" {
-            self.report(span, format!("unknown filter `{name}`"));
+            self.report_error(span, format!("unknown filter `{name}`"));
         } else if filter != "map" && !is_test(name) {
-            self.report(span, format!("unknown test `{name}`"));
+            self.report_error(span, format!("unknown test `{name}`"));
         }
     }
 
@@ -306,7 +308,7 @@ impl GrammarChecker<'_> {
         self.check_storable(&test.expr, ExprKind::CollectionLiteral);
         self.check_arguments(&test.args, ExprKind::CollectionLiteral);
         if !is_test(test.name) {
-            self.report(span, format!("unknown test `{}`", test.name));
+            self.report_error(span, format!("unknown test `{}`", test.name));
         }
         ExprKind::Scalar
     }
@@ -315,7 +317,7 @@ impl GrammarChecker<'_> {
         self.check_arguments(&call.args, ExprKind::View);
         match &call.expr {
             Expr::Var(callee) if !self.names.contains(callee.id) => {
-                self.report(span, format!("unknown function or macro `{}`", callee.id));
+                self.report_error(span, format!("unknown function or macro `{}`", callee.id));
                 ExprKind::Any
             }
             Expr::Var(callee) if callee.id == "range" => ExprKind::Any,
@@ -335,7 +337,7 @@ impl GrammarChecker<'_> {
             let expression = argument_expr(arg);
             let kind = self.infer_kind(expression);
             if kind > max_kind {
-                self.report(expression.span(), not_storable_message(kind));
+                self.report_error(expression.span(), not_storable_message(kind));
             }
             highest_kind = highest_kind.max(kind);
         }

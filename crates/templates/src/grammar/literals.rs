@@ -28,32 +28,32 @@ pub(super) fn validate_filter_call(call: FilterCall<'_>, args: &[CallArg<'_>]) -
     if let Some(message) = input.and_then(|input| signature.input_error(input)) {
         return fail(message.to_owned());
     }
-    let positional: Vec<&Expr<'_>> =
+    let positional_args: Vec<&Expr<'_>> =
         args.iter().filter_map(|arg| if let CallArg::Pos(expr) = arg { Some(expr) } else { None }).collect();
     for arg in args {
         let CallArg::Kwarg(name, value) = arg else { continue };
         match (signature, *name) {
             (FilterSignature::DateTime, "zone") => {
-                if let Some(message) = literal(value).and_then(validate_zone) {
+                if let Some(message) = literal(value).and_then(zone_error_message) {
                     return fail(message);
                 }
             }
             _ => return fail(unknown_kwarg_message(filter, signature, name)),
         }
     }
-    let first_literal = positional.first().and_then(|arg| literal(arg));
+    let first_literal = positional_args.first().and_then(|arg| literal(arg));
     match signature {
-        FilterSignature::DateTime if positional.len() > 1 => {
+        FilterSignature::DateTime if positional_args.len() > 1 => {
             fail(format!("`{filter}` takes one style; pass the time zone by name: `zone=\"Europe/Stockholm\"`"))
         }
-        FilterSignature::DateTime => first_literal.and_then(validate_style).and_then(fail),
-        FilterSignature::Number if positional.len() > 1 => {
+        FilterSignature::DateTime => first_literal.and_then(style_error_message).and_then(fail),
+        FilterSignature::Number if positional_args.len() > 1 => {
             fail(format!("`{filter}` takes one argument: the number of digits"))
         }
         FilterSignature::Number => first_literal
-            .filter(|places| !regional::is_valid_places(places))
+            .filter(|decimal_places| !regional::is_valid_places(decimal_places))
             .and_then(|_| fail(regional::INVALID_PLACES_MESSAGE.into())),
-        FilterSignature::NoArguments if !positional.is_empty() => fail(format!("`{filter}` takes no arguments")),
+        FilterSignature::NoArguments if !positional_args.is_empty() => fail(format!("`{filter}` takes no arguments")),
         FilterSignature::NoArguments => None,
     }
 }
@@ -68,7 +68,7 @@ fn unknown_kwarg_message(filter: &str, signature: FilterSignature, name: &str) -
     format!("`{filter}` has no `{name}=` argument; {hint}")
 }
 
-fn validate_style(style: &Value) -> Option<String> {
+fn style_error_message(style: &Value) -> Option<String> {
     let styles = regional::STYLES;
     // `date(none)` means that no style is given.
     let Some(name) = style.as_str() else {
@@ -83,7 +83,7 @@ fn validate_style(style: &Value) -> Option<String> {
     })
 }
 
-fn validate_zone(zone: &Value) -> Option<String> {
+fn zone_error_message(zone: &Value) -> Option<String> {
     let Some(name) = zone.as_str() else {
         return (!zone.is_none()).then(|| "the time zone must be a string".to_owned());
     };

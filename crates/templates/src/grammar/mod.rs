@@ -1,6 +1,6 @@
 //! Restrictions on templates beyond Jinja's syntax. Checked once, when the files are loaded.
 //!
-//! The template engine limits the work of a render, but does not count all of it. A list that contains another list
+//! The template engine's work limit does not cover every operation in a render. A list that contains another list
 //! twice, nested forty times, is a terabyte to print, compare or add, and a list wrapped ten thousand times overflows
 //! the stack when dropped. Both require a list or object built from variables to be *stored* and built upon, so the
 //! language forbids storing one; [`expr_kinds`] enforces this. Parts of the engine's parser also recurse without a
@@ -33,7 +33,7 @@ const MAX_TOKENS_PER_FILE: usize = 50_000;
 const MAX_ELIFS: usize = 500;
 
 /// The allowed functions.
-const FUNCTIONS: [&str; 1] = ["range"];
+const ALLOWED_FUNCTIONS: [&str; 1] = ["range"];
 /// Names bound by the language itself.
 const BUILT_IN_NAMES: [&str; 4] = ["caller", "loop", "self", "super"];
 /// The allowed filters. The omitted Jinja filters either print everything (`pprint`) or build nested lists: `batch`,
@@ -232,7 +232,7 @@ pub fn validate(text: &str, names: &BoundNames, provenance: TemplateProvenance) 
 
 impl BoundNames {
     fn contains(&self, name: &str) -> bool {
-        self.0.contains(name) || FUNCTIONS.contains(&name) || BUILT_IN_NAMES.contains(&name)
+        self.0.contains(name) || ALLOWED_FUNCTIONS.contains(&name) || BUILT_IN_NAMES.contains(&name)
     }
 }
 
@@ -277,7 +277,7 @@ pub(crate) fn argument_value<'e, 'a>(argument: &'e CallArg<'a>) -> &'e Expr<'a> 
 fn collect_bindings(statement: &Stmt<'_>, names: &mut BTreeSet<String>) {
     match statement {
         Stmt::ForLoop(node) => collect_target_names(&node.target, names),
-        Stmt::WithBlock(node) => node.assignments.iter().for_each(|(child, _)| collect_target_names(child, names)),
+        Stmt::WithBlock(node) => node.assignments.iter().for_each(|(target, _)| collect_target_names(target, names)),
         Stmt::Set(node) => collect_target_names(&node.target, names),
         Stmt::SetBlock(node) => collect_target_names(&node.target, names),
         Stmt::Import(node) => collect_target_names(&node.name, names),
@@ -303,6 +303,7 @@ fn collect_bindings(statement: &Stmt<'_>, names: &mut BTreeSet<String>) {
     child_statements(statement).into_iter().flatten().for_each(|child| collect_bindings(child, names));
 }
 
+/// Adds the variable names in an assignment target, such as `a` and `b` in `{% set a, b = … %}`.
 fn collect_target_names(expression: &Expr<'_>, names: &mut BTreeSet<String>) {
     match expression {
         Expr::Var(node) => {

@@ -1,5 +1,5 @@
-//! Traces template variables back to the data: a caller knows `/sections`, not the name a template's loop gives to each
-//! element.
+//! Traces template variables back to the request's data, so that an error can name a JSON pointer such as `/sections`
+//! instead of a loop variable that the caller has never seen.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub(super) fn collect_origins(statement: &Stmt<'_>, origins: &mut VariableOrigin
         }
         _ => {}
     }
-    child_statements(statement).into_iter().flatten().for_each(|target| collect_origins(target, origins));
+    child_statements(statement).into_iter().flatten().for_each(|child| collect_origins(child, origins));
 }
 
 fn target_names(expression: &Expr<'_>) -> Vec<String> {
@@ -54,7 +54,7 @@ fn target_names(expression: &Expr<'_>) -> Vec<String> {
     names.into_iter().collect()
 }
 
-/// Records an origin. A name bound to two different origins has none.
+/// Records the JSON pointer that variable `name` comes from, or `None` if it is bound to two different pointers.
 fn record_origin(origins: &mut VariableOrigins, name: &str, origin: Option<String>) {
     origins
         .entry(name.to_owned())

@@ -19,6 +19,7 @@ pub struct FileReference {
     /// Whether the tag has `ignore missing`.
     pub is_optional: bool,
     pub line: usize,
+    /// The tag that contains the reference: `extends`, `include`, `import` or `from`.
     keyword: &'static str,
 }
 
@@ -59,16 +60,19 @@ fn collect_from_statement(statement: &Stmt<'_>, references: &mut Vec<FileReferen
     if let Some((keyword, name, is_optional)) = target {
         let line = usize::from(name.span().start_line);
         let to_reference = |candidates| FileReference { candidates, is_optional, line, keyword };
-        references.extend(literal_targets(name).into_iter().map(to_reference));
+        references.extend(literal_candidate_paths(name).into_iter().map(to_reference));
     }
     child_statements(statement).into_iter().flatten().for_each(|child| collect_from_statement(child, references));
 }
 
 /// Returns the candidate paths of each branch of the expression that consists of literals.
-fn literal_targets(name: &Expr<'_>) -> Vec<Vec<String>> {
+fn literal_candidate_paths(name: &Expr<'_>) -> Vec<Vec<String>> {
     let candidates: Option<Vec<String>> = match name {
         Expr::IfExpr(node) => {
-            return std::iter::once(&node.true_expr).chain(&node.false_expr).flat_map(literal_targets).collect();
+            return std::iter::once(&node.true_expr)
+                .chain(&node.false_expr)
+                .flat_map(literal_candidate_paths)
+                .collect();
         }
         Expr::List(node) => node.items.iter().map(literal_text).collect(),
         _ => literal_text(name).map(|path| vec![path]),

@@ -97,7 +97,7 @@ pub struct JsonEscaped<'a>(pub &'a str);
 
 impl fmt::Display for JsonEscaped<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut run_start = 0;
+        let mut unescaped_start = 0;
         for (offset, byte) in self.0.bytes().enumerate() {
             let escape = match byte {
                 b'"' => "\\\"",
@@ -110,15 +110,15 @@ impl fmt::Display for JsonEscaped<'_> {
                 0x00..=0x1f => "",
                 _ => continue,
             };
-            out.write_str(&self.0[run_start..offset])?;
+            out.write_str(&self.0[unescaped_start..offset])?;
             if escape.is_empty() {
                 write!(out, "\\u{byte:04x}")?;
             } else {
                 out.write_str(escape)?;
             }
-            run_start = offset + 1;
+            unescaped_start = offset + 1;
         }
-        out.write_str(&self.0[run_start..])
+        out.write_str(&self.0[unescaped_start..])
     }
 }
 

@@ -144,10 +144,12 @@ mod tests {
 
     use super::*;
 
-    fn rebuild(json: RawJson<'_>) -> Value {
+    fn to_serde_value(json: RawJson<'_>) -> Value {
         match json.kind() {
-            JsonKind::List => json.items().map(rebuild).collect(),
-            JsonKind::Object => json.members().map(|(name, value)| (name.into_owned(), rebuild(value))).collect(),
+            JsonKind::List => json.items().map(to_serde_value).collect(),
+            JsonKind::Object => {
+                json.members().map(|(name, value)| (name.into_owned(), to_serde_value(value))).collect()
+            }
             JsonKind::Text => json.text().unwrap().into_owned().into(),
             JsonKind::Null | JsonKind::Bool | JsonKind::Number => json.as_str().parse().unwrap(),
         }
@@ -171,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn other_types_have_no_children() {
+    fn scalars_and_empty_containers_have_no_items_or_members() {
         for text in ["\"[1]\"", "1", "null", "[]", "{ }"] {
             let json = RawJson::parse(text).unwrap();
             assert_eq!((json.items().count(), json.members().count()), (0, 0), "{text}");
@@ -184,7 +186,7 @@ mod tests {
         #[test]
         fn walking_gives_the_same_values_as_serde_json(value in any_json()) {
             for text in [value.to_string(), format!(" {value:#}\r\n")] {
-                prop_assert_eq!(&rebuild(RawJson::parse(&text).unwrap()), &value);
+                prop_assert_eq!(&to_serde_value(RawJson::parse(&text).unwrap()), &value);
             }
         }
     }

@@ -107,17 +107,17 @@ impl<'a> KeySet<'a> {
 }
 
 impl<'a> Validator<'a> {
-    fn visit_string(&mut self, quoted: &'a str) -> Result<(), ParseJsonError> {
+    fn visit_string(&mut self, quoted_string: &'a str) -> Result<(), ParseJsonError> {
         let decode = || {
-            RawJson::from_valid(quoted).text().ok_or_else(|| ParseJsonError::Syntax {
+            RawJson::from_valid(quoted_string).text().ok_or_else(|| ParseJsonError::Syntax {
                 detail: "not valid JSON: a \\u escape is only half of a surrogate pair".into(),
             })
         };
         let is_new = match self.open_containers.last_mut() {
-            Some(Container::Object { key, seen_keys: seen }) if key.is_none() => {
-                seen.insert(key.insert(decode()?).clone())
+            Some(Container::Object { key, seen_keys }) if key.is_none() => {
+                seen_keys.insert(key.insert(decode()?).clone())
             }
-            _ if quoted.contains("\\u") => return decode().map(drop),
+            _ if quoted_string.contains("\\u") => return decode().map(drop),
             _ => return Ok(()),
         };
         if !is_new
@@ -172,20 +172,20 @@ mod tests {
     #[test]
     fn depth_is_bounded() {
         assert!(parse(nested_arrays(32).as_bytes()).is_ok());
-        let problem = parse(nested_arrays(33).as_bytes()).unwrap_err();
-        assert_eq!(problem, ParseJsonError::TooDeep { pointer: "/0".repeat(32) });
+        let error = parse(nested_arrays(33).as_bytes()).unwrap_err();
+        assert_eq!(error, ParseJsonError::TooDeep { pointer: "/0".repeat(32) });
         // As deep as the body size limit allows: rejecting it must not overflow the stack.
         assert!(matches!(parse(nested_arrays(500_000).as_bytes()), Err(ParseJsonError::TooDeep { .. })));
     }
 
     #[test]
-    fn duplicate_keys_are_named() {
-        let problem = parse(br#"{"a":{"x/y":1,"x/y":2},"b":1,"\u0062":2}"#).unwrap_err();
-        assert_eq!(problem, ParseJsonError::Duplicates { pointers: vec!["/a/x~1y".into(), "/b".into()] });
+    fn duplicate_keys_are_reported_with_json_pointers() {
+        let error = parse(br#"{"a":{"x/y":1,"x/y":2},"b":1,"\u0062":2}"#).unwrap_err();
+        assert_eq!(error, ParseJsonError::Duplicates { pointers: vec!["/a/x~1y".into(), "/b".into()] });
         for other_member_count in MAX_LINEAR_SCAN_MEMBERS - 2..=MAX_LINEAR_SCAN_MEMBERS {
             let other_members: String = (0..other_member_count).map(|index| format!("\"k{index}\":0,")).collect();
-            let problem = parse(format!("{{\"a\":1,{other_members}\"a\":2}}").as_bytes()).unwrap_err();
-            assert_eq!(problem, ParseJsonError::Duplicates { pointers: vec!["/a".into()] });
+            let error = parse(format!("{{\"a\":1,{other_members}\"a\":2}}").as_bytes()).unwrap_err();
+            assert_eq!(error, ParseJsonError::Duplicates { pointers: vec!["/a".into()] });
         }
     }
 
@@ -199,8 +199,8 @@ mod tests {
     #[test]
     fn the_same_key_may_appear_in_different_objects() {
         assert!(parse(br#"{"a":{"a":"a","b":["a","a"]},"b":[{"a":1},{"a":2}]}"#).is_ok());
-        let problem = parse(br#"[0,{"a":[",",{"b":1,"b":2}]}]"#).unwrap_err();
-        assert_eq!(problem, ParseJsonError::Duplicates { pointers: vec!["/1/a/1/b".into()] });
+        let error = parse(br#"[0,{"a":[",",{"b":1,"b":2}]}]"#).unwrap_err();
+        assert_eq!(error, ParseJsonError::Duplicates { pointers: vec!["/1/a/1/b".into()] });
     }
 
     #[test]
