@@ -161,7 +161,7 @@ fn a_paused_class_is_deferred_with_a_reason_and_sent_after_resume(app: LiveServe
         .any(|check| check["name"] == "pause" && check["detail"] == expected_detail);
     assert!(readiness["ready"] == true && is_reported, "{readiness}");
     // Nothing is aborted or lost: the delivery is sent once the pause is lifted.
-    resume(&app, &created_pause);
+    lift_pause(&app, &created_pause);
     lift_pause(&app, &created_pause);
     assert_eq!(app.wait_until_terminal(&id)["state"], "accepted");
 }
@@ -287,6 +287,6 @@ fn a_pause_created_on_one_node_applies_to_every_node() {
     wait_elapsed(PROPAGATION_DELAY);
     assert_eq!(notification_state(&first_node, &id), "queued");
     // Either node can lift the pause.
-    resume(&second_node, &created_pause);
+    lift_pause(&second_node, &created_pause);
     assert_eq!(first_node.wait_until_terminal(&id)["state"], "accepted");
 }
