@@ -143,7 +143,7 @@ impl DeliveryStore for FaultyStore {
 
     async fn claim(&self, request: ClaimRequest) -> Result<ClaimBatch> {
         self.lifecycle.wait_until_running().await;
-        let is_isolated_claim = request.claim_alone;
+        let is_isolated_claim = request.is_isolated;
         let claim_batch = self.inner.claim(request).await?;
         if !is_isolated_claim {
             self.queue_polled.notify_one();

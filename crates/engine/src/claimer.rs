@@ -188,7 +188,7 @@ async fn claim_and_start(
         worker: engine.settings.worker_name.clone(),
         nonce: engine.deps.rng.next_u64(),
         lanes: lanes.to_vec(),
-        claim_alone: is_isolated,
+        is_isolated,
     };
     let response = match engine.deps.deliveries.claim(request.clone()).await {
         Ok(response) => response,

@@ -176,7 +176,7 @@ pub fn requeued(harness: &Harness, delivery: &Delivery) -> Delivery {
 pub const PARKED: State = State::Parked { reason: ParkReason::MayHaveArrived };
 
 pub fn claim_request(nonce: u64, limit: u16) -> ClaimRequest {
-    ClaimRequest { worker: "w1".into(), nonce, lanes: vec![(main_lane(), limit)], claim_alone: false }
+    ClaimRequest { worker: "w1".into(), nonce, lanes: vec![(main_lane(), limit)], is_isolated: false }
 }
 
 /// Builds an offer to claim every delivery of `batch` as it is accepted.

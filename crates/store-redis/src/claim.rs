@@ -72,7 +72,7 @@ impl RemainingQuota {
             *provider_limit = (*provider_limit).max(usize::from(*limit));
         }
         Self {
-            total: if request.claim_alone { 1 } else { MAX_BATCH_ITEMS },
+            total: if request.is_isolated { 1 } else { MAX_BATCH_ITEMS },
             lanes: request.lanes.iter().map(|(lane, limit)| (lane.clone(), usize::from(*limit))).collect(),
             providers: provider_limits,
         }
@@ -148,7 +148,7 @@ impl RedisStore {
         let needs_due_time = |shard: &u16| {
             let shard_state = &self.shards[usize::from(*shard)];
             let is_unknown = |(lane, limit): &(Lane, u16)| {
-                *limit == 0 && shard_state.cached_due_state(lane, request.claim_alone) == LaneDueState::Unknown
+                *limit == 0 && shard_state.cached_due_state(lane, request.is_isolated) == LaneDueState::Unknown
             };
             !progress.has_failed(*shard) && request.lanes.iter().any(is_unknown)
         };
@@ -175,11 +175,11 @@ impl RedisStore {
         let available_shards =
             (0..self.key_names.shard_count()).zip(&self.shards).filter(|(_, shard)| !shard.is_paused(monotonic_now));
         let unconfirmed_claims = available_shards.flat_map(|(index, shard)| {
-            let claims = shard.claims_to_retry(&request.worker, request.claim_alone).into_iter();
+            let claims = shard.claims_to_retry(&request.worker, request.is_isolated).into_iter();
             claims.filter(|claim| claim.nonce != request.nonce).map(move |claim| (index, claim))
         });
         // Isolated deliveries, which may be what crashes a worker, are claimed and recovered one at a time.
-        let limit = if request.claim_alone { 1 } else { usize::MAX };
+        let limit = if request.is_isolated { 1 } else { usize::MAX };
         let calls = unconfirmed_claims.take(limit).map(|(shard, UnconfirmedClaim { nonce, .. })| {
             let (request, empty_quota) = (ClaimRequest { nonce, ..request.clone() }, &empty_quota);
             async move { (shard, self.claim_from_shard(&request, shard, empty_quota, true).await) }
@@ -226,7 +226,7 @@ impl RedisStore {
             let due_states: Vec<LaneDueState> = lane_indexes
                 .iter()
                 .map(|lane_index| {
-                    self.shards[index].effective_due_state(&request.lanes[*lane_index].0, request.claim_alone)
+                    self.shards[index].effective_due_state(&request.lanes[*lane_index].0, request.is_isolated)
                 })
                 .collect();
             if due_states.iter().any(|due_state| due_state.may_be_due(now)) {
@@ -306,7 +306,7 @@ impl RedisStore {
             decimal_arg(u64::from(is_retry)),
             codec::encode_worker_name(&request.worker)?.to_vec(),
             request.nonce.to_be_bytes().to_vec(),
-            if request.claim_alone { b"a".to_vec() } else { b"n".to_vec() },
+            if request.is_isolated { b"a".to_vec() } else { b"n".to_vec() },
             decimal_arg(quota.total as u64),
             decimal_arg(MAX_CLAIM_BYTES),
             signed_arg(self.clock.now().minus(shard_state.claim_delay()).0),
@@ -314,7 +314,7 @@ impl RedisStore {
         let now = self.clock.now();
         // Skip lanes that are known to be empty or not yet due.
         let should_query =
-            |lane: &Lane| is_retry || shard_state.effective_due_state(lane, request.claim_alone).may_be_due(now);
+            |lane: &Lane| is_retry || shard_state.effective_due_state(lane, request.is_isolated).may_be_due(now);
         let mut lanes = Vec::with_capacity(quota.lanes.len());
         for (index, limit, provider_limit) in &quota.lanes {
             let lane = &request.lanes[*index].0;
@@ -327,7 +327,7 @@ impl RedisStore {
         let due_cache_version = shard_state.due_cache_version();
         let script = &self.scripts.claim;
         let unconfirmed_claim =
-            UnconfirmedClaim { worker: request.worker.clone(), nonce: request.nonce, alone: request.claim_alone };
+            UnconfirmedClaim { worker: request.worker.clone(), nonce: request.nonce, alone: request.is_isolated };
         let reply =
             self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed }).await;
         let reply = reply.inspect_err(|_| shard_state.record_unconfirmed_claim(unconfirmed_claim.clone()))?;
@@ -337,7 +337,7 @@ impl RedisStore {
         shard_state.cache_due_states(
             due_cache_version,
             self.clock.monotonic(),
-            parse_due_times(&lanes, request.claim_alone, due_times)?,
+            parse_due_times(&lanes, request.is_isolated, due_times)?,
         );
         let (fences, claim_rows) =
             (codec::read_claim_fences(&replies::into_bytes(fences)?)?, replies::into_rows(claim_rows)?);
@@ -387,7 +387,7 @@ impl RedisStore {
         let now = self.clock.now();
         let lane_due_at = |lane: &Lane| {
             let due_states: Vec<LaneDueState> =
-                self.shards.iter().map(|shard| shard.effective_due_state(lane, request.claim_alone)).collect();
+                self.shards.iter().map(|shard| shard.effective_due_state(lane, request.is_isolated)).collect();
             if due_states.iter().any(|due_state| due_state.may_be_due(now)) {
                 return None;
             }

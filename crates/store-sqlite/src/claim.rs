@@ -108,7 +108,7 @@ impl SqliteCore {
         let mut batch = ClaimAccumulator {
             claims: Vec::new(),
             content_bytes: 0,
-            limit: if request.claim_alone { 1 } else { MAX_BATCH_ITEMS },
+            limit: if request.is_isolated { 1 } else { MAX_BATCH_ITEMS },
         };
         let is_retry = self.replay_claims(now, request, &mut batch)?;
         let hold_cutoff = self.reads().hold_cutoff_ms()?.unwrap_or(i64::MIN);
@@ -116,7 +116,7 @@ impl SqliteCore {
         let mut claimed_by_provider: HashMap<&str, usize> = HashMap::new();
         for (lane, lane_limit) in &request.lanes {
             let Some(lane_id) = self.reads().lane_id(lane)? else { continue };
-            let partition = LanePartition { lane_id, alone: request.claim_alone, now: now.0, hold_cutoff };
+            let partition = LanePartition { lane_id, alone: request.is_isolated, now: now.0, hold_cutoff };
             if !is_retry {
                 let (count_before, provider) = (batch.claims.len(), lane.provider.as_str());
                 let provider_claim_count = claimed_by_provider.entry(provider).or_default();
@@ -128,7 +128,7 @@ impl SqliteCore {
             }
             let lane = lane_id;
             if let Some(due_at) =
-                self.reads().next_due_at(lane, request.claim_alone, hold_cutoff)?.filter(|due_at| *due_at > now.0)
+                self.reads().next_due_at(lane, request.is_isolated, hold_cutoff)?.filter(|due_at| *due_at > now.0)
             {
                 next_due = Some(next_due.map_or(due_at, |earliest| earliest.min(due_at)));
             }

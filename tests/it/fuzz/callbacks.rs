@@ -60,7 +60,7 @@ fn email_provider_events_leak_no_personal_data() {
     fuzz_provider_events("sendgrid", events::parse_sendgrid);
     fuzz_provider_events("postmark", events::parse_postmark);
     fuzz_provider_events("mailgun", events::parse_mailgun);
-    fuzz_provider_events("signed", events::parse_signed);
+    fuzz_provider_events("signed", events::parse_native_format);
 }
 
 #[test]

@@ -260,7 +260,7 @@ async fn settle_claim(app: &TestApp, claim: &Claim, outcome: Outcome) -> Value {
 async fn claim_up_to(app: &TestApp, limit: u16) -> Vec<Claim> {
     let lanes = vec![(Lane::new(OUTBOX_PROVIDER, Priority::Normal), limit)];
     let nonce = getrandom::u64().unwrap();
-    app.store.claim(ClaimRequest { worker: "w1".into(), nonce, lanes, claim_alone: false }).await.unwrap().claims
+    app.store.claim(ClaimRequest { worker: "w1".into(), nonce, lanes, is_isolated: false }).await.unwrap().claims
 }
 
 #[tokio::test]

@@ -53,7 +53,7 @@ async fn redrive_or_send_again_of_a_delivery_in_flight_changes_nothing() {
     assert_eq!(get_first_delivery(&app, &notification_id).await["timeline"].as_array().unwrap().len(), 1);
     app.claim_and_settle(provider_call_event(accepted_outcome)).await;
     let lanes = vec![(Lane::new(OUTBOX_PROVIDER, Priority::Normal), 5)];
-    let claim_request = ClaimRequest { worker: "w2".into(), nonce: 1, lanes, claim_alone: false };
+    let claim_request = ClaimRequest { worker: "w2".into(), nonce: 1, lanes, is_isolated: false };
     assert!(app.store.claim(claim_request).await.unwrap().claims.is_empty());
 }
 
@@ -224,7 +224,7 @@ async fn cancel_lists_cancelled_in_flight_and_ended_deliveries() {
     let id = response["id"].as_str().unwrap();
     let accepted_delivery = app.claim_and_settle(provider_call_event(accepted_outcome)).await;
     let lanes = vec![(Lane::new(OUTBOX_PROVIDER, Priority::Normal), 1)];
-    let claim_request = ClaimRequest { worker: "w2".into(), nonce: 1, lanes, claim_alone: false };
+    let claim_request = ClaimRequest { worker: "w2".into(), nonce: 1, lanes, is_isolated: false };
     let claim = app.store.claim(claim_request).await.unwrap().claims.pop().unwrap();
     let path = format!("/v1/notifications/{id}/cancel");
     let response = app.request(Method::POST, &path).json(&json!({"why": "Wrong order"})).send().await;

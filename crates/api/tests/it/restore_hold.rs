@@ -49,7 +49,7 @@ async fn claimable_count(app: &TestApp) -> usize {
     let lanes =
         [Priority::High, Priority::Normal, Priority::Low].map(|priority| (Lane::new(OUTBOX_PROVIDER, priority), 50));
     let nonce = getrandom::u64().unwrap();
-    let claim_request = ClaimRequest { worker: "w1".into(), nonce, lanes: lanes.to_vec(), claim_alone: false };
+    let claim_request = ClaimRequest { worker: "w1".into(), nonce, lanes: lanes.to_vec(), is_isolated: false };
     app.store.claim(claim_request).await.unwrap().claims.len()
 }
 

@@ -318,7 +318,7 @@ impl TestApp {
         let lanes =
             [Priority::High, Priority::Normal, Priority::Low].map(|priority| (Lane::new(OUTBOX_PROVIDER, priority), 1));
         let nonce = getrandom::u64().unwrap();
-        let claim_request = ClaimRequest { worker: "w1".into(), nonce, lanes: lanes.to_vec(), claim_alone: false };
+        let claim_request = ClaimRequest { worker: "w1".into(), nonce, lanes: lanes.to_vec(), is_isolated: false };
         let claim = self.store.claim(claim_request).await.unwrap().claims.pop().expect("a delivery is due");
         let claim_ref = ClaimRef { worker: "w1".into(), fence: claim.token.fence };
         let class = &policy().classes[&claim.delivery.class];

@@ -74,7 +74,7 @@ pub struct ClaimRequest {
     pub lanes: Vec<(Lane, u16)>,
     /// Whether to claim one isolated delivery ([`Delivery::must_run_alone`]). Otherwise isolated deliveries are
     /// skipped.
-    pub claim_alone: bool,
+    pub is_isolated: bool,
 }
 
 /// A claimed delivery with everything that a call needs, read atomically with the claim.

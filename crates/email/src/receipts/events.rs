@@ -247,7 +247,7 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
 ///
 /// # Errors
 /// As for [`parse_sendgrid`].
-pub fn parse_signed(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
+pub fn parse_native_format(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
     let parse_event = |event: &Value| {
         if !event["mark"].is_string() {
             return Err(MailReceiptError::Unreadable(

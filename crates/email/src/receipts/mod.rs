@@ -151,7 +151,7 @@ impl MailReceiptSource for MailReceipts {
                 (verifier.verify(callback, now).and_then(|()| events::parse_resend(callback.body))?, None)
             }
             CallbackVerifier::Signed(verifier) => {
-                (verifier.verify(callback, now).and_then(|()| events::parse_signed(callback.body))?, None)
+                (verifier.verify(callback, now).and_then(|()| events::parse_native_format(callback.body))?, None)
             }
             CallbackVerifier::Disabled => return Err(MailReceiptError::Unverified),
         };

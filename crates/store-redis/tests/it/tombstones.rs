@@ -14,7 +14,7 @@ use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_test_support::redis::RedisServer;
 
 /// The number of tombstones at which a bucket is split, and of scans per bucket and deduplication window. Both match
-/// `lua/purge.lua`.
+/// the Lua scripts.
 const BUCKET_CAPACITY: usize = 56;
 const SCANS_PER_WINDOW: usize = 8;
 const BATCH_SIZE: usize = 128;

@@ -209,7 +209,7 @@ async fn suspected_poison_deliveries_are_claimed_only_one_at_a_time(h: Harness) 
     let normal_claims = h.claim_batch(claim_request(2, 10)).await.claims;
     assert_eq!(normal_claims.len(), 1);
     assert_eq!(normal_claims[0].delivery.id, claims[2].delivery.id);
-    let isolated_request = |nonce| ClaimRequest { claim_alone: true, ..claim_request(nonce, 10) };
+    let isolated_request = |nonce| ClaimRequest { is_isolated: true, ..claim_request(nonce, 10) };
     let first_isolated_claims = h.claim_batch(isolated_request(3)).await.claims;
     let second_isolated_claims = h.claim_batch(isolated_request(4)).await.claims;
     assert_eq!((first_isolated_claims.len(), second_isolated_claims.len()), (1, 1));

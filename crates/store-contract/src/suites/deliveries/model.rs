@@ -219,7 +219,7 @@ impl Model {
             let group = self.collapse_groups.values().find(|group| group.members.contains(&id));
             assert_eq!(claim.newest_version, group.map(|group| group.newest_version));
         }
-        let next_due = request.lanes.iter().filter_map(|(lane, _)| self.next_due(now, lane, request.claim_alone)).min();
+        let next_due = request.lanes.iter().filter_map(|(lane, _)| self.next_due(now, lane, request.is_isolated)).min();
         assert_eq!(response.next_due, next_due);
     }
 
@@ -245,11 +245,11 @@ impl Model {
                 .max()
         };
         let mut used_per_provider: BTreeMap<String, usize> = BTreeMap::new();
-        let mut capacity = if request.claim_alone { 1 } else { MAX_BATCH_ITEMS };
+        let mut capacity = if request.is_isolated { 1 } else { MAX_BATCH_ITEMS };
         let mut unchecked_claims = &response.claims[..];
         for (lane, lane_limit) in &request.lanes {
             let mut due_by_tenant: BTreeMap<&str, Vec<&Delivery>> = BTreeMap::new();
-            self.waiting_deliveries(lane, request.claim_alone)
+            self.waiting_deliveries(lane, request.is_isolated)
                 .filter(|delivery| delivery.due_at <= now)
                 .for_each(|delivery| due_by_tenant.entry(&delivery.tenant).or_default().push(delivery));
             let provider_used_count = used_per_provider.entry(lane.provider.clone()).or_default();
@@ -275,7 +275,7 @@ impl Model {
         self.fences.insert(id, fence);
         let stored = self.find_delivery(id).unwrap().clone();
         let lease_until = now.plus(stored.lease);
-        let claim = ModelClaim { token, worker: request.worker.clone(), lease_until, is_isolated: request.claim_alone };
+        let claim = ModelClaim { token, worker: request.worker.clone(), lease_until, is_isolated: request.is_isolated };
         assert!(self.claims.insert(id, claim).is_none(), "claimed twice");
         self.put_delivery(&Delivery { state: State::Sending { fence }, rev: stored.rev + 1, ..stored });
     }

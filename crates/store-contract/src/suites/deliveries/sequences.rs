@@ -113,7 +113,7 @@ impl ModelTest {
                         worker: worker.clone(),
                         nonce: u64::from(*nonce),
                         lanes: requested_lanes.clone(),
-                        claim_alone: *is_isolated,
+                        is_isolated: *is_isolated,
                     })
                     .await;
                 }
