@@ -37,7 +37,7 @@ fn replies_are_classified_by_first_digit_then_enhanced_code() {
         (Auth, "535 5.7.8 no", Kind::Throttled, Code::CredentialRefused),
         (Auth, "530 5.7.0 no", Kind::Throttled, Code::CredentialRefused),
         (Auth, "504 5.5.4 mechanism", Kind::Throttled, Code::CredentialRefused),
-        (Auth, "454 4.7.0 directory is away", Kind::Throttled, Code::TryLater),
+        (Auth, "454 4.7.0 directory is unavailable", Kind::Throttled, Code::TryLater),
         (Mail, "530 5.7.0 Authentication required", Kind::Throttled, Code::CredentialRefused),
         (Mail, "550 5.7.1 not you", Kind::Throttled, Code::SenderRefused),
         (Mail, "553 5.1.8 sender's domain", Kind::Throttled, Code::SenderRefused),
