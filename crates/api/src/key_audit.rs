@@ -1,5 +1,5 @@
 //! Writes the actions of API keys to the audit log, for the routes that change templates, brands and workflows. The
-//! session middleware does the same for dashboard users.
+//! session middleware does the same for dashboard users. Both use [`PendingAudit`].
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_admin::Admin;
-use belfry_admin::logs::LogKind;
+use belfry_admin::logs::{LogKind, LogLine};
 use belfry_admin::users::Session;
 use belfry_core::ports::api_keys::ApiKey;
 
@@ -17,6 +17,30 @@ use crate::state::{Api, SharedApi};
 
 /// Prefixes of the routes whose handlers can use [`KeyAudit`].
 pub const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
+
+/// A stored audit entry that has no status yet.
+pub struct PendingAudit<'a> {
+    api: &'a Api,
+    admin: &'a Admin,
+    entry: LogLine,
+}
+
+impl<'a> PendingAudit<'a> {
+    /// Writes the entry. Call this before the action, so that an action that cannot be audited is not performed.
+    ///
+    /// # Errors
+    /// Those of [`Api::call_store`].
+    pub async fn begin(api: &'a Api, admin: &'a Admin, entry: LogLine) -> Result<Self, Problem> {
+        api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await?;
+        Ok(Self { api, admin, entry })
+    }
+
+    /// Adds the action's status. If this write fails, the entry stays without one, as it would after a crash.
+    pub async fn finish(mut self, status: StatusCode) {
+        self.entry.status = Some(status.as_u16());
+        self.api.call_store("audit", self.admin.write_log(LogKind::Audit, &self.entry)).await.ok();
+    }
+}
 
 /// An extractor that lets a handler record an API key's action in the audit log.
 pub struct KeyAudit {
@@ -60,12 +84,11 @@ impl KeyAudit {
     ) -> Result<T, Problem> {
         let Some(admin) = &self.admin else { return action.await };
         let description = format!("{} in {}/{} {summary}", self.action, key.tenant, key.environment);
-        let mut entry = admin.new_log_line(&key.id, description.trim_end(), key.name.as_deref().unwrap_or("API key"));
-        api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await?;
+        let entry = admin.new_log_line(&key.id, description.trim_end(), key.name.as_deref().unwrap_or("API key"));
+        let audit = PendingAudit::begin(api, admin, entry).await?;
         let result = action.await;
-        entry.status = Some(result.as_ref().map_or_else(|problem| problem.code.status(), success_status).as_u16());
-        // If this write fails, the entry stays without a status, as it would after a crash.
-        api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await.ok();
+        let status = result.as_ref().map_or_else(|problem| problem.code.status(), success_status);
+        audit.finish(status).await;
         result
     }
 }

@@ -9,11 +9,11 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
-use belfry_admin::logs::{DeniedActor, LogKind};
+use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::api_keys::secret;
 use belfry_api::broadcasts::MAX_CREATE_BYTES;
-use belfry_api::key_audit::AUDITED_PREFIXES;
+use belfry_api::key_audit::{AUDITED_PREFIXES, PendingAudit};
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::request::budget::BodySender;
@@ -207,17 +207,15 @@ async fn handle_session_request(
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
     let (summary, body) = summarize_body(api, route, &mut parts, body).await?;
-    let mut audit_entry = admin.new_log_line(
+    let audit_entry = admin.new_log_line(
         &session.name,
         &format!("{} {} in {owner}{summary}", parts.method, parts.uri.path()),
         &reason,
     );
-    // Write the audit entry first: an action that cannot be audited is not performed.
-    api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await?;
+    let audit = PendingAudit::begin(api, admin, audit_entry).await?;
     let response = next.run(Request::from_parts(parts, body)).await;
-    audit_entry.status = Some(response.status().as_u16());
-    // If this write fails, the entry stays without a status, as it would after a crash.
-    api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await.ok();
+    let status = response.status();
+    audit.finish(status).await;
     Ok(response)
 }
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{RawQuery, State};
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use belfry_admin::Admin;
-use belfry_admin::logs::{DeniedActor, LogKind};
+use belfry_admin::logs::DeniedActor;
 use belfry_admin::sso::{Identity, SIGN_IN_TIMEOUT, Sso};
 use belfry_admin::users::SESSION_TTL;
+use belfry_api::key_audit::PendingAudit;
 use belfry_api::problem::Problem;
 use belfry_api::state::SharedApi;
 use serde_json::{Value, json};
@@ -93,11 +94,10 @@ async fn open_session(api: &SharedApi, admin: &Admin, sso: &Sso, identity: &Iden
         return Err(("role", format!("no value of the claim {} is in oidc.roles", sso.role_claim)));
     };
     let action = format!("signed in by OpenID Connect as {}", json!(role).as_str().unwrap_or_default());
-    let mut audit_entry = admin.new_log_line(&identity.name, &action, "");
-    api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await.map_err(store_error)?;
+    let audit_entry = admin.new_log_line(&identity.name, &action, "");
+    let audit = PendingAudit::begin(api, admin, audit_entry).await.map_err(store_error)?;
     let session_result = api.call_store("users", admin.open_sso_session(identity, role)).await.map_err(store_error)?;
-    audit_entry.status = Some(if session_result.is_ok() { 204 } else { 403 });
-    api.call_store("audit", admin.write_log(LogKind::Audit, &audit_entry)).await.ok();
+    audit.finish(if session_result.is_ok() { StatusCode::NO_CONTENT } else { StatusCode::FORBIDDEN }).await;
     session_result.map_err(|cause| ("taken", cause.into()))
 }
 

@@ -10,9 +10,10 @@ use axum::response::{AppendHeaders, IntoResponse, Response};
 use belfry_admin::Admin;
 use belfry_admin::clients::ClientAddress;
 use belfry_admin::login::{BROWSER_TOKEN_TTL, LoginRequester, LoginResult, PasswordProof};
-use belfry_admin::logs::{DeniedActor, LogKind, LogLine};
+use belfry_admin::logs::{DeniedActor, LogLine};
 use belfry_admin::users::{Role, SESSION_TTL, Session, UserChange, is_valid_user_name};
 use belfry_api::api_keys::secret;
+use belfry_api::key_audit::PendingAudit;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::server::PeerAddress;
@@ -110,18 +111,17 @@ fn no_content_with_cookies<const N: usize>(cookies: [String; N]) -> Response {
     (StatusCode::NO_CONTENT, AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie)))).into_response()
 }
 
-/// Runs `action` with an audit entry. The entry is written first, so an action that cannot be audited is not performed.
-/// If adding the status afterwards fails, the entry stays without one.
+/// Runs `action` with an audit entry, whose status is 204 on success.
 async fn with_audit<T: Send>(
     api: &SharedApi,
     admin: &Admin,
-    mut entry: LogLine,
+    entry: LogLine,
     action: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {
-    api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await?;
+    let audit = PendingAudit::begin(api, admin, entry).await?;
     let result = action.await;
-    entry.status = Some(result.as_ref().map_or_else(|problem| problem.code.status().as_u16(), |_| 204));
-    api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await.ok();
+    let status = result.as_ref().map_or_else(|problem| problem.code.status(), |_| StatusCode::NO_CONTENT);
+    audit.finish(status).await;
     result
 }
 
