@@ -12,14 +12,14 @@ use belfry_core::ports::broadcasts::{
     MAX_CHUNKS_PER_DELETE, broadcast_owner,
 };
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::store_rules::devices::hash_parts;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::Broadcast;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::{BROADCAST_REV_LEN, NAME_DIGEST_LEN};
-use crate::codec::{Result, corrupt};
+use crate::codec::{Result, corrupt, parse_shard_cursor};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 
@@ -42,16 +42,6 @@ fn decode_broadcast(value: &[u8]) -> Result<Broadcast> {
 /// Returns a broadcast's member in the sorted set of active broadcasts.
 fn active_member(owner_digest: &[u8; NAME_DIGEST_LEN], id: BroadcastId) -> Vec<u8> {
     [owner_digest.as_slice(), id.0.as_bytes()].concat()
-}
-
-fn hash_owner(owner: &Owner) -> [u8; NAME_DIGEST_LEN] {
-    hash_parts(&[&owner.tenant, &owner.environment])
-}
-
-/// Parses a cursor into the active broadcasts: the shard, and the member in hex.
-fn parse_cursor(text: &str) -> Option<(u16, Vec<u8>)> {
-    let (shard, member) = text.split_once('.')?;
-    Some((shard.parse().ok()?, crate::codec::decode_hex(member)?))
 }
 
 #[async_trait]
@@ -128,7 +118,7 @@ impl BroadcastStore for RedisStore {
         self.ensure_clock_in_sync()?;
         let limit = usize::from(limit.clamp(1, MAX_ACTIVE_PAGE_SIZE));
         let (first_shard, mut after) =
-            after.and_then(parse_cursor).map_or((0, None), |(shard, member)| (shard, Some(member)));
+            after.and_then(parse_shard_cursor).map_or((0, None), |(shard, member)| (shard, Some(member)));
         let (mut page, mut last_error) = (ActiveBroadcastPage::default(), None);
         for shard in first_shard..self.key_names.shard_count() {
             let remaining_count = limit - page.broadcasts.len();

@@ -85,6 +85,12 @@ pub fn corrupt(what: &str) -> StoreError {
     StoreError::Corrupt(format!("{what} in Redis is malformed"))
 }
 
+/// Parses a cursor into a list that spans the shards: the shard number, a dot, and the member in hex.
+pub(crate) fn parse_shard_cursor(text: &str) -> Option<(u16, Vec<u8>)> {
+    let (shard, member) = text.split_once('.')?;
+    Some((shard.parse().ok()?, decode_hex(member)?))
+}
+
 /// Encodes a number as six big-endian bytes, saturating at the 48-bit maximum.
 pub fn encode_u48(value: u64) -> [u8; 6] {
     let [_, _, low_bytes @ ..] = value.min((1 << 48) - 1).to_be_bytes();

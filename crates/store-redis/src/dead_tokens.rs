@@ -3,20 +3,16 @@
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DEAD_TOKEN_RETENTION_MS, DeadToken, DeadTokensPage, MAX_DEAD_TOKEN_PAGE_SIZE};
-use belfry_core::store_rules::devices::{self, hash_parts};
+use belfry_core::store_rules::devices;
 
 use crate::client::{ScriptCall, WaitFor};
-use crate::codec::layout::NAME_DIGEST_LEN;
 use crate::codec::{Result, corrupt};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
 /// Maximum number of expired entries deleted with each insert.
 const PURGED_PER_INSERT: u64 = 16;
-
-fn owner_digest(owner: &Owner) -> [u8; NAME_DIGEST_LEN] {
-    hash_parts(&[&owner.tenant, &owner.environment])
-}
 
 impl RedisStore {
     /// Adds a dead token to the list. Returns the keys that were written.
@@ -50,7 +46,7 @@ impl RedisStore {
         limit: u16,
     ) -> Result<DeadTokensPage> {
         let limit = limit.clamp(1, MAX_DEAD_TOKEN_PAGE_SIZE);
-        let owner_hash = owner_digest(owner);
+        let owner_hash = hash_owner(owner);
         let calls = (0..self.key_names.shard_count()).map(|shard| {
             // Fetch one extra entry to learn whether there is another page.
             let args = vec![b"list".to_vec(), after.clone().into_bytes(), decimal_arg(limit + 1)];
@@ -72,7 +68,7 @@ impl RedisStore {
     /// Returns the token's sorted-set member and the keys of the list that holds it.
     fn locate_dead_token(&self, owner: &Owner, dead_token: &DeadToken) -> (String, Vec<Vec<u8>>) {
         let id = devices::dead_token_id(dead_token);
-        let keys = self.key_names.dead_tokens(self.key_names.shard_of_text(&id), &owner_digest(owner));
+        let keys = self.key_names.dead_tokens(self.key_names.shard_of_text(&id), &hash_owner(owner));
         (devices::sortable_time(dead_token.reported_at) + &id, keys)
     }
 

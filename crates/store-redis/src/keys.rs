@@ -2,7 +2,14 @@
 
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::broadcasts::ChunkId;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_rules::devices::hash_parts;
 use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
+
+/// Returns the digest that identifies an owner in key names.
+pub(crate) fn hash_owner(owner: &Owner) -> [u8; 16] {
+    hash_parts(&[&owner.tenant, &owner.environment])
+}
 
 /// Builds the key names of one installation.
 #[derive(Clone, Debug)]

@@ -11,14 +11,15 @@ use belfry_core::ports::recipients::{
     DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEVICES, MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, Recipient,
     RecipientPage, RecipientStore, RegisterDeviceResult,
 };
-use belfry_core::store_rules::devices::{self, TokenInvalidation, hash_parts};
+use belfry_core::store_rules::devices::{self, TokenInvalidation};
 use belfry_domain::UnixMs;
 use futures::future::join_all;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::NAME_DIGEST_LEN;
-use crate::codec::{Result, corrupt, reply};
+use crate::codec::{Result, corrupt, parse_shard_cursor, reply};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 use crate::tokens::{DeviceLocation, Registration, recipient_digest};
@@ -53,19 +54,9 @@ impl StampedDevice {
     }
 }
 
-fn owner_digest(owner: &Owner) -> [u8; NAME_DIGEST_LEN] {
-    hash_parts(&[&owner.tenant, &owner.environment])
-}
-
 /// Builds a recipient's entry in the owner's index: the recipient's digest followed by its name.
 fn index_member(owner: &Owner, recipient: &str) -> Vec<u8> {
     [recipient_digest(owner, recipient).as_slice(), recipient.as_bytes()].concat()
-}
-
-/// Parses a page cursor: the shard number and the hex-encoded index member.
-fn parse_cursor(text: &str) -> Option<(u16, Vec<u8>)> {
-    let (shard, member) = text.split_once('.')?;
-    Some((shard.parse().ok()?, crate::codec::decode_hex(member)?))
 }
 
 /// Result of a compare-and-set write of a device.
@@ -137,10 +128,10 @@ impl RecipientStore for RedisStore {
     }
 
     async fn list_recipients(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<RecipientPage> {
-        let owner_hash = owner_digest(owner);
+        let owner_hash = hash_owner(owner);
         let limit = usize::from(limit.clamp(1, MAX_RECIPIENT_PAGE_SIZE));
         let (first_shard, mut after) =
-            after.and_then(parse_cursor).map_or((0, None), |(shard, member)| (shard, Some(member)));
+            after.and_then(parse_shard_cursor).map_or((0, None), |(shard, member)| (shard, Some(member)));
         let mut page = RecipientPage::default();
         for shard in first_shard..self.key_names.shard_count() {
             let remaining_count = limit - page.recipients.len();
@@ -426,7 +417,7 @@ impl RedisStore {
     ) -> Result<Option<Value>> {
         let digest: [u8; NAME_DIGEST_LEN] =
             key[key.len() - NAME_DIGEST_LEN..].try_into().map_err(|_| corrupt("a name"))?;
-        let index_key = self.key_names.recipients(self.key_names.shard_of_digest(&digest), &owner_digest(owner));
+        let index_key = self.key_names.recipients(self.key_names.shard_of_digest(&digest), &hash_owner(owner));
         self.run_recipient_script(vec![key.to_vec(), index_key], operation, args).await
     }
 

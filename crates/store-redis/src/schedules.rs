@@ -7,13 +7,13 @@ use belfry_core::ports::schedules::{
     DueSchedules, MAX_DUE_SCHEDULES, MAX_SCHEDULE_PAGE_SIZE, MAX_SCHEDULES, Schedule, SchedulePage, ScheduleRecord,
     ScheduleStore, WriteScheduleResult, schedule_key,
 };
-use belfry_core::store_rules::devices::hash_parts;
 use belfry_core::store_rules::schedules;
 use belfry_domain::UnixMs;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt, reply};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
@@ -104,7 +104,7 @@ impl RedisStore {
         self.ensure_same_installation()?;
         let mut all_args = vec![operation.as_bytes().to_vec()];
         all_args.extend(args);
-        let owner_index_name = [b"of".as_slice(), &hash_parts(&[&owner.tenant, &owner.environment])].concat();
+        let owner_index_name = [b"of".as_slice(), &hash_owner(owner)].concat();
         let keys = vec![
             self.key_names.schedules(b"texts"),
             self.key_names.schedules(b"due"),

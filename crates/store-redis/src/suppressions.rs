@@ -11,7 +11,7 @@ use belfry_core::ports::suppressions::{
     Addressee, MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage,
     SuppressionId, SuppressionLookupResult, SuppressionStore, max_entries,
 };
-use belfry_core::store_rules::devices::{TIME_DIGITS, hash_parts, sortable_time};
+use belfry_core::store_rules::devices::{TIME_DIGITS, sortable_time};
 use belfry_core::store_rules::suppressions;
 use belfry_domain::{Key, UnixMs};
 use redis::Value;
@@ -19,6 +19,7 @@ use redis::Value;
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::suppression;
 use crate::codec::{Result, corrupt, decode_hex, reply};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 
@@ -100,7 +101,7 @@ impl SuppressionStore for RedisStore {
             Some(cursor) => [b"(".as_slice(), &cursor].concat(),
             None => b"+".to_vec(),
         };
-        let owner_digest = hash_parts(&[&owner.tenant, &owner.environment]);
+        let owner_digest = hash_owner(owner);
         // Fetch one extra entry to learn whether there is another page.
         let shard_reads = (0..self.key_names.shard_count()).map(|shard| {
             self.list_shard_suppressions(self.key_names.suppressions(shard, &owner_digest), &range_start, limit + 1)
@@ -158,7 +159,7 @@ impl RedisStore {
     }
 
     fn suppression_keys(&self, owner: &Owner, id: SuppressionId) -> Vec<Vec<u8>> {
-        let owner_digest = hash_parts(&[&owner.tenant, &owner.environment]);
+        let owner_digest = hash_owner(owner);
         let list_key = self.key_names.suppressions(self.key_names.shard_of(&id.address_key), &owner_digest);
         vec![self.key_names.address_suppressions(&id.address_key), list_key]
     }

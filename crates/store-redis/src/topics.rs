@@ -8,20 +8,20 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
 };
-use belfry_core::store_rules::devices::hash_parts;
 use belfry_core::store_rules::topics::{MAX_BATCHES_PER_PURGE, PagePlan, REMOVAL_BATCH_SIZE, Scan};
 use futures::future::join_all;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 use crate::tokens::recipient_digest;
 
 /// Builds the arguments of an operation of the topic script.
 fn script_args(operation: &str, owner: &Owner, args: &[&str]) -> Vec<Vec<u8>> {
-    let leading_args = [operation.as_bytes().to_vec(), hash_parts(&[&owner.tenant, &owner.environment]).to_vec()];
+    let leading_args = [operation.as_bytes().to_vec(), hash_owner(owner).to_vec()];
     leading_args.into_iter().chain(args.iter().map(|arg| arg.as_bytes().to_vec())).collect()
 }
 
