@@ -14,7 +14,7 @@ use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::progress::Progress;
-use super::terminal::{Format, print, print_json, print_json_text};
+use super::terminal::{Format, ask_yes_no, print, print_json, print_json_text};
 
 /// Interval between checks while provider calls are in flight.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -80,9 +80,7 @@ fn confirm_erasure() -> Result<(), CommandError> {
     if !stdin().is_terminal() {
         return Err(CommandError::new(Exit::Usage, "erasure cannot be undone; pass --yes to confirm"));
     }
-    eprint!("This cannot be undone; `belfry export` shows the stored data. Erase? [y/N] ");
-    let mut line = String::new();
-    let is_yes = stdin().read_line(&mut line).is_ok() && ["y", "yes"].contains(&line.trim().to_lowercase().as_str());
+    let is_yes = ask_yes_no("This cannot be undone; `belfry export` shows the stored data. Erase?").unwrap_or(false);
     if is_yes { Ok(()) } else { Err(CommandError::new(Exit::Failed, "nothing was erased")) }
 }
 

@@ -1,6 +1,6 @@
 //! Output formatting: colour and width limits on a terminal, plain text otherwise.
 
-use std::io::{IsTerminal, Write, stderr, stdout};
+use std::io::{IsTerminal, Write, stderr, stdin, stdout};
 
 use comfy_table::{Table, presets};
 use serde::Serialize;
@@ -213,6 +213,14 @@ pub fn print(text: &str) -> Result<(), CommandError> {
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
         .map_err(|error| CommandError::new(Exit::Failed, format!("standard output: {error}")))
+}
+
+/// Asks a question on standard error, and returns whether the answer on standard input is yes.
+pub fn ask_yes_no(question: &str) -> std::io::Result<bool> {
+    eprint!("{question} [y/N] ");
+    let mut line = String::new();
+    stdin().read_line(&mut line)?;
+    Ok(["y", "yes"].contains(&line.trim().to_lowercase().as_str()))
 }
 
 /// Prints one JSON document and a newline: pretty-printed on a terminal, on one line otherwise.

@@ -1,13 +1,14 @@
 //! The `broadcast send` command: runs all steps and asks for confirmation before starting. If interrupted, the same
 //! command resumes.
 
-use std::io::{BufRead as _, IsTerminal as _, stderr, stdin};
+use std::io::{IsTerminal as _, stderr, stdin};
 
 use clap::Args;
 
 use super::super::CommandContext;
 use super::super::client::ServerArgs;
 use super::super::exit::{CommandError, Exit};
+use super::super::terminal::ask_yes_no;
 use super::print_broadcast;
 use super::request::CreateBroadcastArgs;
 use super::view::{BroadcastResponse, UploadResponse};
@@ -82,10 +83,7 @@ fn confirm(start_command: &str) -> anyhow::Result<()> {
         let message = format!("the broadcast was not started: add --yes, or run {start_command}");
         return Err(CommandError::new(Exit::Usage, message).into());
     }
-    eprint!("Start? [y/N] ");
-    let mut input = String::new();
-    stdin().lock().read_line(&mut input)?;
-    if ["y", "yes"].contains(&input.trim().to_lowercase().as_str()) {
+    if ask_yes_no("Start?")? {
         return Ok(());
     }
     let message = format!("the broadcast was not started; to start it, run: {start_command}");

@@ -14,7 +14,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::export::ExportWriter;
 use crate::cli::filters::flag_for_pointer;
 use crate::cli::progress::Progress;
-use crate::cli::terminal::{Format, print, print_json};
+use crate::cli::terminal::{Format, ask_yes_no, print, print_json};
 use crate::cli::view::{NotificationView, Page};
 
 const CANCELLATIONS_PATH: &str = "/v1/cancellations";
@@ -76,8 +76,9 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     let mut expected_count = None;
     if !args.dry_run && !args.yes && stdin().is_terminal() && stderr().is_terminal() {
         let dry_run_result = canceller.cancel_all_pages(args.cursor.clone(), None).await?;
-        eprint!("{}Cancel? [y/N] ", dry_run_result.totals.to_text(true));
-        if !read_confirmation()? {
+        let is_confirmed = ask_yes_no(&format!("{}Cancel?", dry_run_result.totals.to_text(true)))
+            .map_err(|error| CommandError::new(Exit::Failed, format!("standard input: {error}")))?;
+        if !is_confirmed {
             let pause_note = if pause.is_some() { "; the pause is still in effect" } else { "" };
             return Err(CommandError::new(Exit::Failed, format!("nothing was cancelled{pause_note}")).into());
         }
@@ -268,12 +269,4 @@ async fn create_pause(
     };
     eprintln!("paused: {target_kind} {}{exemptions_text} ({})", target_name.as_str().unwrap_or_default(), pause.id);
     Ok(pause)
-}
-
-fn read_confirmation() -> Result<bool, CommandError> {
-    let mut line = String::new();
-    stdin()
-        .read_line(&mut line)
-        .map_err(|error| CommandError::new(Exit::Failed, format!("standard input: {error}")))?;
-    Ok(["y", "yes"].contains(&line.trim().to_lowercase().as_str()))
 }
