@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::tls::{client_config_builder, system_roots};
 use futures::future::BoxFuture;
 use openidconnect::core::{
     CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreGenderClaim, CoreIdToken, CoreProviderMetadata,
@@ -82,13 +83,9 @@ impl OidcHttpClient {
     fn new(registration: &OidcRegistration) -> Result<Self, String> {
         let extra_roots =
             CertificateDer::pem_slice_iter(registration.ca_pem.as_deref().unwrap_or_default().as_bytes()).flatten();
-        let mut roots = rustls::RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs.into_iter().chain(extra_roots));
-        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(format_error_chain)?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+        let mut roots = system_roots();
+        roots.add_parsable_certificates(extra_roots);
+        let tls = client_config_builder(roots).map_err(format_error_chain)?.with_no_client_auth();
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(tls)
             .no_proxy()

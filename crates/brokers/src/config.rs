@@ -1,12 +1,12 @@
 //! `[transports.<name>]`: a broker's address and the credentials Belfry uses there.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use belfry_core::ports::events::TransportError;
+use belfry_core::tls::{client_config_builder, system_roots};
+use rustls::ClientConfig;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 
@@ -136,16 +136,9 @@ impl TransportConfig {
 
     /// Builds a TLS configuration that trusts the system's root certificates and those in `ca_file`.
     pub(super) fn tls_config(&self) -> Result<ClientConfig, TransportError> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(
-            rustls_native_certs::load_native_certs().certs.into_iter().chain(self.ca_certificates()),
-        );
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        Ok(builder
-            .with_safe_default_protocol_versions()
-            .map_err(transport_error)?
-            .with_root_certificates(roots)
-            .with_no_client_auth())
+        let mut roots = system_roots();
+        roots.add_parsable_certificates(self.ca_certificates());
+        Ok(client_config_builder(roots).map_err(transport_error)?.with_no_client_auth())
     }
 }
 

@@ -17,3 +17,4 @@ pub mod simulated_failures;
 pub mod store_rules;
 pub mod system;
 pub mod text;
+pub mod tls;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use belfry_core::message::mail::header_name_error;
 use belfry_core::text::file;
+use belfry_core::tls::{client_config_builder, system_roots};
 use belfry_provider_kit::oauth2::OAuth2Config;
 use belfry_provider_kit::setting::{ConfigError, config_error, zero_value_errors};
 use rustls::pki_types::pem::PemObject as _;
@@ -199,17 +200,13 @@ pub(super) fn read_setting_file(key: &'static str, file: &Path) -> Result<String
 
 /// Builds a TLS configuration that trusts the system roots and those in `ca_file`.
 pub(crate) fn build_tls_config(ca_file: Option<&Path>) -> Result<rustls::ClientConfig, ConfigError> {
-    let mut roots = rustls::RootCertStore::empty();
-    // Unreadable system roots are skipped. If none remain, every handshake fails with an error that says so.
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let mut roots = system_roots();
     if let Some(file) = ca_file {
         roots.extend(load_custom_roots(file)?.roots);
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| config_error("url", format!("TLS is not available: {error}")))?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
+    let builder =
+        client_config_builder(roots).map_err(|error| config_error("url", format!("TLS is not available: {error}")))?;
+    Ok(builder.with_no_client_auth())
 }
 
 fn load_custom_roots(file: &Path) -> Result<rustls::RootCertStore, ConfigError> {

@@ -1,19 +1,16 @@
 //! Builds the TLS client configuration: trusted roots and the client certificate.
 
-use std::sync::Arc;
-
+use belfry_core::tls::{client_config_builder, system_roots};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, Error, RootCertStore};
+use rustls::{ClientConfig, Error};
 
 use super::{ClientIdentity, HttpProtocol, HttpsSettings};
 use crate::pem::describe_invalid_key;
 use crate::setting::{ConfigError, SettingValue, config_error};
 
 pub(super) fn client_config(settings: &HttpsSettings) -> Result<ClientConfig, ConfigError> {
-    let mut roots = RootCertStore::empty();
-    // Unparsable system roots are skipped. If there are no roots at all, every handshake reports that.
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let mut roots = system_roots();
     if let Some(extra_roots) = &settings.extra_roots {
         for certificate in parse_certificates(extra_roots)? {
             let invalid_root = |_| {
@@ -24,11 +21,8 @@ pub(super) fn client_config(settings: &HttpsSettings) -> Result<ClientConfig, Co
             roots.add(certificate).map_err(invalid_root)?;
         }
     }
-    let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(crypto_provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| config_error("url", format!("TLS is not available: {error}")))?
-        .with_root_certificates(roots);
+    let builder =
+        client_config_builder(roots).map_err(|error| config_error("url", format!("TLS is not available: {error}")))?;
     let mut config = match &settings.identity {
         None => builder.with_no_client_auth(),
         Some(ClientIdentity { chain, key }) => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use belfry_core::text::file;
+use belfry_core::tls::system_roots;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, WebPkiServerVerifier};
 use rustls::pki_types::pem::PemObject as _;
@@ -197,9 +198,7 @@ impl ServerCertVerifier for AnyNameVerifier {
 fn load_roots(ca_file: Option<&Path>) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     match ca_file {
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
+        None => roots = system_roots(),
         Some(file) => {
             let path = file.display();
             let pem = file::read(file, file::MAX_SMALL_FILE_BYTES).map_err(|error| format!("{path}: {error}"))?;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use belfry_core::observe::{MonitoringEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::tls::{client_config_builder, system_roots};
 use opentelemetry::KeyValue;
 use opentelemetry_otlp::{ExporterBuildError, Protocol, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::Resource;
@@ -123,14 +124,9 @@ impl TraceExporter {
 }
 
 fn build_client(config: &TracesConfig) -> Result<reqwest::blocking::Client, TracesError> {
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add_parsable_certificates(
-        rustls_native_certs::load_native_certs().certs.into_iter().chain(config.root_certificates()),
-    );
-    let tls_config = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
+    let mut roots = system_roots();
+    roots.add_parsable_certificates(config.root_certificates());
+    let tls_config = client_config_builder(roots)?.with_no_client_auth();
     let builder = reqwest::blocking::Client::builder().tls_backend_preconfigured(tls_config).no_proxy();
     Ok(builder.redirect(reqwest::redirect::Policy::none()).timeout(EXPORT_TIMEOUT).build()?)
 }
