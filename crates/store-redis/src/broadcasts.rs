@@ -68,7 +68,7 @@ impl BroadcastStore for RedisStore {
 
     async fn write_broadcast(&self, updated: &Broadcast) -> Result<bool> {
         let owner_digest = hash_owner(&broadcast_owner(updated));
-        let active_flag = if updated.is_active() { b"1" } else { b"0" };
+        let active_flag = if updated.needs_worker() { b"1" } else { b"0" };
         let args = vec![
             updated.id.0.as_bytes().to_vec(),
             encode_rev(updated.rev.saturating_sub(1)),

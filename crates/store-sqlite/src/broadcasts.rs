@@ -51,7 +51,7 @@ impl SqliteCore {
             owner_id,
             broadcast.id.0.as_bytes(),
             rev_to_sql(broadcast.rev)?,
-            broadcast.is_active(),
+            broadcast.needs_worker(),
             rows::to_json(broadcast)?
         ];
         self.conn.prepare_cached(sql::ADD_BROADCAST)?.execute(row)?;
@@ -62,7 +62,7 @@ impl SqliteCore {
 
     fn write_broadcast(&mut self, updated: &Broadcast) -> Result<bool> {
         let row =
-            params![updated.id.0.as_bytes(), rev_to_sql(updated.rev)?, updated.is_active(), rows::to_json(updated)?];
+            params![updated.id.0.as_bytes(), rev_to_sql(updated.rev)?, updated.needs_worker(), rows::to_json(updated)?];
         if self.conn.prepare_cached(sql::WRITE_BROADCAST)?.execute(row)? > 0 {
             return Ok(true);
         }

@@ -1,5 +1,5 @@
-//! Template values for large JSON data. Fully converted, such values take up to a hundred times the size of their text.
-//! Here large arrays and objects only index their text, and a small child is converted when a template reads it.
+//! Lazy template values for large JSON data. Eager conversion can take a hundred times the size of the text, so large
+//! arrays and objects store byte offsets into it, and convert a small child only when a template reads it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -77,14 +77,14 @@ impl LargeData {
     }
 }
 
-/// Whether any number in `json` needs exact representation; see [`from_json`].
-pub fn has_exact_number(json: RawJson<'_>) -> bool {
+/// Whether `json` contains a number that a native integer cannot reproduce as written, such as `1.50` or `-0`.
+pub fn needs_exact_numbers(json: RawJson<'_>) -> bool {
     match json.kind() {
         // Of the integers that fit in an `i64`, only `-0` would not print as written.
         JsonKind::Number if json.as_str().parse::<i64>().is_ok() => json.as_str() == "-0",
         JsonKind::Number => from_json(&Json::from(json), NumberMode::Float).1,
-        JsonKind::List => json.items().any(has_exact_number),
-        JsonKind::Object => json.members().any(|(_, value)| has_exact_number(value)),
+        JsonKind::List => json.items().any(needs_exact_numbers),
+        JsonKind::Object => json.members().any(|(_, value)| needs_exact_numbers(value)),
         JsonKind::Null | JsonKind::Bool | JsonKind::Text => false,
     }
 }
@@ -179,7 +179,7 @@ mod tests {
     fn exact_numbers_are_found_without_converting() {
         for text in ["1", "-0", "1.0", "1e3", "18446744073709551616", r#"[{"a":[2.5]}]"#, r#"["2.5",null,7]"#] {
             let json = RawJson::parse(text).unwrap();
-            assert_eq!(has_exact_number(json), from_json(&Json::from(json), NumberMode::Exact).1, "{text}");
+            assert_eq!(needs_exact_numbers(json), from_json(&Json::from(json), NumberMode::Exact).1, "{text}");
         }
     }
 }

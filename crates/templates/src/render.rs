@@ -15,7 +15,7 @@ use crate::error::{RenderError, RenderErrorKind};
 use crate::files::{META, PUSH, SHARED, SMS, SUBJECT, TEXT};
 use crate::inputs::{ContentSource, Destinations, InlineMessage, RenderInputs};
 use crate::json::{Json, JsonEscaped, JsonKind, MAX_DEPTH, RawJson, validate};
-use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES, has_exact_number};
+use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES, needs_exact_numbers};
 use crate::regional::{self, RegionalSettings};
 use crate::stored_attachments::InputAttachment;
 use crate::template::{Template, filename_template_name, header_template_name};
@@ -378,7 +378,7 @@ impl<'a> TemplateRenderer<'a> {
             values.insert(BUILTIN_VARIABLE, builtins.clone());
             let Some(large_data) = &large_data else { return (Value::from(values), has_exact_numbers) };
             let lazy_view = large_data.to_value(move |child| from_json(&child, number_mode).0);
-            (merge_maps([lazy_view, Value::from(values)]), has_exact_number(data))
+            (merge_maps([lazy_view, Value::from(values)]), needs_exact_numbers(data))
         };
         let (values, has_exact_numbers) = build_context(NumberMode::Exact);
         let float_contexts = (has_exact_numbers && number_check == NumberCheck::Run)

@@ -61,27 +61,27 @@ pub enum NumberMode {
 /// Converts JSON to a template value. Also returns whether any number needed exact representation.
 #[must_use]
 pub fn from_json(json: &Json, mode: NumberMode) -> (Value, bool) {
-    let mut has_exact_number = false;
-    let value = convert(json, mode, &mut has_exact_number);
-    (value, has_exact_number)
+    let mut needs_exact_numbers = false;
+    let value = convert(json, mode, &mut needs_exact_numbers);
+    (value, needs_exact_numbers)
 }
 
-fn convert(json: &Json, mode: NumberMode, has_exact_number: &mut bool) -> Value {
+fn convert(json: &Json, mode: NumberMode, needs_exact_numbers: &mut bool) -> Value {
     match json {
         Json::Null => Value::from(()),
         Json::Bool(value) => Value::from(*value),
         Json::Text(text) => Value::from(text.as_str()),
         Json::List(items) => {
-            Value::from(items.iter().map(|item| convert(item, mode, has_exact_number)).collect::<Vec<_>>())
+            Value::from(items.iter().map(|item| convert(item, mode, needs_exact_numbers)).collect::<Vec<_>>())
         }
         Json::Object(members) => {
             // Sorted by name, so that iterating over an object is deterministic.
             let sorted_members: BTreeMap<String, Value> =
-                members.iter().map(|(name, value)| (name.clone(), convert(value, mode, has_exact_number))).collect();
+                members.iter().map(|(name, value)| (name.clone(), convert(value, mode, needs_exact_numbers))).collect();
             Value::from(sorted_members)
         }
         Json::Number(text) => parse_native_integer(text).unwrap_or_else(|| {
-            *has_exact_number = true;
+            *needs_exact_numbers = true;
             let float: f64 = text.parse().unwrap_or(f64::NAN);
             match mode {
                 NumberMode::Exact => Value::from_object(ExactNumber { text: text.clone(), float }),
@@ -191,8 +191,8 @@ mod tests {
     #[test]
     fn exact_numbers_are_ordered_by_value() {
         let list = Json::parse("[10.50, 9.75, 10.5, -0.0, 0.0]").unwrap();
-        let (value, has_exact_number) = from_json(&list, NumberMode::Exact);
-        assert!(has_exact_number);
+        let (value, needs_exact_numbers) = from_json(&list, NumberMode::Exact);
+        assert!(needs_exact_numbers);
         let mut items: Vec<Value> = value.try_iter().unwrap().collect();
         assert_eq!(items[0], items[2]);
         assert_eq!(items[3], items[4]);

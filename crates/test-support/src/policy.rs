@@ -44,7 +44,8 @@ pub fn policy() -> Policy {
     }
 }
 
-/// Only `marketing` has unsubscribe links. Its page deliberately has the same Spanish title as `receipt`.
+/// Only `marketing` has unsubscribe links. It shares its Spanish title with `receipt`, to test how the preferences
+/// page distinguishes classes with the same title.
 fn link_policy() -> LinkPolicy {
     let page = |unsubscribe, titles: &[(&str, &str)]| {
         let titles = titles.iter().map(|(locale, title)| ((*locale).to_owned(), (*title).to_owned()));

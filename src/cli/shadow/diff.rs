@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde::Serialize;
 
-use super::rows::{MessageLookup, SentMessage};
+use super::rows::{CountedMessage, MessageLookup};
 use crate::cli::view::{DeliveryView, NotificationView};
 
 #[derive(Clone, Copy, Serialize)]
@@ -65,7 +65,7 @@ fn was_sent(delivery: &DeliveryView) -> bool {
 /// an address covers all devices or copies of one notification. Adds the deliveries that the row covers to
 /// `matched_delivery_ids`.
 pub fn compare_row(
-    sent_message: &SentMessage,
+    sent_message: &CountedMessage,
     notifications: &[NotificationView],
     matched_delivery_ids: &mut HashSet<String>,
 ) -> Option<Difference> {

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use self::diff::{Difference, DifferenceKind};
-use self::rows::{MessageLookup, SentMessage};
+use self::rows::{CountedMessage, MessageLookup};
 use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
@@ -102,8 +102,8 @@ pub async fn run(context: &CommandContext, ShadowCommand::Compare(args): &Shadow
 /// near the boundary may fall inside the range in only one of them.
 async fn find_notifications_for_row<'a>(
     client: &Client,
-    sent_message: &'a SentMessage,
-) -> Result<(&'a SentMessage, Vec<NotificationView>), CommandError> {
+    sent_message: &'a CountedMessage,
+) -> Result<(&'a CountedMessage, Vec<NotificationView>), CommandError> {
     let mut filter = Map::from_iter([match &sent_message.message.lookup {
         MessageLookup::Key(key) => ("keys".to_owned(), json!([key])),
         MessageLookup::Reference(reference) => ("reference".to_owned(), json!(reference)),

@@ -1,5 +1,5 @@
-//! Parses the list of what the old system sent. Unknown columns and fields are ignored, since the list is another
-//! system's log.
+//! Parses the send log of the system that Belfry is replacing (the old system), for `belfry shadow` to compare. Unknown
+//! columns and fields are ignored, because the old system defines the format.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -40,7 +40,7 @@ pub struct LoggedMessage {
 }
 
 /// A message that the old system sent `count` times, merged from that many identical rows.
-pub struct SentMessage {
+pub struct CountedMessage {
     pub message: LoggedMessage,
     /// Line number of the first row.
     pub line: usize,
@@ -49,7 +49,7 @@ pub struct SentMessage {
 
 /// # Errors
 /// The first invalid row, with its line number.
-pub fn read_sent_messages(path: &Path) -> Result<Vec<SentMessage>, CommandError> {
+pub fn read_sent_messages(path: &Path) -> Result<Vec<CountedMessage>, CommandError> {
     let line_error = |line: u64, reason: &str| file_error(path, format!("line {line} {reason}"));
     let (mut messages, mut index_by_message, mut header) = (Vec::new(), HashMap::new(), None);
     for item in read_table(path, &SCHEMA, &Options::default())? {
@@ -67,7 +67,7 @@ pub fn read_sent_messages(path: &Path) -> Result<Vec<SentMessage>, CommandError>
         let index = *index_by_message.entry(logged_message.clone()).or_insert(messages.len());
         if index == messages.len() {
             let line = usize::try_from(row.line).unwrap_or(usize::MAX);
-            messages.push(SentMessage { message: logged_message, line, count: 0 });
+            messages.push(CountedMessage { message: logged_message, line, count: 0 });
         }
         messages[index].count += 1;
     }

@@ -186,7 +186,7 @@ pub(super) fn is_broadcast_finished(run: &SimRun) -> bool {
         run.read_record(row_notification_id(run, row_index))
             .is_some_and(|record| record.deliveries.iter().all(|delivery| delivery.has_ended()))
     };
-    broadcast.is_finished() && !broadcast.is_active() && row_indexes().all(is_row_finished)
+    broadcast.is_finished() && !broadcast.needs_worker() && row_indexes().all(is_row_finished)
 }
 
 fn plan(seed: u64, nodes: usize) -> RunPlan {
@@ -380,8 +380,9 @@ fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
         let (ids_tx, ids_rx) = std::sync::mpsc::sync_channel(1);
         let abort_task = async move {
             world.sim.yield_times(seed / 4).await;
-            let aborted_broadcast =
-                expect_ready(store.list_broadcasts(&owner()))[0].abort(HaltReason::Asked, world.now()).unwrap();
+            let aborted_broadcast = expect_ready(store.list_broadcasts(&owner()))[0]
+                .abort(HaltReason::OperatorRequested, world.now())
+                .unwrap();
             assert!(expect_ready(store.write_broadcast(&aborted_broadcast)));
             ids.retain(|id| expect_ready(store.read(&owner(), *id)).is_none());
             ids_tx.send(ids).unwrap();

@@ -37,7 +37,7 @@ pub struct ChunkId {
     pub chunk_index: u32,
 }
 
-/// A page of active broadcasts ([`Broadcast::is_active`]).
+/// A page of active broadcasts ([`Broadcast::needs_worker`]).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActiveBroadcastPage {
     pub broadcasts: Vec<Broadcast>,
@@ -139,7 +139,7 @@ mod tests {
             BroadcastState::Running,
             BroadcastState::Paused(HaltReason::Canary),
             BroadcastState::Done,
-            BroadcastState::Aborted(HaltReason::Asked),
+            BroadcastState::Aborted(HaltReason::OperatorRequested),
         ];
         for state in states {
             full_broadcast.state = state;

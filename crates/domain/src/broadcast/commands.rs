@@ -1,6 +1,6 @@
 //! Operator commands on a broadcast. Each is idempotent.
 
-use super::{Broadcast, BroadcastError, BroadcastState, HaltReason, RunStart};
+use super::{Broadcast, BroadcastError, BroadcastState, HaltReason, ProgressBaseline};
 use crate::UnixMs;
 
 impl Broadcast {
@@ -43,7 +43,7 @@ impl Broadcast {
             touched_at: now,
             canary_passed: self.canary_passed || self.state == BroadcastState::Paused(HaltReason::Canary),
             fan_out_owner: None,
-            run_start: Some(RunStart { started_at, processed_rows: self.counts.processed }),
+            progress_baseline: Some(ProgressBaseline { started_at, processed_rows: self.counts.processed }),
             ..self.next_revision()
         })
     }
@@ -54,7 +54,7 @@ impl Broadcast {
     /// [`BroadcastError`] if it was never started or has finished.
     pub fn pause(&self, now: UnixMs) -> Result<Self, BroadcastError> {
         match self.state {
-            BroadcastState::Running => Ok(Self { touched_at: now, ..self.to_paused(HaltReason::Asked) }),
+            BroadcastState::Running => Ok(Self { touched_at: now, ..self.to_paused(HaltReason::OperatorRequested) }),
             BroadcastState::Paused(_) => Ok(self.clone()),
             BroadcastState::Draft | BroadcastState::Ready => Err(BroadcastError::NotRunning),
             BroadcastState::Done | BroadcastState::Aborted(_) => Err(BroadcastError::Finished),

@@ -30,24 +30,24 @@ pub use upload::{CHUNKS_PER_RESERVATION, MAX_CHUNKS, MAX_OBSOLETE_UPLOADS, Obsol
 
 /// A broadcast left untouched for this long is aborted and its audience deleted.
 pub const ABANDON_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
-/// Maximum number of unreadable rows, and of refused rows, that are reported individually.
+/// Maximum length of each of a broadcast's samples, `unreadable_rows` and `refused_rows`.
 pub const MAX_REPORTED_ROWS: usize = 20;
 
 named_enum!(
     /// Why a broadcast is paused or aborted.
     HaltReason {
         /// An operator requested it.
-        Asked = "asked",
+        OperatorRequested = "asked",
         /// The canary (the first `canary_rows` rows) was sent, and an operator must review its outcome.
         Canary = "canary",
-        /// The broadcast's notifications were cancelled by a filter.
+        /// A bulk cancellation matched the broadcast's notifications.
         Cancelled = "cancelled",
         /// The store lost rows of the audience.
         RowsLost = "rows_lost",
         /// The store was restored from a backup, so there is no record of who was notified since then.
         Restored = "restored",
         /// The broadcast was left untouched for too long.
-        LeftAlone = "left_alone",
+        Abandoned = "left_alone",
     }
 );
 
@@ -195,9 +195,10 @@ pub struct FanOutOwner {
     pub fence: u64,
 }
 
-/// When the broadcast was last started or resumed, and how many rows had been processed by then.
+/// When the broadcast was last started or resumed, and how many rows had been processed by then. The remaining
+/// time is estimated from the progress since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunStart {
+pub struct ProgressBaseline {
     #[serde(rename = "since")]
     pub started_at: UnixMs,
     #[serde(rename = "walked")]
@@ -250,7 +251,7 @@ pub struct Broadcast {
     pub fence: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "stretch")]
-    pub run_start: Option<RunStart>,
+    pub progress_baseline: Option<ProgressBaseline>,
     pub counts: BroadcastCounts,
     /// A sample of the unreadable rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -300,7 +301,7 @@ impl Broadcast {
             canary_passed: false,
             fan_out_owner: None,
             fence: 0,
-            run_start: None,
+            progress_baseline: None,
             counts: BroadcastCounts::default(),
             unreadable_rows: Vec::new(),
             refused_rows: Vec::new(),
@@ -310,7 +311,7 @@ impl Broadcast {
     /// Whether a fan-out worker must track the broadcast: it has an audience, an upload in progress, or chunks
     /// that await deletion.
     #[must_use]
-    pub fn is_active(&self) -> bool {
+    pub fn needs_worker(&self) -> bool {
         self.audience.is_some() || self.upload.is_some() || !self.obsolete_chunks.is_empty()
     }
 
@@ -328,9 +329,9 @@ impl Broadcast {
     /// Estimates when the fan-out will finish, at the speed since the broadcast was last started or resumed.
     #[must_use]
     pub fn estimated_end(&self, now: UnixMs) -> Option<UnixMs> {
-        let run_start = self.run_start.filter(|_| self.state == BroadcastState::Running)?;
-        let processed_rows = u128::from(self.counts.processed.saturating_sub(run_start.processed_rows));
-        let elapsed_ms = now.since(run_start.started_at).as_millis();
+        let progress_baseline = self.progress_baseline.filter(|_| self.state == BroadcastState::Running)?;
+        let processed_rows = u128::from(self.counts.processed.saturating_sub(progress_baseline.processed_rows));
+        let elapsed_ms = now.since(progress_baseline.started_at).as_millis();
         let remaining_ms = (u128::from(self.remaining_rows()) * elapsed_ms).checked_div(processed_rows)?;
         Some(now.plus(Duration::from_millis(u64::try_from(remaining_ms).ok()?)))
     }
@@ -348,12 +349,17 @@ impl Broadcast {
     }
 
     fn to_paused(&self, reason: HaltReason) -> Self {
-        Self { state: BroadcastState::Paused(reason), fan_out_owner: None, run_start: None, ..self.next_revision() }
+        Self {
+            state: BroadcastState::Paused(reason),
+            fan_out_owner: None,
+            progress_baseline: None,
+            ..self.next_revision()
+        }
     }
 
     fn to_finished(&self, state: BroadcastState, now: UnixMs) -> Self {
         let mut finished =
-            Self { state, fan_out_owner: None, run_start: None, ended_at: Some(now), ..self.next_revision() };
+            Self { state, fan_out_owner: None, progress_baseline: None, ended_at: Some(now), ..self.next_revision() };
         finished.discard_audience();
         finished.discard_upload();
         finished

@@ -1,8 +1,8 @@
 //! Maps an SMTP result to an outcome, depending on the phase in which it occurred. Pure: no network or clock access.
 //!
-//! A refusal caused by the account or the sender never fails the message. Other replies are classified by their first
-//! digit, then by their enhanced code (RFC 5321 4.2.1, RFC 3463). Nothing can have been sent before the final dot that
-//! ends DATA; after it, only the server's reply proves that the message was not accepted.
+//! A refusal caused by the account or the sender makes the message wait or fail over. Other replies are classified by
+//! their first digit, then by their enhanced code (RFC 5321 4.2.1, RFC 3463). The server cannot accept a message before
+//! the final dot that ends DATA. After the dot, the outcome is unknown unless the server's reply states it.
 
 mod cause;
 
@@ -54,10 +54,9 @@ pub enum SmtpStepResult {
     LeaseLost,
 }
 
-/// Delay for other messages after a 421, which means that the server is temporarily unavailable and is not specific to
-/// any message.
+/// Provider-wide backoff after a 421 (server unavailable), a temporary AUTH failure or connection pool exhaustion.
 const THROTTLE_DELAY: Duration = Duration::from_secs(5);
-/// Delay for all messages after a rate limit was exceeded. Such limits count per second or per connection.
+/// Provider-wide backoff after a rate limit reply. Short, because such limits are per second or per connection.
 const RATE_LIMIT_DELAY: Duration = Duration::from_secs(2);
 /// Delay for other messages after a credential, quota or account error, unless the circuit breaker sets its own.
 const ACCOUNT_ERROR_DELAY: Duration = Duration::from_secs(60);
@@ -240,7 +239,8 @@ fn is_unknown_mailbox(reply: &Reply) -> bool {
         && diagnose(&reply.text).is_none_or(FailureCause::is_missing_mailbox)
 }
 
-/// Whether the recipient was refused without saying whether the mailbox exists.
+/// Whether the reply rejects the recipient but does not prove that the mailbox is missing: X.1.2 (bad domain), X.1.3
+/// (bad syntax), or 511, 550, 551 or 553 without an enhanced code.
 fn is_recipient_refused(reply: &Reply) -> bool {
     match reply.subject_and_detail() {
         Some((1, detail)) => matches!(detail, 2 | 3),

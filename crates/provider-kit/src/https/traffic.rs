@@ -161,7 +161,7 @@ const fn decode_stream_id(bytes: [u8; 4]) -> u32 {
     u32::from_be_bytes(bytes) & 0x7fff_ffff
 }
 
-/// A stream wrapper that records its bytes and, for HTTP/2, its frames.
+/// A stream wrapper that counts the bytes written, records when it last read and, for HTTP/2, scans frame headers.
 #[derive(Debug)]
 pub(super) struct TrackedStream<S> {
     inner: S,

@@ -164,7 +164,8 @@ impl JwtCache {
         Self::default()
     }
 
-    /// Returns the issuer for a key. Adding a new issuer first evicts unused ones that are expired or over the limit.
+    /// Returns the issuer for a key. Before inserting a new one, evicts the unused issuers whose token has expired,
+    /// then all but the newest [`MAX_UNUSED_ISSUERS`] unused ones.
     pub(super) fn get_or_insert(&self, id: SignerId, signer: JwtSigner, clock: &dyn Clock) -> Arc<JwtIssuer> {
         let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(issuer) = issuers.get(&id) {

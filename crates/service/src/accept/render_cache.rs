@@ -1,5 +1,5 @@
-//! Renders once for requests that differ only in their addresses. Rendering is pure, and only an email contains its
-//! addresses, so the result is the same as that of rendering each request.
+//! Caches renders across requests that differ only in their recipient's addresses. Rendering is pure, so a cached
+//! result equals a new one. Email contains its addresses, so it is never cached.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -28,12 +28,12 @@ impl RenderCache {
     /// Like [`ContentCheck::render_and_hash`], but reuses an earlier result for the same content.
     pub(super) fn render_and_hash(
         &self,
-        content_check: &dyn ContentCheck,
+        renderer: &dyn ContentCheck,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
-        let Some(key) = cache_key(inputs, slots) else { return content_check.render_and_hash(inputs, slots, inspect) };
+        let Some(key) = cache_key(inputs, slots) else { return renderer.render_and_hash(inputs, slots, inspect) };
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(cached) = entries.get(&key) {
             for (index, message) in &cached.messages {
@@ -42,7 +42,7 @@ impl RenderCache {
             return Ok(cached.hashes.clone());
         }
         let mut messages = Vec::with_capacity(slots.len());
-        let hashes = content_check.render_and_hash(inputs, slots, &mut |index, message| {
+        let hashes = renderer.render_and_hash(inputs, slots, &mut |index, message| {
             inspect(index, message);
             messages.push((index, message.clone()));
         })?;
@@ -59,8 +59,8 @@ fn cache_key(inputs: &RenderInputs, slots: &[ChannelSlot]) -> Option<String> {
     // Destructure every field, so that the compiler flags a new one that is missing from the key.
     let RenderInputs { to: _, source, locale, time_zone, links, code, push_format, brand } = inputs;
     let channels: Vec<&str> = slots.iter().map(|(channel, _)| channel.name()).collect();
-    let is_personal = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
-    if is_personal || !matches!(source, ContentSource::Template { envelope: None, .. }) {
+    let is_recipient_specific = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
+    if is_recipient_specific || !matches!(source, ContentSource::Template { envelope: None, .. }) {
         return None;
     }
     serde_json::to_string(&(channels, source, locale, time_zone, push_format, brand)).ok()
@@ -78,9 +78,9 @@ mod tests {
     use crate::request::address::parse_stored_mailbox;
 
     /// The built-in templates, with a count of the renders.
-    struct RenderCountingCheck(TemplateCatalog, AtomicUsize);
+    struct CountingRenderer(TemplateCatalog, AtomicUsize);
 
-    impl ContentCheck for RenderCountingCheck {
+    impl ContentCheck for CountingRenderer {
         fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
             self.0.pin_template(template, locale)
         }
@@ -111,8 +111,8 @@ mod tests {
 
     #[test]
     fn only_requests_with_the_same_content_share_a_render() {
-        let check = RenderCountingCheck(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
-        let (cache, template) = (RenderCache::default(), check.pin_template("comment", None).unwrap());
+        let renderer = CountingRenderer(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
+        let (cache, template) = (RenderCache::default(), renderer.pin_template("comment", None).unwrap());
         for (recipient, title, time_zone, channel, render_count) in [
             ("ann", "Plan", "UTC", ChannelKind::Inbox, 1),
             ("bob", "Plan", "UTC", ChannelKind::Inbox, 1),
@@ -128,12 +128,12 @@ mod tests {
             inputs.to.email = Some(parse_stored_mailbox(&format!("{recipient}@example.com")).unwrap());
             let slots = [(channel, inputs.to.slots(channel).remove(0).0)];
             let mut inspected = Vec::new();
-            let hashes = cache.render_and_hash(&check, &inputs, &slots, &mut |_, message| {
+            let hashes = cache.render_and_hash(&renderer, &inputs, &slots, &mut |_, message| {
                 inspected.push(belfry_templates::hash(message));
             });
-            let expected = check.0.render_and_hash(&inputs, &slots, &mut |_, _| {}).unwrap();
+            let expected = renderer.0.render_and_hash(&inputs, &slots, &mut |_, _| {}).unwrap();
             assert_eq!((&hashes.unwrap(), &inspected), (&expected, &expected), "{json}");
-            assert_eq!(check.1.load(Ordering::SeqCst), render_count, "{json}");
+            assert_eq!(renderer.1.load(Ordering::SeqCst), render_count, "{json}");
         }
     }
 }

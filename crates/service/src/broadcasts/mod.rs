@@ -76,7 +76,7 @@ impl BroadcastCommand {
             Self::Start => broadcast.start(now),
             Self::Resume => broadcast.resume(now),
             Self::Pause => broadcast.pause(now),
-            Self::Abort => broadcast.abort(HaltReason::Asked, now),
+            Self::Abort => broadcast.abort(HaltReason::OperatorRequested, now),
         }
     }
 }
@@ -151,7 +151,7 @@ impl BroadcastService {
             }
             let broadcasts = self.store.list_broadcasts(&broadcast_owner(&new_broadcast)).await?;
             let Some(oldest) =
-                broadcasts.into_iter().rev().find(|broadcast| broadcast.is_finished() && !broadcast.is_active())
+                broadcasts.into_iter().rev().find(|broadcast| broadcast.is_finished() && !broadcast.needs_worker())
             else {
                 return Ok(CreateBroadcastOutcome::TooMany);
             };

@@ -108,7 +108,7 @@ async fn a_broadcast_write_requires_the_previous_revision(h: Harness) {
     );
     h.create_broadcast(&broadcast).await;
     let (uploading, conflicting) =
-        (broadcast.begin_upload(START).unwrap(), broadcast.abort(HaltReason::Asked, START).unwrap());
+        (broadcast.begin_upload(START).unwrap(), broadcast.abort(HaltReason::OperatorRequested, START).unwrap());
     assert_eq!((uploading.rev, conflicting.rev), (2, 2));
     for _ in 0..2 {
         assert!(h.store.write_broadcast(&uploading).await.unwrap(), "a retry after a lost reply must succeed");
@@ -116,7 +116,7 @@ async fn a_broadcast_write_requires_the_previous_revision(h: Harness) {
     assert!(!h.store.write_broadcast(&conflicting).await.unwrap());
     assert!(!h.store.write_broadcast(&broadcast).await.unwrap());
     assert!(h.is_broadcast_stored(&uploading).await);
-    let aborted = uploading.abort(HaltReason::Asked, START).unwrap();
+    let aborted = uploading.abort(HaltReason::OperatorRequested, START).unwrap();
     assert!(h.store.write_broadcast(&aborted).await.unwrap());
     assert!(!h.store.write_broadcast(&uploading).await.unwrap());
     assert!(h.is_broadcast_stored(&aborted).await);
@@ -197,11 +197,11 @@ async fn paging_returns_each_active_broadcast_once(h: Harness) {
     }
     assert_eq!(h.store.list_active_broadcasts(Some("no place"), 64).await.unwrap().broadcasts.len(), expected.len());
     // A finished broadcast stays active until its rows are cleared.
-    let aborted = expected[0].abort(HaltReason::Asked, START).unwrap();
+    let aborted = expected[0].abort(HaltReason::OperatorRequested, START).unwrap();
     assert!(h.store.write_broadcast(&aborted).await.unwrap());
     assert!(list_all_active(&h, 5).await.contains(&aborted));
     let cleared = aborted.record_cleanup(0);
-    assert_eq!(cleared.state, BroadcastState::Aborted(HaltReason::Asked));
+    assert_eq!(cleared.state, BroadcastState::Aborted(HaltReason::OperatorRequested));
     assert!(h.store.write_broadcast(&cleared).await.unwrap());
     assert_eq!(list_all_active(&h, 5).await, expected[1..]);
 }

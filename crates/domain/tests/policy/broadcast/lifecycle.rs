@@ -36,8 +36,8 @@ fn a_broadcast_goes_from_draft_to_done() {
         (done.audience, done.obsolete_chunks.clone()),
         (None, vec![ObsoleteChunks { upload_number: 1, chunk_count: 2 }])
     );
-    assert!(done.is_active());
-    assert!(!done.record_cleanup(0).is_active());
+    assert!(done.needs_worker());
+    assert!(!done.record_cleanup(0).needs_worker());
 }
 
 #[test]
@@ -51,15 +51,15 @@ fn every_change_increments_the_revision_and_a_no_op_does_not() {
         (&broadcast, broadcast.pause_for_lost_rows()),
         (&broadcast, broadcast.pause_for_restore()),
         (&broadcast, broadcast.pause(NOW).unwrap()),
-        (&broadcast, broadcast.abort(HaltReason::Asked, NOW).unwrap()),
+        (&broadcast, broadcast.abort(HaltReason::OperatorRequested, NOW).unwrap()),
     ] {
         assert_eq!(updated.rev, before.rev + 1, "{updated:?}");
     }
     assert_eq!(broadcast.start(UnixMs(1)).unwrap(), broadcast);
     let paused = broadcast.pause(NOW).unwrap();
     assert_eq!(paused.pause(UnixMs(1)).unwrap(), paused);
-    let aborted = broadcast.abort(HaltReason::Asked, NOW).unwrap();
-    assert_eq!(aborted.abort(HaltReason::LeftAlone, UnixMs(1)).unwrap(), aborted);
+    let aborted = broadcast.abort(HaltReason::OperatorRequested, NOW).unwrap();
+    assert_eq!(aborted.abort(HaltReason::Abandoned, UnixMs(1)).unwrap(), aborted);
     let done = broadcast.apply_step(progress(20, 2, 0), NOW);
     assert_eq!(done.start(UnixMs(1)).unwrap(), done, "starting a finished broadcast is a no-op");
 }
@@ -72,14 +72,14 @@ fn invalid_transitions_are_rejected_with_a_reason() {
     let running = running(BroadcastPlan::default(), 2);
     let paused = running.pause(NOW).unwrap();
     let finished = running.apply_step(progress(20, 2, 0), NOW);
-    let aborted = paused.abort(HaltReason::Asked, NOW).unwrap();
+    let aborted = paused.abort(HaltReason::OperatorRequested, NOW).unwrap();
     // The errors of start, pause, abort and upload, in that order.
     let command_errors = |broadcast: &Broadcast| {
         let error_of = |result: Result<Broadcast, BroadcastError>| result.err();
         [
             error_of(broadcast.start(NOW)),
             error_of(broadcast.pause(NOW)),
-            error_of(broadcast.abort(HaltReason::Asked, NOW)),
+            error_of(broadcast.abort(HaltReason::OperatorRequested, NOW)),
             error_of(broadcast.begin_upload(NOW)),
         ]
     };
@@ -192,7 +192,7 @@ fn upload_size_and_obsolete_uploads_are_bounded() {
     assert_eq!(broadcast.begin_upload(NOW), Err(BroadcastError::CleanupPending));
     let with_audience = Broadcast { audience: Some(audience(99, 1)), ..broadcast.clone() };
     assert!(
-        with_audience.abort(HaltReason::Asked, NOW).unwrap().obsolete_chunks.len() <= MAX_OBSOLETE_UPLOADS,
+        with_audience.abort(HaltReason::OperatorRequested, NOW).unwrap().obsolete_chunks.len() <= MAX_OBSOLETE_UPLOADS,
         "an abort must not exceed the limit on obsolete uploads"
     );
     let obsolete_before = broadcast.obsolete_chunks.clone();
@@ -237,8 +237,8 @@ fn an_untouched_broadcast_is_eventually_aborted() {
         !running(BroadcastPlan::default(), 2).is_abandoned(after_delay(ABANDON_TIMEOUT)),
         "a running broadcast is never abandoned"
     );
-    let aborted = ready.abort(HaltReason::LeftAlone, after_delay(ABANDON_TIMEOUT)).unwrap();
-    assert_eq!((aborted.state, aborted.audience), (BroadcastState::Aborted(HaltReason::LeftAlone), None));
+    let aborted = ready.abort(HaltReason::Abandoned, after_delay(ABANDON_TIMEOUT)).unwrap();
+    assert_eq!((aborted.state, aborted.audience), (BroadcastState::Aborted(HaltReason::Abandoned), None));
     assert!(!aborted.is_abandoned(after_delay(2 * ABANDON_TIMEOUT)));
 }
 
@@ -260,7 +260,7 @@ fn a_broadcast_is_not_due_before_its_start_time() {
     let start_time = UnixMs(NOW.0 + 1_000);
     let broadcast = running(BroadcastPlan { starts_at: Some(start_time), ..BroadcastPlan::default() }, 2);
     assert!(!broadcast.is_due(NOW) && broadcast.is_due(start_time));
-    assert_eq!(broadcast.run_start.map(|run_start| run_start.started_at), Some(start_time));
+    assert_eq!(broadcast.progress_baseline.map(|progress_baseline| progress_baseline.started_at), Some(start_time));
 }
 
 #[test]

@@ -199,7 +199,7 @@ impl FanOutLoop<'_> {
     ) -> Result<(), StoreError> {
         let now = self.deps.clock.now();
         if broadcast.is_abandoned(now)
-            && let Ok(aborted_broadcast) = broadcast.abort(HaltReason::LeftAlone, now)
+            && let Ok(aborted_broadcast) = broadcast.abort(HaltReason::Abandoned, now)
         {
             self.write_broadcast(&aborted_broadcast).await?;
             return Ok(());
