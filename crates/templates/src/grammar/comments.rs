@@ -12,11 +12,19 @@ const CSS_ADVICE: &str = "if it is CSS, write `{ #` with a space, or put the CSS
 pub(super) fn unclosed_comment_error(text: &str) -> GrammarError {
     let last_token = tokenize(text, false, syntax()).map_while(Result::ok).last();
     let tokens_end = last_token.map_or(0, |(_, span)| span.end_offset as usize);
-    let search_start = tokens_end.max(text.rfind("#}").unwrap_or(0));
-    let start =
-        text.get(search_start..).and_then(|rest| rest.find("{#")).map_or(text.len(), |offset| search_start + offset);
+    let start = find_unclosed_comment(text, tokens_end).unwrap_or(text.len());
     let message = format!("`{{#` begins a comment that is never closed with `#}}`; {CSS_ADVICE}");
     GrammarError { line: line_at(text, start), message, column: 0 }
+}
+
+/// Returns the offset of the first `{#` from `position` on that no `#}` closes.
+fn find_unclosed_comment(text: &str, mut position: usize) -> Option<usize> {
+    loop {
+        let start = position + text.get(position..)?.find("{#")?;
+        let body_start = start + "{#".len();
+        let Some(length) = text[body_start..].find("#}") else { return Some(start) };
+        position = body_start + length + "#}".len();
+    }
 }
 
 /// Finds a comment that begins inside a `<style>` and ends after it. This happens when a `{#` in CSS is closed by
@@ -41,4 +49,16 @@ pub fn find_css_parsed_as_comment(text: &str) -> Option<GrammarError> {
 
 fn line_at(text: &str, offset: usize) -> usize {
     text[..offset].matches('\n').count() + 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unclosed_comment_is_reported_where_it_opens() {
+        for (text, line) in [("a\n{#}\n\nb", 2), ("{# a\n{#}{# b\n\nc", 2), ("{# a\n#}{#}\n\nb", 2)] {
+            assert_eq!(unclosed_comment_error(text).line, line, "{text}");
+        }
+    }
 }

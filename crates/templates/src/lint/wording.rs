@@ -1,5 +1,7 @@
 //! Detects wording and variable names that are wrong if a message arrives late or twice.
 
+use crate::page::markup::html_comment_len;
+
 /// Phrases that become wrong if a message arrives late or twice, in lower case. They match whole words; `*` matches one
 /// word or one template value.
 const REPEAT_UNSAFE_PHRASES: &[&str] = &[
@@ -121,7 +123,12 @@ fn visible_text(text: &str, is_html: bool) -> String {
             "<style" => "</style>",
             _ => ">",
         };
-        let end = rest[offset..].find(close).map_or(rest.len(), |close_offset| offset + close_offset + close.len());
+        let body_start = offset + open.len();
+        let end = match html_comment_len(&rest[offset..]) {
+            // Outlook displays the content of a conditional comment.
+            Some(length) if !rest[offset..].starts_with("<!--[if") => offset + length,
+            _ => rest[body_start..].find(close).map_or(rest.len(), |length| body_start + length + close.len()),
+        };
         visible.push_str(if open == "{{" { "#" } else { "" });
         visible.extend(rest[offset..end].chars().filter(|c| *c == '\n'));
         rest = &rest[end..];
@@ -178,6 +185,10 @@ mod tests {
             ("Order 42 has shipped. It is against nothing.", None),
             ("<p class=\"again\">x</p>", None),
             ("<style>.again { }</style>", None),
+            ("{#} again #}", None),
+            ("<!-- <b>again</b> -->", None),
+            ("<!-->again<!-- a -->", Some("again")),
+            ("<!--[if mso]>again<![endif]-->", Some("again")),
         ] {
             let detected_phrases = find_repeat_unsafe_phrases(text, true);
             assert_eq!(detected_phrases.first().map(|(_, phrase)| *phrase), phrase, "{text}");

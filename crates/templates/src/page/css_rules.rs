@@ -67,7 +67,8 @@ fn blank_comments(css: &str) -> Option<String> {
     let mut quote = None;
     while let Some(c) = rest.chars().next() {
         if quote.is_none() && rest.starts_with("/*") {
-            let end = rest.find("*/")? + 2;
+            // The delimiters cannot share a `*`, so `/*/` only opens a comment.
+            let end = "/*".len() + rest["/*".len()..].find("*/")? + "*/".len();
             // Keep the byte count, so that all offsets stay valid.
             blanked.extend(rest.bytes().take(end).map(|byte| if byte == b'\n' { '\n' } else { ' ' }));
             rest = &rest[end..];
@@ -239,6 +240,14 @@ mod tests {
         for invalid_css in ["p {", "p } a {}", "p", "a { content: \"x }", "/* a"] {
             assert_eq!(super::parse_stylesheet(invalid_css), None, "{invalid_css}");
         }
+    }
+
+    #[test]
+    fn comment_delimiters_do_not_overlap() {
+        assert_eq!(blank_comments("a/*/b*/c").as_deref(), Some("a      c"));
+        assert_eq!(blank_comments("a/**/b/***/c").as_deref(), Some("a    b     c"));
+        assert_eq!(parse_stylesheet("/*/ p { color: red } /*/"), Some(Vec::new()));
+        assert_eq!(parse_stylesheet("/*/ p { color: red }"), None);
     }
 
     proptest! {

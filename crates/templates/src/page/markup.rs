@@ -60,8 +60,8 @@ pub fn tokenize_html(text: &str) -> Vec<HtmlToken> {
     while let Some(distance) = text[position..].find('<') {
         position += distance;
         let rest = &text[position..];
-        if let Some(comment) = rest.strip_prefix("<!--") {
-            position = comment.find("-->").map_or(text.len(), |end| text.len() - comment.len() + end + 3);
+        if let Some(length) = html_comment_len(rest) {
+            position += length;
             continue;
         }
         match rest.as_bytes().get(1) {
@@ -88,6 +88,20 @@ pub fn tokenize_html(text: &str) -> Vec<HtmlToken> {
         }
     }
     tokens
+}
+
+/// Returns the length of the comment that `text` starts with, or `None` if it does not start with `<!--`.
+///
+/// As in the HTML standard, a comment ends at `-->`, `--!>` or the end of the text, and `<!-->` and `<!--->` are
+/// complete comments.
+#[must_use]
+pub fn html_comment_len(text: &str) -> Option<usize> {
+    let body = text.strip_prefix("<!--")?;
+    let closing_bracket = body.match_indices('>').map(|(offset, _)| offset).find(|offset| {
+        let before = &body[..*offset];
+        matches!(before, "" | "-") || before.ends_with("--") || before.ends_with("--!")
+    });
+    Some(closing_bracket.map_or(text.len(), |offset| "<!--".len() + offset + 1))
 }
 
 const fn is_name_char(c: char) -> bool {
@@ -205,6 +219,19 @@ mod tests {
                 "br [] true",
             ]
         );
+    }
+
+    #[test]
+    fn comments_end_where_the_html_standard_ends_them() {
+        for comment in ["<!-->", "<!--->", "<!---->", "<!-- é --!>", "<!--!> -->", "<!---!> -->", "<!-- > -> <i> --->"]
+        {
+            let text = format!("{comment}<p><!-- a -->");
+            assert_eq!(html_comment_len(&text), Some(comment.len()), "{comment}");
+            let tokens = tokenize_html(&text);
+            assert!(matches!(tokens.as_slice(), [HtmlToken::Start(tag)] if tag.name == "p"), "{comment}");
+        }
+        assert_eq!(html_comment_len("<!-- <p>"), Some(8));
+        assert_eq!(html_comment_len("<!doctype html>"), None);
     }
 
     proptest! {

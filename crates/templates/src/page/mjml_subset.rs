@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::html_attributes::{self, AttributeRule};
-use super::markup::Attribute;
+use super::markup::{Attribute, html_comment_len};
 use super::mjml::AUTHOR_STYLE_MARKER;
 use super::structure::{Element, LAYOUT_ELEMENTS};
 use super::styles::{Edit, apply_edits};
@@ -228,9 +228,8 @@ impl<'a> Rewriter<'a> {
             if !is_layout && input[position..comment_start].trim().is_empty() {
                 self.remove(position..comment_start);
             }
-            let body_start = (comment_start + "<!--".len()).min(gap.end);
             position =
-                input[body_start..gap.end].find("-->").map_or(gap.end, |length| body_start + length + "-->".len());
+                html_comment_len(&input[comment_start..gap.end]).map_or(gap.end, |length| comment_start + length);
             if comment_start < position && (is_layout || LIST_ELEMENTS.contains(&parent)) {
                 self.replace_with_comment(comment_start..position, &input[comment_start..position]);
             } else {

@@ -72,6 +72,16 @@ fn comments_and_white_space_are_allowed_anywhere() {
 }
 
 #[test]
+fn an_irregularly_closed_comment_does_not_hide_what_follows() {
+    for comment in ["<!-->", "<!--->", "<!-- a --!>"] {
+        let output = compile_page("", &format!("{comment}<mj-text>shown</mj-text><!-- b -->"));
+        assert!(output.contains(">shown</div>") && !output.contains("<mj-"), "{comment}: {output}");
+        let (_, message) = compile_text(&page("", &format!("{comment}stray<!-- b -->"))).unwrap_err();
+        assert!(message.contains("text directly inside <mj-column>"), "{comment}: {message}");
+    }
+}
+
+#[test]
 fn attribute_values_need_no_quotes_and_the_root_may_have_any_attribute() {
     let quoted = page("", "<mj-text align=\"right\" color=\"{{ c }}\">x</mj-text>");
     let unquoted =

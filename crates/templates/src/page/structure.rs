@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use mrml::prelude::parser::Error;
 
-use super::markup::{HtmlToken, StartTag, VOID_ELEMENTS, tokenize_html};
+use super::markup::{HtmlToken, StartTag, VOID_ELEMENTS, html_comment_len, tokenize_html};
 use super::tags::{MaskedText, TemplateTagKind};
 
 /// Maximum element nesting depth; the MJML parser recurses once per level.
@@ -179,9 +179,11 @@ fn check_element(start_tag: &StartTag, layout_parent: Option<&str>, is_root: boo
 fn find_stray_text(masked: &MaskedText, range: Range<usize>) -> Option<usize> {
     let text = &masked.text[range.clone()];
     let placeholders = masked.placeholders(text).into_iter().map(|placeholder| placeholder.range);
-    let comments = text.match_indices("<!--").map(|(offset, _)| {
-        let end = text[offset..].find("-->").map_or(text.len(), |length| offset + length + "-->".len());
-        offset..end
+    let mut position = 0;
+    let comments = std::iter::from_fn(|| {
+        let start = position + text[position..].find("<!--")?;
+        position = start + html_comment_len(&text[start..])?;
+        Some(start..position)
     });
     let ignored: Vec<Range<usize>> = placeholders.chain(comments).collect();
     let is_text = |(offset, character): &(usize, char)| {

@@ -60,7 +60,10 @@ fn add_comments_and_raw_blocks(text: &str, tags: &mut Vec<TemplateTag>) {
             let comment = gap.find("{#").map(|offset| (offset, "#}"));
             let raw = gap.find("{%").map(|offset| (offset, "endraw"));
             let Some((offset, terminator)) = [comment, raw].into_iter().flatten().min() else { break };
-            let Some(end) = gap[offset..].find(terminator).map(|length| offset + length + terminator.len()) else {
+            // The delimiters cannot share a `#`, so `{#}` only opens a comment.
+            let body_start = offset + "{#".len();
+            let Some(end) = gap[body_start..].find(terminator).map(|length| body_start + length + terminator.len())
+            else {
                 break;
             };
             let tag_end =
@@ -242,6 +245,16 @@ mod tests {
                 ("{{ {'a': {'b': 1}} }}".to_owned(), TemplateTagKind::Value),
             ]
         );
+    }
+
+    #[test]
+    fn comment_delimiters_do_not_overlap() {
+        for comment in ["{#} <p> #}", "{##}"] {
+            assert_eq!(
+                tag_texts_and_kinds(&format!("a{comment}b")),
+                [(comment.to_owned(), TemplateTagKind::CommentOrRaw)]
+            );
+        }
     }
 
     #[test]

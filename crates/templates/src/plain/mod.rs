@@ -9,6 +9,7 @@ mod long_words;
 
 use html2text::config;
 
+use crate::page::markup::html_comment_len;
 use crate::text::with_trailing_newline;
 use links::PlainTextDecorator;
 use long_words::{LongWords, sanitize_markers};
@@ -111,8 +112,8 @@ impl HtmlSimplifier {
 
     /// Consumes the markup that starts with `<` and returns the remaining input.
     fn consume_markup<'a>(&mut self, input: &'a str) -> &'a str {
-        if let Some(comment) = input.strip_prefix("<!--") {
-            return comment.split_once("-->").map_or("", |(_, after)| after);
+        if let Some(length) = html_comment_len(input) {
+            return &input[length..];
         }
         match input.as_bytes().get(1) {
             Some(b'!' | b'?') => input.split_once('>').map_or("", |(_, after)| after),
@@ -297,6 +298,7 @@ mod tests {
             ("<P>x &lt; y &amp; 1 < 2</P>", "x < y & 1 < 2\n"),
             ("<style>p{}</style><script>if (a</b>) </script ><title>t</title>x", "x\n"),
             ("<!-- <p>no</p> --><!DOCTYPE html><?php no ?>yes", "yes\n"),
+            ("<!-->a<!--->b<!-- no --!>c<!--!> no -->d", "abcd\n"),
             ("<div style='color:red; DISPLAY : none'><div>no</div>no</div>yes", "yes\n"),
             ("<a href='https://x.example/?a=1&amp;b=\"q\"'>go</a>.", "go <https://x.example/?a=1&b=\"q\">.\n"),
             ("<a href=https://x.example/ title=\"a>b\">go</a> <a name=x>there</a>", "go <https://x.example/> there\n"),
