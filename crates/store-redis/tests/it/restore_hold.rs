@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
-use belfry_store_contract::fixture::{claim_request, intent};
+use belfry_store_contract::fixture::{claim_request, due_in, intent};
 use belfry_store_contract::harness::{Harness, ManualClock};
 use belfry_store_redis::client::{RedisClient, key_slot};
 use belfry_store_redis::keys::KeyNames;
@@ -41,22 +41,36 @@ async fn hold_overrides_cached_due_work_and_release_wakes_the_node() {
     for key in ["a", "b", "c"] {
         second_node.create(intent(&second_node, key)).await;
     }
-    // This claim fills the second node's cache of due times.
     assert_eq!(claim_count(&second_node, 1).await, 3);
+    // The second node creates these itself, because another node's wake-up would clear its cache of due times.
     for key in ["d", "e"] {
-        first_node.create(intent(&first_node, key)).await;
+        second_node.create(due_in(intent(&second_node, key), 10)).await;
     }
+    // `next_due` is read from the cache. Retry, because the cache is cleared when the wake-up subscription starts.
+    let mut nonce = 1;
+    let cached_due_at = retry_until_ok(Duration::from_secs(10), async || {
+        nonce += 1;
+        let batch = second_node.claim_batch(claim_request(nonce, 100)).await;
+        assert!(batch.claims.is_empty());
+        batch.next_due.ok_or_else(|| StoreError::Unavailable("no due time is cached yet".into()))
+    })
+    .await;
+    // The cache does not expire, because the manual clock's monotonic time stands still.
+    clock.step(10);
+    assert_eq!(cached_due_at, second_node.now(), "the cached work must be due");
     let held_at = first_node.store.place_hold(first_node.now()).await.unwrap();
-    for nonce in 2..6 {
+    for _ in 0..4 {
+        nonce += 1;
         assert_eq!(claim_count(&second_node, nonce).await, 0);
     }
     first_node.store.lift_hold(held_at).await.unwrap();
-    let mut nonce = 6;
+    let mut claimed_count = 0;
     retry_until_ok(Duration::from_secs(10), async || {
         nonce += 1;
-        match claim_count(&second_node, nonce).await {
-            0 => Err(StoreError::Unavailable("nothing was claimed yet".into())),
-            _ => Ok(()),
+        claimed_count += claim_count(&second_node, nonce).await;
+        match claimed_count {
+            2 => Ok(()),
+            _ => Err(StoreError::Unavailable("the released deliveries were not both claimed yet".into())),
         }
     })
     .await;
