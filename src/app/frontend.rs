@@ -129,7 +129,7 @@ impl Frontend {
             deps.telemetry.record(&TelemetryEvent::SmtpIn(SmtpEvent::Listening(address)));
             self.listener_tasks.spawn(belfry_api::integrations::smtp::serve(
                 listener,
-                Arc::new(belfry_api::state::Api::new(deps.clone())),
+                belfry_api::state::Api::shared(deps.clone()),
                 max_connections,
                 grace_period,
             ));

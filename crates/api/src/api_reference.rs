@@ -4,8 +4,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse as _, Response};
-use axum::routing::get;
 
+use crate::handler::RouterExt as _;
 use crate::request::decoding::Compression;
 use crate::request::headers::accepts_gzip;
 use crate::state::SharedApi;
@@ -19,10 +19,7 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
     img-src data: blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 pub(crate) fn routes() -> Router<SharedApi> {
-    Router::new()
-        .route("/docs", get(page))
-        .route("/docs/main.js", get(main_script))
-        .route("/docs/scalar.js", get(viewer_script))
+    Router::new().get("/docs", page).get("/docs/main.js", main_script).get("/docs/scalar.js", viewer_script)
 }
 
 async fn page() -> Response {

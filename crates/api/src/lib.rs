@@ -8,6 +8,7 @@ pub mod broadcasts;
 mod dead_letters;
 mod deliveries;
 mod events;
+pub mod handler;
 pub mod health;
 pub mod inbox;
 pub mod integrations;
@@ -39,9 +40,9 @@ use std::sync::{Arc, LazyLock};
 
 use axum::http::header;
 use axum::response::IntoResponse as _;
-use axum::routing::get;
 use axum::{Router, middleware};
 
+use self::handler::RouterExt as _;
 use self::problem::{Code, Problem};
 use self::routes::Routes;
 use self::state::{Api, SharedApi};
@@ -53,12 +54,12 @@ pub use self::state::{ApiLimits, Deps, WorkerCounter};
 
 /// Builds the router for the full API.
 pub fn router(deps: Deps) -> Router {
-    finish_router(api_routes(), Arc::new(Api::new(deps)))
+    finish_router(api_routes(), Api::shared(deps))
 }
 
 /// Builds the router for the full API, with the routes and middleware that `extend` adds to it.
 pub fn extended_router(deps: Deps, extend: impl FnOnce(Router<SharedApi>, &SharedApi) -> Router<SharedApi>) -> Router {
-    let api = Arc::new(Api::new(deps));
+    let api = Api::shared(deps);
     finish_router(extend(api_routes(), &api), api)
 }
 
@@ -69,17 +70,17 @@ fn api_routes() -> Router<SharedApi> {
     let openapi = || async { ([(header::CONTENT_TYPE, "application/json")], OPENAPI_JSON.as_str()).into_response() };
     documented_routes()
         .into_router()
-        .route("/", get(static_pages::index))
-        .route("/openapi.json", get(openapi))
-        .route("/inbox.js", get(inbox::serve_widget_script))
+        .get("/", static_pages::index)
+        .get("/openapi.json", openapi)
+        .get("/inbox.js", inbox::serve_widget_script)
         .merge(api_reference::routes())
-        .route("/docs/problems", get(static_pages::problems_page))
-        .route("/admin/outbox", get(static_pages::outbox_page))
+        .get("/docs/problems", static_pages::problems_page)
+        .get("/admin/outbox", static_pages::outbox_page)
 }
 
 /// Builds the router for a node that does not serve the API: liveness, readiness and metrics only.
 pub fn ops_router(deps: Deps) -> Router {
-    finish_router(health::routes().into_router(), Arc::new(Api::new(deps)))
+    finish_router(health::routes().into_router(), Api::shared(deps))
 }
 
 fn finish_router(routes: Router<SharedApi>, api: SharedApi) -> Router {

@@ -8,6 +8,7 @@ use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::flows::FlowStatusesFn;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::opaque::Opaque;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore};
 use belfry_core::ports::clock::{Clock, Rng};
@@ -135,21 +136,21 @@ pub struct Api {
     pub(super) inbox_watchers: crate::inbox::InboxWatchers,
 }
 
-pub type SharedApi = Arc<Api>;
+pub type SharedApi = Arc<Opaque<Api>>;
 
 impl Api {
     #[must_use]
-    pub fn new(deps: Deps) -> Self {
+    pub fn shared(deps: Deps) -> SharedApi {
         let key_cache = KeyCache::new(deps.limits.key_cache_ttl);
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
-        Self {
+        Arc::new(Opaque::new(Self {
             services: Services::new(&deps.intake),
             deps,
             key_cache,
             hold_cache: HoldCache::default(),
             rate_limiter: limiter,
             inbox_watchers: Default::default(),
-        }
+        }))
     }
 
     /// Charges `cost` calls to the rate limit of `subject`: an API key's hash, or the id that all of a recipient's

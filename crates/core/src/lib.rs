@@ -10,6 +10,7 @@ pub mod history_usage;
 pub mod inbox;
 pub mod message;
 pub mod observe;
+pub mod opaque;
 pub mod pause_cache;
 pub mod policy;
 pub mod ports;

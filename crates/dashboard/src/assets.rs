@@ -4,7 +4,7 @@ use axum::Router;
 use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use belfry_api::handler::RouterExt as _;
 use belfry_api::request::headers::accepts_gzip;
 use belfry_api::state::SharedApi;
 
@@ -36,10 +36,10 @@ static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 pub(crate) fn routes() -> Router<SharedApi> {
     let serve_hashed =
         async |Path(name): Path<String>, headers: HeaderMap| serve_asset(&format!("{HASHED_FOLDER}{name}"), &headers);
-    let mut routes = Router::new().route("/admin/assets/{name}", get(serve_hashed));
+    let mut routes = Router::new().get("/admin/assets/{name}", serve_hashed);
     for asset in ASSETS.iter().filter(|asset| !asset.path.starts_with(HASHED_FOLDER)) {
         let route = if asset.path == "index.html" { "/admin".to_owned() } else { format!("/admin/{}", asset.path) };
-        routes = routes.route(&route, get(move |headers: HeaderMap| std::future::ready(asset.response(&headers))));
+        routes = routes.get(&route, move |headers: HeaderMap| std::future::ready(asset.response(&headers)));
     }
     routes
 }

@@ -2,8 +2,8 @@
 //! provider's log, which covers all tenants, so the command needs an operator key.
 
 use axum::extract::{RawQuery, Request, State};
-use axum::routing::{get, post};
 use axum::{Json, Router};
+use belfry_api::handler::RouterExt as _;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::request::body::MAX_BODY_BYTES;
@@ -19,10 +19,12 @@ use crate::{AdminExtension, JsonResult};
 
 pub(crate) fn routes() -> Router<SharedApi> {
     Router::new()
-        .route("/admin/api/reconcile", get(list_reports).post(request_run))
-        .route("/admin/reconcile/scope", get(read_scope))
-        .route("/admin/reconcile/intents", post(list_intents))
-        .route("/admin/reconcile/reports", get(list_reports).post(save_report))
+        .get("/admin/api/reconcile", list_reports)
+        .post("/admin/api/reconcile", request_run)
+        .get("/admin/reconcile/scope", read_scope)
+        .post("/admin/reconcile/intents", list_intents)
+        .get("/admin/reconcile/reports", list_reports)
+        .post("/admin/reconcile/reports", save_report)
 }
 
 /// Checks for an operator key and returns the reconciliation store. A session's key counts as an operator key on the

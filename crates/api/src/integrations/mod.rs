@@ -41,8 +41,7 @@ pub(super) const PARAMETERS: &[&str] = &["tag", "title", "type", "format"];
 const MAX_COPY_BATCH_BYTES: usize = 2 * 1024 * 1024;
 
 pub(super) fn routes() -> Routes {
-    routes![notify, notify_target, receive_alertmanager, receive_grafana]
-        .with_undocumented("/notify/", axum::routing::post(notify))
+    routes![notify, notify_target, receive_alertmanager, receive_grafana].with_undocumented_post("/notify/", notify)
 }
 
 /// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients

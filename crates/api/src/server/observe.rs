@@ -1,7 +1,6 @@
 //! The outermost middleware: the checks, headers, problem bodies and telemetry common to all requests.
 
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{MatchedPath, Request, State};
@@ -312,7 +311,7 @@ pub(super) const fn method_name(method: &Method) -> &'static str {
 impl crate::state::Api {
     /// Returns the URL of the page that documents problem codes.
     #[must_use]
-    pub fn problem_docs_url(self: &Arc<Self>) -> String {
+    pub fn problem_docs_url(&self) -> String {
         format!("{}/docs/problems", (self.deps.policy)().links.base_url)
     }
 }
