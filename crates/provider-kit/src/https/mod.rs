@@ -20,9 +20,11 @@ mod traffic;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use belfry_core::opaque::Opaque;
 use belfry_core::ports::provider::LeaseLostError;
 use belfry_domain::{Outcome, Reason, ReasonCode};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::{HeaderMap, Request, StatusCode};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -102,7 +104,7 @@ const MAX_TRIES: usize = 3;
 
 /// A pooling HTTP client. Cheap to clone; dropping the last clone closes its connections.
 #[derive(Clone)]
-pub struct HttpsClient(Arc<ClientInner>);
+pub struct HttpsClient(Arc<Opaque<ClientInner>>);
 
 struct ClientInner {
     shared: Arc<ClientShared>,
@@ -139,7 +141,7 @@ impl HttpsClient {
     pub fn new(settings: HttpsSettings) -> Result<Self, ConfigError> {
         let tls = Arc::new(tls::client_config(&settings)?);
         let shared = Arc::new(ClientShared { settings: Arc::new(settings), tls, tasks: Mutex::default() });
-        Ok(Self(Arc::new(ClientInner { shared, origins: Mutex::default() })))
+        Ok(Self(Arc::new(Opaque::new(ClientInner { shared, origins: Mutex::default() }))))
     }
 
     /// Sends a request and returns its response. The URI must be absolute: https, or http on loopback.
@@ -148,7 +150,20 @@ impl HttpsClient {
     ///
     /// # Errors
     /// A [`HttpsError`] that says what is known about a request without a response.
-    pub async fn send(&self, request: Request<Bytes>, commit: CommitFn<'_>) -> Result<HttpsResponse, HttpsError> {
+    pub fn send<'a>(
+        &'a self,
+        request: Request<Bytes>,
+        commit: CommitFn<'a>,
+    ) -> BoxFuture<'a, Result<HttpsResponse, HttpsError>> {
+        // Boxed so that the compiler proves this large future `Send` once, not in every provider.
+        Box::pin(self.send_with_retries(request, commit))
+    }
+
+    async fn send_with_retries(
+        &self,
+        request: Request<Bytes>,
+        commit: CommitFn<'_>,
+    ) -> Result<HttpsResponse, HttpsError> {
         let origin = OriginKey::from_uri(request.uri(), &self.0.shared.settings.address_policy)?;
         let pool = self.pool_for(origin);
         let settings = &self.0.shared.settings;

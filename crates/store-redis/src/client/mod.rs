@@ -4,7 +4,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use belfry_core::opaque::Opaque;
 use belfry_core::ports::StoreError;
+use futures::future::BoxFuture;
 use redis::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -121,7 +123,7 @@ pub struct RedisConnectError {
 
 /// The connections of one store. Its background tasks end when it is dropped.
 pub struct RedisClient {
-    servers: Arc<ServerMap>,
+    servers: Opaque<Arc<ServerMap>>,
     tasks: Mutex<BackgroundTasks>,
 }
 
@@ -149,7 +151,7 @@ impl RedisClient {
     pub fn new(settings: RedisClientSettings) -> Result<Self, StoreError> {
         let servers = ServerMap::new(settings)
             .map_err(|error| StoreError::Unavailable(format!("store.redis.ca_file: {error}")))?;
-        Ok(Self { servers: Arc::new(servers), tasks: Mutex::default() })
+        Ok(Self { servers: Opaque::new(Arc::new(servers)), tasks: Mutex::default() })
     }
 
     /// Connects and checks that every primary can provide the configured durability.
@@ -226,15 +228,19 @@ impl RedisClient {
 
     /// Like [`Self::run`], but returns the classified error.
     ///
+    /// The future is boxed because every store operation contains it, and each would have it checked for `Send` again.
+    ///
     /// # Errors
     /// See [`RedisErrorKind`].
-    pub async fn try_run(&self, call: &ScriptCall<'_>) -> Result<Value, RedisErrorKind> {
-        self.ensure_topology_watch();
-        let deadline = Instant::now() + CALL_TIMEOUT;
-        timeout_at(deadline, self.run_with_retry(call, deadline - CLEANUP_MARGIN))
-            .await
-            .map_err(|_| RedisErrorKind::Timeout)?
-            .map_err(|failure| failure.resolve_script_line(call.script.text()))
+    pub fn try_run<'a>(&'a self, call: &'a ScriptCall<'_>) -> BoxFuture<'a, Result<Value, RedisErrorKind>> {
+        Box::pin(async move {
+            self.ensure_topology_watch();
+            let deadline = Instant::now() + CALL_TIMEOUT;
+            timeout_at(deadline, self.run_with_retry(call, deadline - CLEANUP_MARGIN))
+                .await
+                .map_err(|_| RedisErrorKind::Timeout)?
+                .map_err(|failure| failure.resolve_script_line(call.script.text()))
+        })
     }
 
     /// Whether durable calls wait for replicas. That takes one round trip, whereas waiting for a disk synced every
