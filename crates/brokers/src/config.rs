@@ -58,6 +58,7 @@ pub(super) struct TransportUrl<'a> {
     pub kind: TransportKind,
     pub tls: bool,
     pub user: Option<String>,
+    #[cfg_attr(not(any(feature = "kafka", feature = "nats")), expect(dead_code, reason = "read by those transports"))]
     pub hosts: &'a str,
 }
 
@@ -109,8 +110,14 @@ impl TransportConfig {
         rules.into_iter().try_for_each(|(is_valid, error)| is_valid.then_some(()).ok_or(error))?;
         match kind {
             TransportKind::Redis => drop(crate::redis_stream::build_client(self)?),
+            #[cfg(feature = "nats")]
             TransportKind::Nats => drop(crate::nats::connect_options(self)?),
+            #[cfg(not(feature = "nats"))]
+            TransportKind::Nats => return Err(("url", "requires Belfry to be built with `--features nats`")),
+            #[cfg(feature = "amqp")]
             TransportKind::Amqp => drop(crate::amqp::parse_uri(self)?),
+            #[cfg(not(feature = "amqp"))]
+            TransportKind::Amqp => return Err(("url", "requires Belfry to be built with `--features amqp`")),
             TransportKind::Postgres => drop(crate::postgres::connection_config(self)?),
             TransportKind::Sqs => drop(crate::sqs::SqsEndpoint::parse(self)?),
             TransportKind::Webhook => drop(crate::webhook::parse_signing_keys(self)?),

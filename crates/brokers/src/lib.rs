@@ -1,12 +1,16 @@
 //! Event transports. Each receives, acknowledges and publishes, and knows nothing of routes or the store.
 
+#[cfg(feature = "amqp")]
 mod amqp;
+#[cfg(feature = "amqp")]
 mod amqp_relay;
 mod config;
 pub mod files;
 #[cfg(feature = "kafka")]
 mod kafka;
+#[cfg(feature = "nats")]
 mod nats;
+#[cfg(feature = "nats")]
 mod nats_recovery;
 mod postgres;
 mod redis_stream;
@@ -63,7 +67,9 @@ impl Connector<dyn EventSource> for SourceConnector {
     async fn connect(&self) -> Result<Box<dyn EventSource>, TransportError> {
         Ok(match self.transport.parse_url().map_err(config_transport_error)?.kind {
             TransportKind::Redis => Box::new(redis_stream::RedisStreamSource::connect(self).await?),
+            #[cfg(feature = "nats")]
             TransportKind::Nats => Box::new(nats::NatsSource::connect(self).await?),
+            #[cfg(feature = "amqp")]
             TransportKind::Amqp => Box::new(amqp::AmqpSource::connect(self).await?),
             TransportKind::Postgres => Box::new(postgres::PostgresSource::connect(self).await?),
             TransportKind::Sqs => Box::new(sqs::SqsSource::connect(self).await?),
@@ -79,15 +85,15 @@ impl Connector<dyn EventSink> for SinkConnector {
     async fn connect(&self) -> Result<Box<dyn EventSink>, TransportError> {
         Ok(match self.transport.parse_url().map_err(config_transport_error)?.kind {
             TransportKind::Redis => Box::new(redis_stream::RedisStreamSink::connect(self).await?),
+            #[cfg(feature = "nats")]
             TransportKind::Nats => Box::new(nats::NatsSink::connect(self).await?),
+            #[cfg(feature = "amqp")]
             TransportKind::Amqp => Box::new(amqp::AmqpSink::connect(self).await?),
             TransportKind::Postgres => Box::new(postgres::PostgresSink::connect(self).await?),
-            TransportKind::Sqs => return Err(TransportError("SQS can only be used as an event source".into())),
             TransportKind::Webhook => Box::new(webhook::WebhookSink::new(self)?),
             #[cfg(feature = "kafka")]
             TransportKind::Kafka => Box::new(kafka::KafkaSink::new(self)?),
-            #[cfg(not(feature = "kafka"))]
-            TransportKind::Kafka => return Err(TransportError("Belfry was built without Kafka support".into())),
+            other => return Err(TransportError(format!("{other:?} cannot be used as an event sink"))),
         })
     }
 }
@@ -111,6 +117,7 @@ fn timestamp_if_plausible(unix_ms: i64) -> Option<UnixMs> {
 }
 
 /// Waits for every pending confirmation, so that one rejected event does not cause the others to be sent again.
+#[cfg(any(feature = "kafka", feature = "nats"))]
 async fn await_confirmations(
     confirmations: Vec<impl Future<Output = Result<(), TransportError>>>,
     confirmed_indexes: &mut Vec<usize>,
