@@ -74,6 +74,13 @@ fn blank_comments(css: &str) -> Option<String> {
             rest = &rest[end..];
             continue;
         }
+        if quote.is_none()
+            && let Some(url) = leading_unquoted_url(rest)
+        {
+            blanked.push_str(url);
+            rest = &rest[url.len()..];
+            continue;
+        }
         match quote {
             Some(open_quote) if c == open_quote => quote = None,
             None if matches!(c, '"' | '\'') => quote = Some(c),
@@ -91,6 +98,15 @@ fn blank_comments(css: &str) -> Option<String> {
         rest = &rest[c.len_utf8()..];
     }
     quote.is_none().then_some(blanked)
+}
+
+/// Returns the unquoted `url(…)` that `css` starts with. Inside one, `/*` does not open a comment.
+fn leading_unquoted_url(css: &str) -> Option<&str> {
+    let (name, argument) = css.split_at_checked("url(".len())?;
+    if !name.eq_ignore_ascii_case("url(") || argument.trim_start().starts_with(['"', '\'']) {
+        return None;
+    }
+    Some(css.find(')').map_or(css, |end| &css[..=end]))
 }
 
 /// Finds the first of `delimiters` outside brackets and quotes.
@@ -248,6 +264,15 @@ mod tests {
         assert_eq!(blank_comments("a/**/b/***/c").as_deref(), Some("a    b     c"));
         assert_eq!(parse_stylesheet("/*/ p { color: red } /*/"), Some(Vec::new()));
         assert_eq!(parse_stylesheet("/*/ p { color: red }"), None);
+    }
+
+    #[test]
+    fn a_url_contains_no_comments() {
+        for url in ["url(/a/*/b.png)", "URL( /a/*b*/c.png )", "url( '/a)/*/b.png')"] {
+            assert_eq!(blank_comments(&format!("{url}/*c*/d")), Some(format!("{url}     d")));
+        }
+        assert_eq!(parse_stylesheet("p { background: url(/a/*/b.png) }").map(|items| items.len()), Some(1));
+        assert_eq!(parse_stylesheet("p { background: url(/a }"), None);
     }
 
     proptest! {
