@@ -1,14 +1,14 @@
 //! A box that shortens builds by hiding its content from the compiler's `Send` and `Sync` checks.
 
-use std::borrow::BorrowMut;
-use std::ops::{Deref, DerefMut};
+use std::borrow::Borrow;
+use std::ops::Deref;
 
-/// Owns a `T` and dereferences to it, like `Box<T>`.
+/// Owns a `T` and gives read-only access to it through `Deref`.
 ///
 /// To prove that a type is `Send` or `Sync`, the compiler visits every type that it contains. It repeats that for each
 /// future, handler and extractor that refers to the type, which can take half of a crate's compile time. A trait object
 /// ends the visit: `T` is checked once, in [`Opaque::new`]. Each access costs one indirect call.
-pub struct Opaque<T>(Box<dyn BorrowMut<T> + Send + Sync>);
+pub struct Opaque<T>(Box<dyn Borrow<T> + Send + Sync>);
 
 impl<T: Send + Sync + 'static> Opaque<T> {
     #[must_use]
@@ -22,11 +22,5 @@ impl<T> Deref for Opaque<T> {
 
     fn deref(&self) -> &T {
         (*self.0).borrow()
-    }
-}
-
-impl<T> DerefMut for Opaque<T> {
-    fn deref_mut(&mut self) -> &mut T {
-        (*self.0).borrow_mut()
     }
 }
